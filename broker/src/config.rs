@@ -23,7 +23,7 @@ use crate::defects::DefectSet;
 use crate::ids::NodeId;
 use crate::io::{Address, Listener};
 use crate::metadata::{Endpoint, listener_name};
-use crate::release::Release;
+use crate::release::{Coordination, Release};
 use crate::time::Duration;
 
 pub use catalogue::{ConfigDef, InvalidConfig, check_configs, split_list};
@@ -124,11 +124,11 @@ impl NodeConfig {
         !self.zookeeper.is_empty() && !self.voters.is_empty()
     }
 
-    /// Returns the Kafka release that this node behaves like.
-    pub fn release(&self) -> Release {
+    /// Returns the system that keeps this node's metadata.
+    pub fn coordination(&self) -> Coordination {
         match self.is_broker && !self.zookeeper.is_empty() {
-            true => Release::ZooKeeper,
-            false => Release::KRaft,
+            true => Coordination::ZooKeeper,
+            false => Coordination::KRaft,
         }
     }
 }
@@ -138,17 +138,19 @@ impl NodeConfig {
 ///
 /// A row starts with a one-line doc comment, which is shown by `kafkasim list configs` and in the scenario
 /// schema. Then come the field, its type and parser, Kafka's name and default, the unit, the valid values,
-/// and `CONTROLLERS` if only controllers use the config.
+/// and `CONTROLLERS` if only controllers use the config. A field after `..` is no config, and has its type's default.
 #[macro_export]
 macro_rules! settings {
     ($(#[$doc:meta])* $type:ident {
         $(#[doc = $about:literal] $field:ident: $ftype:ty =
             $parse:ident($name:literal, $default:literal, $unit:literal, $kind:expr $(, $reader:ident)?)),+ $(,)?
+        $(.. #[doc = $other_about:literal] $other:ident: $other_type:ty)?
     }) => {
         $(#[$doc])*
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub struct $type {
             $(#[doc = $about] #[doc = concat!("\n`", $name, "`, default `", $default, "`.")] pub $field: $ftype,)+
+            $(#[doc = $other_about] pub $other: $other_type,)?
             /// The explicitly set values as text, by Kafka's config name.
             pub given: ::std::collections::BTreeMap<String, String>,
         }
@@ -157,6 +159,7 @@ macro_rules! settings {
             fn default() -> Self {
                 static PARSED: ::std::sync::LazyLock<$type> = ::std::sync::LazyLock::new(|| $type {
                     $($field: $parse($name, $default).expect("every default parses, which a test checks"),)+
+                    $($other: Default::default(),)?
                     given: ::std::collections::BTreeMap::new(),
                 });
                 PARSED.clone()
@@ -487,6 +490,9 @@ settings! {
         remote_topic_min_isr: i32 = positive("rlmm.config.remote.log.metadata.topic.min.isr", "2", "count", POSITIVE),
         /// How long a broker tries to create the remote log metadata topic before it stops.
         remote_topic_timeout: Duration = ms("rlmm.config.remote.log.metadata.initialization.retry.max.timeout.ms", "120000", "ms", LONG),
+        ..
+        /// The release of the node's binaries.
+        release: Release
     }
 }
 
@@ -561,6 +567,19 @@ impl BrokerConfig {
     /// Fails if a value is invalid.
     pub fn from_map(values: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
         Ok(Self { given: values.clone(), ..Self::over_defaults(values)? })
+    }
+
+    /// Returns the settings that a node of another release gets from the same file: it has that release's defaults,
+    /// and ignores the configs that were added later.
+    pub fn in_release(&self, release: Release) -> Self {
+        let given = self.given.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let known = given.filter(|(name, _)| !release.predates_config("broker", name));
+        let mut settings = BrokerConfig { release, ..BrokerConfig::default() };
+        for (name, value) in release.broker_defaults().into_iter().chain(known) {
+            // An old default may be invalid now, such as the class name of an assignor. The newest then applies.
+            let _ = settings.set(name, value);
+        }
+        BrokerConfig { given: self.given.clone(), ..settings }
     }
 
     /// Returns these settings overridden by `layers` of dynamic configs, with later layers taking precedence
@@ -680,6 +699,7 @@ impl TopicConfig {
         for (name, value) in overrides {
             settings.set(name, value)?;
         }
+        settings.unclean_leader_election &= broker.release.behaviour().elects_uncleanly;
         Ok(settings)
     }
 }

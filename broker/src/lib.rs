@@ -29,7 +29,7 @@
 //! | [`transaction`] | the transaction coordinator: fencing, transaction state, markers |
 //! | [`share`] | share groups: record locks at the partition leader, and the share coordinator |
 //! | [`tiered`] | tiered storage: remote segments, their metadata and the object store |
-//! | [`release`] | the differences between Kafka 4.4 and 3.9 |
+//! | [`release`] | the differences between Kafka's releases |
 //! | [`quota`] | produce and fetch quotas |
 //! | [`security`] | SASL, ACLs, and the permissions that each API needs |
 //! | [`node`] | routes each input to a component and collects its output |

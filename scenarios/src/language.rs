@@ -42,8 +42,10 @@ pub struct Language {
     pub configs: Configs,
     /// The broker configs that one kind of cluster lacks: the kind, the name, and what applies instead.
     pub missing_configs: Vec<(Coordination, &'static str, &'static str)>,
-    /// The feature levels of ZooKeeper mode, which cannot be changed.
-    pub zookeeper_features: &'static [(&'static str, i16)],
+    /// The Kafka releases, oldest first.
+    pub releases: Vec<KafkaRelease>,
+    /// The rules for versions and feature levels.
+    pub release_rules: ReleaseRules,
     /// The function that compiles the `sql` of a `[[stream]]`.
     pub sql: SqlReader,
     /// An additional validation of config tables, beyond the type of each value.
@@ -51,6 +53,60 @@ pub struct Language {
     /// Whether external clients take part, so that faults and conditions may name topics, groups, transactional
     /// ids and clients that the file does not declare.
     pub has_external_clients: bool,
+}
+
+/// A Kafka release that a scenario can name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KafkaRelease {
+    /// The major and minor version, such as `3.9`.
+    pub name: &'static str,
+    /// Whether it can be simulated in ZooKeeper mode.
+    pub has_zookeeper_mode: bool,
+    /// Whether its KRaft controller honours `unclean.leader.election.enable`.
+    pub elects_uncleanly: bool,
+    /// The highest level of each feature that it knows.
+    pub max_levels: BTreeMap<&'static str, i16>,
+    /// The broker and topic configs that were added in later releases.
+    pub later_configs: Vec<(Section, &'static str)>,
+}
+
+impl KafkaRelease {
+    pub(crate) fn max_level(&self, feature: &str) -> i16 {
+        self.max_levels.get(feature).copied().unwrap_or(0)
+    }
+
+    /// Returns whether a config was added in a later release.
+    pub(crate) fn predates(&self, section: Section, name: &str) -> bool {
+        let section = if section == Section::Controller { Section::Broker } else { section };
+        self.later_configs.contains(&(section, name))
+    }
+}
+
+/// The simulator's rules for versions and feature levels.
+#[derive(Debug, Clone, Copy)]
+pub struct ReleaseRules {
+    /// Returns the name of a version's release, or else of the nearest one.
+    pub find: fn(&str) -> Result<&'static str, &'static str>,
+    /// Takes a release, a feature and the levels that a cluster is formatted with, and returns the feature's level.
+    pub initial_level: fn(&str, &str, &BTreeMap<String, i16>) -> i16,
+    /// Returns the lowest `metadata.version` at which a feature can have a level.
+    pub required_metadata_version: fn(&str, i16) -> i16,
+}
+
+impl Default for ReleaseRules {
+    fn default() -> Self {
+        ReleaseRules {
+            find: |_| Err("none"),
+            initial_level: |_, _, _| 0,
+            required_metadata_version: |_, _| 0,
+        }
+    }
+}
+
+impl PartialEq for ReleaseRules {
+    fn eq(&self, other: &Self) -> bool {
+        std::ptr::fn_addr_eq(self.find, other.find)
+    }
 }
 
 /// A function that returns why brokers would reject a table of configs whose values all have the right type.
@@ -125,6 +181,14 @@ impl Language {
         self.features.iter().find(|(known, _)| *known == name).map(|(_, levels)| levels)
     }
 
+    /// Returns what applies instead of a broker config, if this kind of cluster lacks it.
+    pub(crate) fn lacks_config(&self, coordination: Coordination, name: &str) -> Option<&'static str> {
+        self.missing_configs
+            .iter()
+            .find(|(kind, own, _)| *kind == coordination && *own == name)
+            .map(|row| row.2)
+    }
+
     pub(crate) fn point_names(&self) -> Vec<&'static str> {
         self.points.iter().map(|(name, _)| *name).collect()
     }
@@ -151,7 +215,8 @@ pub(crate) mod tests {
         transition_points: &["isr.proposed"],
         features: vec![("group.version", 0..=1)],
         missing_configs: Vec::new(),
-        zookeeper_features: &[],
+        releases: Vec::new(),
+        release_rules: ReleaseRules::default(),
         configs: Configs::new([(
             Section::Topic,
             ConfigSpec {

@@ -54,6 +54,8 @@ mod table;
 mod walk;
 
 pub use diagnostic::{Diagnostic, Report, Severity};
-pub use language::{CheckName, ConfigRule, DefectName, Language, Partitions, RuleError, SqlReader};
+pub use language::{
+    CheckName, ConfigRule, DefectName, KafkaRelease, Language, Partitions, ReleaseRules, RuleError, SqlReader,
+};
 pub use load::{LoadError, Overrides, Parsed};
 pub use walk::librdkafka_refusal;

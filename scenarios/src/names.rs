@@ -95,7 +95,7 @@ mod tests {
         }
         let expected = "crash restart shutdown rolling_restart pause partition link reset half_open hold drop error metadata_lag fence heal elect move_leader \
                         reassign alter admin disk clock object_store expire_session backup_zookeeper restore_zookeeper migrate \
-                        lose_site partition_sites failover znode expire";
+                        upgrade finalize lose_site partition_sites failover znode expire";
         assert_eq!(names(actions()).join(" "), expected);
         assert_eq!(names(triggers()), ["at", "every", "when", "after", "on"]);
         assert_eq!(

@@ -29,7 +29,7 @@ impl Fault {
             .optional("id", (!self.id.is_empty()).then(|| quoted(&self.id)))
             .text("phase", &self.phase)
             .extend(trigger(&self.trigger))
-            .with(self.action.fault_type().key(), action(&self.action))
+            .with(self.action.key(), action(&self.action))
             .optional("for", self.duration.as_ref().map(sampled_duration))
             .text("for", &self.is_permanent.then_some("forever"))
     }
@@ -111,7 +111,13 @@ fn action(action: &FaultAction) -> String {
             Some(_) => on(target),
         },
         FaultAction::Crash { target, mode, .. } => on(target).with("mode", keyword(mode)),
-        FaultAction::RollingRestart { target, mode, gap, down, replace_with, surge, await_ready } => {
+        FaultAction::RollingRestart { release: Some(release), target, gap, down, .. } => {
+            table("to", quoted(release))
+                .extend(on(target))
+                .with("gap", duration(*gap))
+                .with("down", duration(*down))
+        }
+        FaultAction::RollingRestart { target, mode, gap, down, replace_with, surge, await_ready, .. } => {
             on(target)
                 .with("mode", keyword(mode))
                 .with("gap", duration(*gap))
@@ -239,6 +245,7 @@ fn admin_operation(operation: &Operation) -> Table {
         Operation::UpdateFeature { name, level } => {
             table("update_feature", table("name", quoted(name)).with("level", level))
         }
+        Operation::Finalize { features, to } => table("features", keyword(features)).text("to", to),
         Operation::Quota { client, rates } => {
             let client = Table::default().text("client", client);
             table("quota", rates.iter().fold(client, |keys, (name, rate)| keys.with(name, rate)))

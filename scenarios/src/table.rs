@@ -20,6 +20,7 @@
 //! | `links "link"` | the key's name differs from the field's |
 //! | `partitions_of(&topic)` | the reader is passed a field that was read earlier |
 //! | `name() else None` | an invalid value invalidates the table; otherwise the default is used |
+//! | `with surge = false;` | a field of an existing type that no key sets |
 //! | `also REFUSED;` | a key that is read elsewhere |
 //! | `not_yet bandwidth;` | a key that is known but rejected as unimplemented |
 //! | `rule expect_rules();` | a method of [`Walk`] for constraints across keys |
@@ -71,6 +72,7 @@ macro_rules! table {
                     $read:ident($($arg:expr),*) $(else $none:ident)? as $kind:ident $(($what:expr))?
                     $(, $text:literal $(, $value:expr)?)?;
             )+
+            $(with $fixed:ident = $fixed_value:expr;)*
             $(also $shared:ident;)?
             $(not_yet $later:ident;)*
             $(rule $rule:ident($($with:expr),*);)?
@@ -126,6 +128,7 @@ macro_rules! table {
                     readable?;
                     Some($($type)? $($made $(:: $variant)?)? {
                         $($field: table!(@value $field $($text $($value)?)?),)+
+                        $($fixed: $fixed_value,)*
                         $($span: fields.whole(),)?
                     })
                 },

@@ -7,14 +7,16 @@ use broker::config::{
     BrokerConfig, ConfigDef, ConfigKind as Kind, ConfigRow, SocketLimits, TopicConfig, check_configs,
 };
 use broker::defects::Defect;
-use broker::metadata::{FEATURES, KRAFT_VERSION};
-use broker::release::Release;
+use broker::release::{self, Release};
 use broker::wire::ApiKey;
 use plan::config::{MAX_IDLE, MirrorConfig, MirrorSettings, ShareModes};
 use reports::model::{Anomaly, CauseKind};
 use scenarios::catalogue::{ConfigKind, ConfigSpec, Configs, Effect, Section};
 use scenarios::model::{ConfigMap, Coordination, Message, ShareGroup, Span, Stream};
-use scenarios::{CheckName, ConfigRule, DefectName, Diagnostic, Language, Partitions, SqlReader};
+use scenarios::{
+    CheckName, ConfigRule, DefectName, Diagnostic, KafkaRelease, Language, Partitions, ReleaseRules,
+    SqlReader,
+};
 use streams::sql::{SqlError, compile};
 use streams::topology::Topology;
 
@@ -57,13 +59,23 @@ fn language(has_external_clients: bool) -> Language {
         points: POINTS,
         sql: SqlReader(topics_of),
         transition_points: TRANSITION_POINTS,
-        features: FEATURES
-            .iter()
-            .chain([&KRAFT_VERSION])
-            .map(|feature| (feature.name, feature.supported.min..=feature.supported.max))
+        features: Release::LATEST
+            .features()
+            .map(|name| (name, Release::LATEST.supported_levels(name)))
+            .map(|(name, levels)| (name, levels.min..=levels.max))
             .collect(),
         missing_configs: missing_configs(),
-        zookeeper_features: Release::ZooKeeper.fixed_features(),
+        releases: Release::all().map(kafka_release).collect(),
+        release_rules: ReleaseRules {
+            find: |version| version.parse().map(Release::name).map_err(|error| error.nearest.name()),
+            initial_level: |release, feature, given| {
+                release
+                    .parse::<Release>()
+                    .unwrap_or_default()
+                    .initial_level(feature, |name| given.get(name).copied())
+            },
+            required_metadata_version: broker::metadata::required_metadata_version,
+        },
         config_rule: Some(ConfigRule(config_rule)),
         configs: Configs::new(
             [
@@ -90,12 +102,32 @@ fn language(has_external_clients: bool) -> Language {
     }
 }
 
+fn kafka_release(release: Release) -> KafkaRelease {
+    let mut later_configs = Vec::new();
+    for section in [Section::Broker, Section::Topic] {
+        let names = ConfigDef::all(section.name()).map(|known| known.name);
+        later_configs.extend(
+            names.filter(|name| release.predates_config(section.name(), name)).map(|name| (section, name)),
+        );
+    }
+    KafkaRelease {
+        name: release.name(),
+        has_zookeeper_mode: release.behaviour().has_zookeeper_mode,
+        elects_uncleanly: release.behaviour().elects_uncleanly,
+        max_levels: release.features().map(|name| (name, release.supported_levels(name).max)).collect(),
+        later_configs,
+    }
+}
+
 /// Returns the broker configs that each kind of cluster lacks, with the reason.
 fn missing_configs() -> Vec<(Coordination, &'static str, &'static str)> {
     let modelled = BrokerConfig::ROWS.iter().map(|row| row.name);
     let names = modelled.chain(ConfigDef::all("broker").map(|known| known.name));
-    let kinds = [(Coordination::Kraft, Release::KRaft), (Coordination::Zookeeper, Release::ZooKeeper)];
-    let of = |name| kinds.map(|(kind, release)| Some((kind, name, release.lacks_config(name)?)));
+    let kinds = [
+        (Coordination::Kraft, release::Coordination::KRaft),
+        (Coordination::Zookeeper, release::Coordination::ZooKeeper),
+    ];
+    let of = |name| kinds.map(|(kind, own)| Some((kind, name, own.lacks_config(name)?)));
     names.flat_map(of).flatten().collect()
 }
 

@@ -7,7 +7,7 @@ use crate::defects::Defect;
 use crate::ids::{BrokerEpoch, NodeId, Offset};
 use crate::metadata::{
     BrokerRegistration, BrokerRegistrationChangeRecord, Endpoint, MetadataImage, MetadataRecord,
-    RegisterBrokerRecord, SupportedLevels, ZkMigrationState,
+    RegisterBrokerRecord, SupportedLevels,
 };
 use crate::time::Instant;
 use crate::wire::messages::{
@@ -84,9 +84,8 @@ pub(super) fn register(
     let skips_fencing = cluster.context.defects.has(Defect::RegisterWithoutFencing);
     let is_new = same.is_none() && !skips_fencing;
     let replaced = existing.filter(|_| is_new);
-    // In Kafka 3.9, the release that migrates, a session ends when its broker is fenced.
-    let is_migrated = cluster.context.image.migration != ZkMigrationState::None;
-    let alive = replaced.filter(|old| !(is_migrated && old.fenced));
+    let outlasts_fencing = cluster.context.settings.release.behaviour().session_outlasts_fencing;
+    let alive = replaced.filter(|old| outlasts_fencing || !old.fenced);
     if alive.is_some_and(|old| cluster.sessions.is_valid(id, old.broker_epoch, now)) {
         return reject(ErrorCode::DuplicateBrokerRegistration);
     }

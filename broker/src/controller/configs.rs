@@ -74,6 +74,28 @@ pub(super) fn alter_configs(
     ControllerResult { records, response: response.into() }
 }
 
+/// Returns the records that give the cluster one `min.insync.replicas` as ELR is enabled: the brokers lose their own
+/// dynamic values, and unless there is a cluster default, the controller's static value becomes it. That overrides the
+/// brokers' files. Source: `ConfigurationControlManager.maybeGenerateElrSafetyRecords`.
+pub(super) fn unify_min_isr(context: ControllerContext<'_>) -> Vec<MetadataRecord> {
+    let record = |resource_name: String, value| ConfigRecord {
+        resource_type: ResourceType::Broker,
+        resource_name,
+        name: MIN_ISR.to_owned(),
+        value,
+    };
+    let mut records = Vec::new();
+    if !context.image.broker_config(None).contains_key(MIN_ISR) {
+        records.push(record(String::new(), Some(context.settings.min_insync_replicas.to_string())));
+    }
+    for id in context.image.brokers.keys() {
+        if context.image.broker_config(Some(*id)).contains_key(MIN_ISR) {
+            records.push(record(id.to_string(), None));
+        }
+    }
+    records.into_iter().map(MetadataRecord::from).collect()
+}
+
 /// Returns the records that clear the ELR of the partitions affected by a `min.insync.replicas` change in
 /// `records` (ELR-5).
 fn elr_clearing_records(context: ControllerContext<'_>, records: &[ConfigRecord]) -> Vec<MetadataRecord> {

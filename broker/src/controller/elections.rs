@@ -67,6 +67,8 @@ pub(super) struct PartitionChangeBuilder<'a> {
     elr_enabled: bool,
     /// Whether the leader epoch rises when the ISR shrinks, as brokers in ZooKeeper mode expect (KIP-866).
     bumps_epoch_on_shrink: bool,
+    /// Whether a reassignment waits for all its target replicas.
+    awaits_all_replicas: bool,
     /// A replica that may have lost the tail of its log in an unclean shutdown.
     unclean_shutdown: Option<NodeId>,
     /// Whether the last known leader is elected even if it cannot lead (injected bug R12b, KAFKA-19522).
@@ -104,6 +106,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             min_isr: usize::try_from(settings.min_insync_replicas).unwrap_or(1).max(1),
             elr_enabled: elr::is_enabled(context),
             bumps_epoch_on_shrink: context.image.migration.is_in_progress(),
+            awaits_all_replicas: context.settings.release.behaviour().reassignment_awaits_all_replicas,
             unclean_shutdown: None,
             elects_fenced_last_leader: context.defects.has(Defect::FencedLastKnownLeader),
             keeps_unclean_in_elr: context.defects.has(Defect::UncleanBrokerStaysEligible),
@@ -216,7 +219,8 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// the last member stays, even if it cannot lead (CTL-6). A change that adds the last new replica of a
     /// reassignment to the ISR completes the reassignment (CTL-7).
     pub(super) fn build(mut self, can_lead: impl Fn(NodeId) -> bool) -> Option<PartitionChangeRecord> {
-        if let Some((replicas, isr)) = try_complete(&self.target, &self.target_isr) {
+        if let Some((replicas, isr)) = try_complete(&self.target, &self.target_isr, self.awaits_all_replicas)
+        {
             (self.target, self.target_isr) = (Assignment::stable(replicas), isr);
         }
         let before = self.partition;

@@ -96,10 +96,14 @@ impl Assignment {
 }
 
 /// Returns the final replicas and ISR if the reassignment can complete with `isr`. All added replicas must be
-/// in the ISR, and so must all remaining replicas if the replication factor decreases. Otherwise a remaining
-/// replica that is out of sync does not delay completion. Source:
+/// in the ISR, and so must all remaining replicas if the replication factor decreases or with `awaits_all`.
+/// Otherwise a remaining replica that is out of sync does not delay completion. Source:
 /// `PartitionReassignmentReplicas.maybeCompleteReassignment`.
-pub(super) fn try_complete(assignment: &Assignment, isr: &[NodeId]) -> Option<(Vec<NodeId>, Vec<NodeId>)> {
+pub(super) fn try_complete(
+    assignment: &Assignment,
+    isr: &[NodeId],
+    awaits_all: bool,
+) -> Option<(Vec<NodeId>, Vec<NodeId>)> {
     if !assignment.is_reassigning() {
         return None;
     }
@@ -108,7 +112,7 @@ pub(super) fn try_complete(assignment: &Assignment, isr: &[NodeId]) -> Option<(V
     };
     let (replicas, isr) = (staying(&assignment.replicas), staying(isr));
     let shrinks = assignment.adding.len() < assignment.removing.len();
-    let awaited = if shrinks { &replicas } else { &assignment.adding };
+    let awaited = if shrinks || awaits_all { &replicas } else { &assignment.adding };
     let is_in_sync = !isr.is_empty() && awaited.iter().all(|n| isr.contains(n));
     is_in_sync.then_some((replicas, isr))
 }

@@ -84,7 +84,7 @@ impl Term {
             vec![NoOpRecord {}.into()]
         } else {
             let credentials = config.security.iter().flat_map(|security| &security.initial_credentials);
-            features::initial_levels(&config.features)
+            features::initial_levels(config.broker.release, &config.features)
                 .into_iter()
                 .chain(credentials.cloned().map(Into::into))
                 .collect()
@@ -224,7 +224,7 @@ impl Term {
             Request::ElectLeaders(r) => elect_leaders(self.context(), to.api_version, r),
             Request::AssignReplicasToDirs(r) => log_dirs::assign(self.context(), r),
             Request::UnregisterBroker(r) => unregister::unregister_broker(self.context(), r),
-            Request::UpdateFeatures(r) => features::update_features(&self.current, to.api_version, r),
+            Request::UpdateFeatures(r) => features::update_features(self.context(), log, to.api_version, r),
             Request::AlterPartitionReassignments(r) => reassignment::alter_reassignments(self.context(), r),
             Request::ListPartitionReassignments(r) => reassignment::list_reassignments(&self.current, r),
             Request::CreateAcls(r) => acls::create_acls(&self.current, &mut self.rng, r),

@@ -25,11 +25,15 @@ pub struct CoordinatorContext<'a> {
     pub access: Option<Access>,
 }
 
+/// Returns Java's `String.hashCode`.
+pub fn java_hash(text: &str) -> i32 {
+    text.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)))
+}
+
 /// Returns the partition of [`OFFSETS_TOPIC`] for a group id: the absolute value of Java's `String.hashCode`,
 /// modulo the partition count (`partitionFor`).
 pub fn partition_of(group: &str, partitions: i32) -> i32 {
-    let hash =
-        group.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
+    let hash = java_hash(group);
     hash.checked_abs().unwrap_or(0) % partitions.max(1)
 }
 

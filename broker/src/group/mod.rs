@@ -58,7 +58,7 @@ mod summary;
 mod tests;
 mod transactional_offsets;
 
-pub use context::{CoordinatorContext, OFFSETS_TOPIC, partition_in, partition_of};
+pub use context::{CoordinatorContext, OFFSETS_TOPIC, java_hash, partition_in, partition_of};
 pub(crate) use context::{client_error, group_config, group_duration_config};
 pub use record::{CommittedOffset, GroupRecord, StoredGroup, StoredMember};
 pub use service::GroupCoordinator;

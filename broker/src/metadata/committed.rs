@@ -49,4 +49,14 @@ pub trait MetadataLog {
     fn next_offset(&self) -> Option<Offset> {
         None
     }
+
+    /// Returns the level of `kraft.version` (KIP-853).
+    fn kraft_version(&self) -> i16 {
+        0
+    }
+
+    /// Raises `kraft.version` to 1, unless `validate_only`. Returns `false` if that is not possible now.
+    fn make_quorum_dynamic(&mut self, _validate_only: bool) -> bool {
+        false
+    }
 }

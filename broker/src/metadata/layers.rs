@@ -42,8 +42,11 @@ impl EffectiveConfig {
     }
 }
 
-/// A node's config values by source, highest precedence first.
-pub struct ConfigLayers<'a>(Vec<(ConfigSource, Cow<'a, BTreeMap<String, String>>)>);
+/// A node's config values by source, highest precedence first, and the defaults in which its release differs.
+pub struct ConfigLayers<'a>(
+    Vec<(ConfigSource, Cow<'a, BTreeMap<String, String>>)>,
+    Vec<(&'static str, &'static str)>,
+);
 
 impl<'a> ConfigLayers<'a> {
     /// Builds the layers for a node with the static config `static_config`. Per-broker dynamic configs are
@@ -52,11 +55,10 @@ impl<'a> ConfigLayers<'a> {
         let overrides = broker.map(|_| (ConfigSource::Broker, Cow::Borrowed(image.broker_config(broker))));
         let defaults =
             (ConfigSource::DefaultBroker, Cow::Owned(Self::cluster_defaults(image, static_config)));
+        let file = (ConfigSource::Static, Cow::Borrowed(&static_config.given));
         ConfigLayers(
-            overrides
-                .into_iter()
-                .chain([defaults, (ConfigSource::Static, Cow::Borrowed(&static_config.given))])
-                .collect(),
+            overrides.into_iter().chain([defaults, file]).collect(),
+            static_config.release.broker_defaults(),
         )
     }
 
@@ -89,7 +91,7 @@ impl<'a> ConfigLayers<'a> {
         config: &ConfigDef,
         overrides: &BTreeMap<String, String>,
     ) -> EffectiveConfig {
-        let default = (config.default != "null").then(|| config.default.to_owned());
+        let default = (config.default != "null").then(|| self.default_of(config).to_owned());
         let synonym = config.synonyms().next().and_then(|synonym| ConfigDef::find("broker", synonym));
         let mut synonyms = synonym.map_or_else(Vec::new, |synonym| self.resolve_broker(synonym).synonyms);
         if resource == ResourceType::Group && synonym.is_none() {
@@ -109,12 +111,18 @@ impl<'a> ConfigLayers<'a> {
         EffectiveConfig { value: Some(value), synonyms }
     }
 
+    /// Returns the default of a config in the node's release. That of a topic config is its broker synonym's.
+    fn default_of(&self, config: &ConfigDef) -> &'static str {
+        let own = self.1.iter().find(|(name, _)| config.synonyms().next() == Some(*name));
+        own.map_or(config.default, |(_, value)| value)
+    }
+
     fn synonyms(&self, config: &ConfigDef) -> Vec<(ConfigSource, String, String)> {
         let set = self.0.iter().flat_map(|(source, values)| {
             config.synonyms().filter_map(|name| Some((*source, name, values.get(name)?.as_str())))
         });
         let defaults = config.synonyms().filter_map(|name| ConfigDef::find("broker", name));
-        let all = set.chain(defaults.map(|one| (ConfigSource::Default, one.name, one.default)));
+        let all = set.chain(defaults.map(|def| (ConfigSource::Default, def.name, self.default_of(def))));
         all.filter(|one| one.2 != "null")
             .map(|(source, name, value)| (source, name.into(), value.into()))
             .collect()

@@ -13,7 +13,7 @@
 //! | [`BrokerRegistration`], [`PartitionRegistration`] | the state of one broker or partition |
 //! | [`ClientQuotas`] | the client quotas |
 //! | [`MetadataDelta`] | what changed between two images |
-//! | [`FEATURES`] | the features whose levels are finalized cluster-wide |
+//! | [`METADATA_VERSION`] and others | the features whose levels are finalized cluster-wide |
 //! | [`MetadataSnapshot`] | conversion of the image to and from a snapshot (KIP-630) |
 //! | [`ZkMigrationState`] | the progress of a migration from ZooKeeper (KIP-866) |
 //! | [`ConfigLayers`] | the effective value of a config and its source |
@@ -37,8 +37,8 @@ pub use client_quotas::{
 pub use committed::{CommittedBatch, MetadataLog, NotLeader};
 pub use delta::MetadataDelta;
 pub use features::{
-    ELIGIBLE_LEADER_REPLICAS, FEATURES, Feature, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION,
-    SHARE_VERSION, STREAMS_VERSION, find_feature,
+    ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, SHARE_VERSION, STREAMS_VERSION,
+    TRANSACTION_VERSION, required_metadata_version,
 };
 pub use frame::RecordError;
 pub use image::{MetadataImage, TopicImage};

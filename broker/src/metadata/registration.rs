@@ -42,6 +42,13 @@ pub struct SupportedLevels {
     pub max: i16,
 }
 
+impl SupportedLevels {
+    /// Returns whether this level is supported.
+    pub fn contains(self, level: i16) -> bool {
+        (self.min..=self.max).contains(&level)
+    }
+}
+
 /// A registered broker (KIP-631).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerRegistration {

@@ -13,11 +13,9 @@ use crate::config::NodeConfig;
 use crate::group::OFFSETS_TOPIC;
 use crate::ids::{NodeId, TopicId, topic_name_error};
 use crate::io::Listener;
-use crate::metadata::{
-    BrokerRegistration, FEATURES, KRAFT_VERSION, MetadataImage, PartitionRegistration, TopicImage,
-};
+use crate::metadata::{BrokerRegistration, MetadataImage, PartitionRegistration, TopicImage};
 use crate::records::Reader;
-use crate::release::Release;
+use crate::release::Coordination;
 use crate::rpc::ReplyTo;
 use crate::share::SHARE_STATE_TOPIC;
 use crate::transaction::TRANSACTION_STATE_TOPIC;
@@ -73,11 +71,11 @@ pub(super) fn check_expected_node(
 /// is 0 are omitted from the supported ones (KAFKA-17011).
 pub(super) fn api_versions(
     to: ReplyTo,
-    release: Release,
+    config: &NodeConfig,
     image: Option<&MetadataImage>,
 ) -> ApiVersionsResponse {
-    let version = to.api_version;
-    let offered = wire::SUPPORTED.iter().filter_map(|&key| {
+    let (version, release, coordination) = (to.api_version, config.broker.release, config.coordination());
+    let offered = wire::SUPPORTED.iter().filter(|key| coordination.offers(**key)).filter_map(|&key| {
         let max = wire::handled_by(to.listener, key).and(release.max_version(key))?;
         // Produce v0 is advertised although unsupported: otherwise librdkafka assumes that the broker does not
         // support compression (KAFKA-18659).
@@ -85,19 +83,18 @@ pub(super) fn api_versions(
         Some(ApiVersion::default().with_api_key(key as i16).with_min_version(min).with_max_version(max))
     });
     let response = ApiVersionsResponse::default().with_api_keys(offered.collect());
-    let Some(image) = image.filter(|_| version >= FEATURES_VERSION && release == Release::KRaft) else {
+    let Some(image) = image.filter(|_| version >= FEATURES_VERSION && coordination == Coordination::KRaft)
+    else {
         return response;
     };
-    let supported = FEATURES
-        .iter()
-        .chain([&KRAFT_VERSION])
-        .filter(|feature| version >= LEVEL_0_VERSION || feature.supported.min > 0);
-    let supported = supported.map(|feature| {
-        SupportedFeatureKey::default()
-            .with_name(StrBytes::from_static_str(feature.name))
-            .with_min_version(feature.supported.min)
-            .with_max_version(feature.supported.max)
-    });
+    let mut supported = Vec::new();
+    for name in release.features() {
+        let levels = release.supported_levels(name);
+        if levels.max > 0 && (version >= LEVEL_0_VERSION || levels.min > 0) {
+            let key = SupportedFeatureKey::default().with_name(StrBytes::from_static_str(name));
+            supported.push(key.with_min_version(levels.min).with_max_version(levels.max));
+        }
+    }
     let finalized = image.features.iter().map(|(name, level)| {
         FinalizedFeatureKey::default()
             .with_name(text(name))
@@ -105,7 +102,7 @@ pub(super) fn api_versions(
             .with_max_version_level(*level)
     });
     response
-        .with_supported_features(supported.collect())
+        .with_supported_features(supported)
         .with_finalized_features(finalized.collect())
         .with_finalized_features_epoch(image.applied_offset)
 }

@@ -19,7 +19,7 @@ use crate::io::{ConnectionId, Disk};
 use crate::log::LogError;
 use crate::metadata::{MetadataImage, QuotaKey};
 use crate::quota::ClientQuotaManager;
-use crate::release::Release;
+use crate::release::Coordination;
 use crate::replica::{ReplicaManager, Scope};
 use crate::rpc::{Caller, Outbox};
 use crate::share::{ShareCoordinator, SharePartitionManager};
@@ -60,7 +60,7 @@ pub(super) struct BrokerRole {
 /// the coordinators' topics. Kafka reads them from ZooKeeper if the topics exist.
 fn empty_image(config: &NodeConfig) -> MetadataImage {
     let mut image = MetadataImage::default();
-    if config.release() == Release::ZooKeeper {
+    if config.coordination() == Coordination::ZooKeeper {
         image.coordinator_partitions.extend([
             (OFFSETS_TOPIC, config.broker.offsets_topic_partitions),
             (TRANSACTION_STATE_TOPIC, config.broker.transaction_topic_partitions),

@@ -8,7 +8,7 @@ use super::api::text;
 use crate::config::{ConfigDef, NodeConfig};
 use crate::ids::topic_name_error;
 use crate::metadata::{ConfigLayers, ConfigSource, EffectiveConfig, MetadataImage, ResourceType};
-use crate::release::Release;
+use crate::release::Coordination;
 use crate::wire::messages::describe_configs_request::DescribeConfigsResource;
 use crate::wire::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
@@ -125,7 +125,8 @@ fn zookeeper_entries(config: &NodeConfig) -> Vec<DescribeConfigsResourceResult> 
             .with_documentation(None)
     };
     let servers: Vec<_> = config.zookeeper.iter().map(|one| format!("{}:{}", one.host, one.port)).collect();
-    let given = config.broker.given.iter().filter(|(name, _)| Release::KRaft.lacks_config(name).is_some());
+    let given =
+        config.broker.given.iter().filter(|(name, _)| Coordination::KRaft.lacks_config(name).is_some());
     let connect = entry("zookeeper.connect", &servers.join(","));
     given.map(|(name, value)| entry(name, value)).chain([connect]).collect()
 }

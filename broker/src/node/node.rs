@@ -17,7 +17,7 @@ use crate::ids::NodeId;
 use crate::io::{Address, ConnectionId, Disk, DiskError, Effect, Effects, Input, Listener, SyncToken};
 use crate::log::LogError;
 use crate::raft::RaftError;
-use crate::release::Release;
+use crate::release::Coordination;
 use crate::rpc::{Caller, Outbox, Outgoing};
 use crate::security::Session;
 use crate::tiered::REMOTE_METADATA_TOPIC;
@@ -65,12 +65,12 @@ impl Node {
         out: &mut Effects,
     ) -> Result<Node, BootError> {
         let mut outbox = Outbox::default();
-        let (control, broker): (Box<dyn ControlPlane>, _) = match config.release() {
-            Release::KRaft => {
+        let (control, broker): (Box<dyn ControlPlane>, _) = match config.coordination() {
+            Coordination::KRaft => {
                 let (plane, broker) = KRaftPlane::boot(&config, seed, now, disk, &mut outbox)?;
                 (Box::new(plane), broker)
             }
-            Release::ZooKeeper => {
+            Coordination::ZooKeeper => {
                 let (plane, broker) = ZooKeeperPlane::boot(&config, seed, now, disk, &mut outbox)?;
                 (Box::new(plane), Some(broker))
             }

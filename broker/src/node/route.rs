@@ -20,10 +20,10 @@ use crate::wire::messages::TopicName;
 use crate::wire::{self, ApiKey, Component, ErrorCode, Request, Response, StrBytes};
 
 impl Node {
-    /// Returns the component that handles a request, or `None` if the listener or the release does not offer
+    /// Returns the component that handles a request, or `None` if the listener or the node does not offer
     /// it.
     pub(super) fn component(&self, to: ReplyTo) -> Option<Component> {
-        self.config.release().max_version(to.api_key).and(wire::handled_by(to.listener, to.api_key))
+        wire::handled_by(to.listener, to.api_key).filter(|_| self.config.coordination().offers(to.api_key))
     }
 
     /// Returns the error of a request that needs no handler: one for ACLs in a cluster without an authorizer,
@@ -116,7 +116,7 @@ impl Node {
                 broker.replica.offset_for_leader_epoch(to, *request, &broker.image, out);
             }
             Request::ApiVersions(_) => {
-                out.reply(to, api::api_versions(to, self.config.release(), Some(&broker.image)));
+                out.reply(to, api::api_versions(to, &self.config, Some(&broker.image)));
             }
             Request::Metadata(request) => {
                 if let Some(access) = &access {

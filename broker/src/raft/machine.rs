@@ -210,6 +210,24 @@ impl Raft {
         self.role.leader().map(|leader| leader.next_offset(&self.state))
     }
 
+    /// Returns the level of `kraft.version` (KIP-853).
+    pub fn kraft_version(&self) -> i16 {
+        i16::from(self.state.membership.is_dynamic())
+    }
+
+    /// Makes the leader record the voters with their directory ids, unless `validate_only`. Returns `false` if it
+    /// does not know those of all voters. Source: `LeaderState.maybeAppendUpgradedKRaftVersion`.
+    pub fn make_quorum_dynamic(&mut self, validate_only: bool) -> bool {
+        let Some(leader) = self.role.leader() else { return false };
+        let mut voters = self.state.membership.sets().latest().clone();
+        super::voter_changes::add_directory_ids(&mut voters, leader.status(), &self.state);
+        let is_possible = voters.values().all(|voter| !voter.directory_id.is_nil());
+        if is_possible && !validate_only {
+            self.state.membership.make_dynamic();
+        }
+        is_possible
+    }
+
     /// Returns whether a snapshot is due. Called after each committed batch is applied.
     pub fn is_snapshot_due(&self, now: Instant) -> bool {
         self.state.snapshot_policy.is_due(now) && !self.halted && !self.state.log.snapshots().is_writing()

@@ -32,7 +32,10 @@ impl Membership {
             directory_id,
             is_controller: config.is_controller,
             is_voter: config.is_controller && config.voters.contains_key(&config.node_id),
-            level: config.features.get(KRAFT_VERSION.name).copied(),
+            level: match config.broker.release.supported_levels(KRAFT_VERSION).max {
+                0 => Some(0),
+                _ => config.features.get(KRAFT_VERSION).copied(),
+            },
             sets: VoterSetHistory::new(&config.voters),
             ids: config.voters.keys().copied().collect(),
             own_address: Address::new(config.host.clone(), Listener::Controller.port()),
@@ -52,7 +55,12 @@ impl Membership {
 
     /// Returns whether the cluster has `kraft.version` 0, in which the voter set is static.
     pub fn is_static(&self) -> bool {
-        self.level == Some(0)
+        self.level.is_some() && !self.is_dynamic()
+    }
+
+    /// Raises `kraft.version` to 1. The other nodes learn that from the voter set which the leader then appends.
+    pub fn make_dynamic(&mut self) {
+        self.level = Some(1);
     }
 
     /// Returns whether the log stores the voter set: with `kraft.version` 1, or after a voter change.

@@ -190,9 +190,16 @@ impl Role {
         {
             return Ok(());
         }
+        let error = response.as_ref().map(|response| response.head().error);
+        let is_unsupported = error == Some(crate::wire::ErrorCode::UnsupportedVersion.code());
         match self {
             Role::Unattached { fetcher, .. } => _ = fetcher.finish(state, now),
             Role::Follower(follower) => follower.on_response((from, response), state, now, disk)?,
+            // A voter of a release without pre-vote cannot answer (`KafkaRaftClient.handleVoteResponse`).
+            Role::Prospective(prospective) if is_unsupported => {
+                let retries = prospective.retries;
+                self.become_candidate(retries, state, now);
+            }
             Role::Prospective(prospective) => {
                 prospective.election.on_response(from, response, state, now);
                 if prospective.election.is_lost() {
@@ -314,7 +321,7 @@ impl Role {
     /// Starts an election after a timeout. The voter runs a pre-vote first, and becomes a candidate if a
     /// majority grants it.
     fn start_election(&mut self, retries: u32, state: &mut RaftState, now: Instant) {
-        if state.defects.has(Defect::NoPreVote) {
+        if !state.has_pre_vote || state.defects.has(Defect::NoPreVote) {
             return self.become_candidate(retries, state, now);
         }
         self.become_prospective(retries, state, now);

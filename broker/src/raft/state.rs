@@ -56,6 +56,8 @@ pub struct RaftState {
     /// During a graceful shutdown, the time until which the node waits for another leader.
     pub shutdown_deadline: Option<Instant>,
     pub defects: DefectSet,
+    /// Whether this node's release runs and answers pre-votes (KIP-996).
+    pub has_pre_vote: bool,
     delivered_to: Offset,
     next_call: u64,
 }
@@ -77,6 +79,7 @@ impl RaftState {
         let mut state = RaftState {
             me: config.node_id,
             cluster_id: config.cluster_id.clone(),
+            has_pre_vote: config.broker.release.behaviour().has_pre_vote,
             directory_id,
             membership: Membership::new(config, directory_id),
             timing: Timing::new(&config.broker, &config.defects, seed),

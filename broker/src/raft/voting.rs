@@ -31,6 +31,9 @@ pub fn on_vote_request(
     let Some(candidacy) = read_vote_request(request) else {
         return refuse(ErrorCode::InvalidRequest);
     };
+    if candidacy.pre_vote && !state.has_pre_vote {
+        return refuse(ErrorCode::UnsupportedVersion);
+    }
     let error = if candidacy.epoch < state.quorum.epoch {
         Some(ErrorCode::FencedLeaderEpoch)
     } else if !read_voter_directory(request).is_nil() && read_voter_directory(request) != state.directory_id {

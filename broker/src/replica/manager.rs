@@ -10,7 +10,7 @@ use crate::ids::{BrokerEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId
 use crate::io::{ConnectionId, Disk, DiskError, SyncToken};
 use crate::log::{LogDir, LogError, PartitionLog};
 use crate::metadata::{MetadataDelta, MetadataImage};
-use crate::release::Release;
+use crate::release::Coordination;
 use crate::replica::alter_partition::AlterPartitionManager;
 use crate::replica::apply::Reconciler;
 use crate::replica::cleaner::LogCleaner;
@@ -137,7 +137,7 @@ impl ReplicaManager {
             partitions,
             previous_broker_epoch: clean_shutdown.unwrap_or(-1),
             // In ZooKeeper mode the roles come from requests, so there is no metadata log to catch up with.
-            is_caught_up: config.release() == Release::ZooKeeper,
+            is_caught_up: config.coordination() == Coordination::ZooKeeper,
             fetchers: ReplicaFetcherManager::default(),
             proposals: AlterPartitionManager::new(&config.defects)
                 .keeping_controller(!config.zookeeper.is_empty()),
@@ -150,7 +150,7 @@ impl ReplicaManager {
             flushing: FlushManager::default(),
             cleaner: LogCleaner::default(),
             moves,
-            assignments: AssignmentsManager::new(config.release()),
+            assignments: AssignmentsManager::new(config.coordination()),
             remote: config.broker.has_tiered_storage.then(|| Box::new(RemoteLogManager::new(seed))),
             lookups: DelayedLookups::default(),
         })

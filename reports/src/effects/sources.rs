@@ -149,7 +149,7 @@ fn add_topics(report: &Report, parts: &mut Vec<RunEffect>) {
     for (partition, own) in &report.availability {
         for window in &own.windows {
             parts.push(RunEffect {
-                is_permanent: window.to_us >= report.time.end_us,
+                is_permanent: window.to_us >= report.time.end_us && !window.is_resolved_at_end,
                 ..of_window(partition, window)
             });
         }

@@ -96,6 +96,9 @@ pub struct Window {
     pub from_us: u64,
     /// The end of the period, exclusive.
     pub to_us: u64,
+    /// Whether a write ended the period at the same instant as the run ended. Omitted if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_resolved_at_end: bool,
     /// The producer that waited, if others could write meanwhile. Such a period is not part of `unwritable_us`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub producer: Option<String>,

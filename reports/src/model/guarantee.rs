@@ -189,3 +189,18 @@ impl fmt::Display for FailureMode {
         })
     }
 }
+
+/// A bug that a Kafka release is known to have.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownBug {
+    /// The release, such as `3.9`.
+    pub release: String,
+    /// The bug's id in the museum, with which `defects` enables it.
+    pub id: String,
+    /// Its issue, such as `KAFKA-16164`.
+    pub issue: String,
+    /// What it does.
+    pub effect: String,
+    /// Whether the simulated release has it without `defects`.
+    pub is_simulated: bool,
+}

@@ -101,7 +101,7 @@ pub use explanation::{CriticalEvent, CurvePoint, Effect, Experiment, Explanation
 pub use external::{ExternalClient, ExternalClients, ExternalGroup};
 pub use failover_summary::{FailoverSummary, RunFailovers, SeedFailovers};
 pub use fault::{Fault, Goal, UnfiredFault, UnfiredReason};
-pub use guarantee::{FailureMode, Guarantee, GuaranteeDetails, GuaranteeSubject};
+pub use guarantee::{FailureMode, Guarantee, GuaranteeDetails, GuaranteeSubject, KnownBug};
 pub use history::{AnomalyCount, HistoryAnomaly, HistoryReport, HistoryStep, Severity};
 pub use identity::{Checkpoint, Expected, Fingerprint, Phase, Reproduce, Scenario, TimeSpan, Tool};
 pub use ledger::{Ledger, ReaderTotals, RecordOutcome, RecordRange};

@@ -21,6 +21,9 @@ pub struct Report {
     pub tool: Tool,
     /// The scenario file, with the variant and overrides of this run.
     pub scenario: Scenario,
+    /// The Kafka releases that were simulated, such as `3.9`: those with which the clusters start, and of upgrades.
+    #[serde(default)]
+    pub kafka_releases: Vec<String>,
     /// The seed from which all randomness of the run derives.
     pub seed: Seed,
     /// The digest of the plan: the scenario with each of its random values fixed by the seed.
@@ -144,6 +147,7 @@ impl Report {
             tool,
             scenario,
             seed,
+            kafka_releases: Vec::new(),
             plan_digest: String::new(),
             verdict: Verdict::Inconclusive,
             reasons: Vec::new(),

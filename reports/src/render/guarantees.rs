@@ -10,6 +10,28 @@ pub fn guarantees(all: &[Guarantee], style: &Style) -> String {
     Vec::from_iter(by_subject(all).map(|own| section(all, own, style))).join("\n")
 }
 
+/// Renders the known bugs of each release, after an empty line.
+pub fn known_bugs(all: &[crate::model::KnownBug], style: &Style) -> String {
+    let mut out = String::new();
+    for own in all.chunk_by(|a, b| a.release == b.release) {
+        out +=
+            &format!("\n{}\n", style.paint(Tone::Strong, &format!("known bugs of Kafka {}", own[0].release)));
+        for bug in own {
+            let how = if bug.is_simulated {
+                "simulated".to_owned()
+            } else {
+                format!("to try it: defects = [{:?}]", bug.id)
+            };
+            out += &style.wrapped(
+                &format!("  {}: ", bug.issue),
+                Tone::Warning,
+                &format!("{} ({how})", bug.effect),
+            );
+        }
+    }
+    out
+}
+
 /// Renders the guarantees of one subject, with one `survives` line for each condition.
 fn section(all: &[Guarantee], own: &[Guarantee], style: &Style) -> String {
     let mut out = format!("{}\n", style.paint(Tone::Strong, &printable(&subject(&own[0]))));

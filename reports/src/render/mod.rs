@@ -75,7 +75,7 @@ pub use cluster_state::cluster_state;
 pub use confirmation::confirmation;
 pub use diff::diff;
 pub use explanation::{explanation_rest, explanation_start, headline};
-pub use guarantees::guarantees;
+pub use guarantees::{guarantees, known_bugs};
 pub use history::history;
 pub use junit::junit;
 pub use museum::museum;

@@ -91,7 +91,7 @@ fn unfired_remedy(fault: &UnfiredFault) -> &'static str {
         (UnfiredReason::NoEffect, _) => "inject the fault while there is traffic or data for it to affect",
         (UnfiredReason::Rejected, "migrate") => "roll back before the finalization begins",
         (UnfiredReason::Rejected, _) => {
-            "change the admin request or its time, or expect its error with `refused`"
+            "change the operation or its time; an error of Kafka can be expected with `refused`"
         }
         (UnfiredReason::Unfinished, "migrate") => {
             "heal the fault that blocks the migration, or reassign the replicas of a broker that never returns"

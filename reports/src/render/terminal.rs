@@ -107,6 +107,9 @@ fn head(report: &Report, note_lines: usize, style: &Style) -> String {
     let text = verdict.text(style.width);
     let first = shortened(&printable(text), style.width.saturating_sub(verdict.word.len() + 2));
     let mut facts = format!("   seed {}   {} simulated", report.seed, rounded_seconds(report.time.end_us));
+    if !report.kafka_releases.is_empty() {
+        facts.insert_str(0, &format!("   Kafka {}", printable(&report.kafka_releases.join("/"))));
+    }
     let name = scenario_key(&report.scenario.name, report.scenario.variant.as_deref());
     let acked = if clients.acked == clients.produced { "all".to_owned() } else { clients.acked.to_string() };
     let records = format!("   {}, {acked} acked", counted(clients.produced, "record"));

@@ -8,6 +8,7 @@ use super::migration::{MIGRATE, MIGRATION_PHASES, Migrate, ZNODE, ZnodeEdit};
 use super::mirror::{FAILOVER, SiteAction};
 use super::operation::{ELECT, MOVE_LEADER, REASSIGN};
 use super::tiered::{STORE_FAULT, StoreFault};
+use super::upgrade::{FINALIZE, FINALIZED_FEATURES, UPGRADE};
 use super::{ClockFault, DiskFault, Distribution, FaultType, MessageFilter, Micros, Operation, Ppm, Target};
 use crate::spec::{ADMIN, ALTER, KeySpec, Kind, TableSpec, action, not_yet, optional, required};
 use crate::table::table;
@@ -37,6 +38,9 @@ pub enum FaultAction {
         surge: bool,
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         await_ready: bool,
+        /// `upgrade = { to, target, gap, down }`: the Kafka release with which each node starts again.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        release: Option<String>,
     },
     /// `pause = "TARGET"` or `pause = { target, as }`: the process is suspended and keeps its memory (a GC
     /// pause).
@@ -249,6 +253,18 @@ pub(crate) const ACTIONS: &[KeySpec] = &[
         |walk, node| walk.value_or_table(node, "to", &MIGRATE).map(FaultAction::Migrate),
     ),
     action(
+        "upgrade",
+        Kind::Table(&UPGRADE.spec),
+        "Action: nodes restart with another Kafka release, one after another.",
+        |walk, node| walk.table(node, &UPGRADE),
+    ),
+    action(
+        "finalize",
+        Kind::WordOr(FINALIZED_FEATURES, &FINALIZE.spec),
+        "Action: an operator raises the feature levels after an upgrade: all, or only metadata.version.",
+        |walk, node| walk.operate(&node.or_table_with("features"), &FINALIZE),
+    ),
+    action(
         "lose_site",
         Kind::Text,
         "Action: a cluster and all clients at its site are gone for good.",
@@ -325,6 +341,7 @@ table! {
         surge = boolean() as Bool, "false", false;
         /// Whether `gap` begins only when a broker is back in all its ISRs, or a member has joined its group.
         await_ready = boolean() as Bool, "false", false;
+        with release = None;
     }
 }
 
@@ -443,6 +460,23 @@ pub(crate) static LINK: TableSpec = TableSpec {
 };
 
 impl FaultAction {
+    /// Returns the key that names the action in a file.
+    pub fn key(&self) -> &'static str {
+        match self {
+            FaultAction::RollingRestart { release: Some(_), .. } => "upgrade",
+            FaultAction::Operate { operation: Operation::Finalize { .. }, .. } => "finalize",
+            _ => self.fault_type().key(),
+        }
+    }
+
+    /// Returns the Kafka release that an `upgrade` installs.
+    pub fn new_release(&self) -> Option<&str> {
+        match self {
+            FaultAction::RollingRestart { release, .. } => release.as_deref(),
+            _ => None,
+        }
+    }
+
     /// Returns the type of the fault.
     pub fn fault_type(&self) -> FaultType {
         match self {

@@ -27,7 +27,9 @@ table! {
         brokers: Value<u32> = int_draw(1, NODES_MAX) as IntDraw, "3", Value::Fixed(3);
         /// The id of the first broker; the others have the following ids.
         first_broker_id: u32 = small_int(0, NODES_MAX) as Int, "0", 0;
-        /// Where the metadata is kept: in a KRaft quorum (Kafka 4.4), or in ZooKeeper (Kafka 3.9).
+        /// The Kafka release of all nodes, such as "3.9". It selects feature levels, defaults and behaviours.
+        release: Option<String> = release() as Release, "the newest, or 3.9 with ZooKeeper";
+        /// Where the metadata is kept: in a KRaft quorum, or in ZooKeeper.
         coordination: Coordination = one_of(COORDINATIONS) as Word(COORDINATIONS), "kraft", Coordination::Kraft;
         /// Number of ZooKeeper servers, with `coordination = "zookeeper"`.
         zookeepers: Option<Value<u32>> = int_draw(1, NODES_MAX) as IntDraw, "controllers, or 3";
@@ -46,7 +48,7 @@ table! {
         controller_racks: BTreeMap<String, Vec<u32>> = controller_racks() as Map, "{}", BTreeMap::new();
         /// Feature levels that the cluster is formatted with.
         /// As with `kafka-storage format --feature`.
-        features: BTreeMap<String, i16> = features() as Map, "Kafka's levels", BTreeMap::new();
+        features: BTreeMap<String, i16> = features() as Map, "those of the release", BTreeMap::new();
         /// Number of extra brokers, numbered last, that do not boot until a fault restarts them.
         standby: Value<u32> = int_draw(0, NODES_MAX) as IntDraw, "0", Value::Fixed(0);
         /// Number of extra dedicated controllers, numbered last, that start as observers.

@@ -23,6 +23,7 @@
 //! | `message.rs` | the messages that a fault applies to: `AlterPartition response` |
 //! | `operation.rs` | admin operations |
 //! | `migration.rs` | the migration from ZooKeeper to KRaft, and edits of znodes |
+//! | `upgrade.rs` | upgrades to another Kafka release, and their finalization |
 //! | `mirror.rs` | several clusters, MirrorMaker flows, failovers |
 //! | `chaos.rs` | random faults and their limits |
 //! | `restart.rs` | restart policies and liveness probes |
@@ -51,6 +52,7 @@ mod share;
 mod stream;
 mod target;
 mod tiered;
+mod upgrade;
 mod value;
 
 pub use action::{
@@ -89,6 +91,7 @@ pub use share::{OnPoison, ShareGroup, SharePoison};
 pub use stream::{ExceptionHandler, Field, PullQueries, Stream};
 pub use target::{PartitionIndex, PartitionRef, Target};
 pub use tiered::{CORRECTIONS, Correction, StoreCall, StoreFault, TieredStorage};
+pub use upgrade::FinalizedFeatures;
 pub use value::{Distribution, Micros, Milli, Ppm, Span, Value};
 
 /// The table declarations and keyword lists that the schema and other tables' readers use.

@@ -41,6 +41,8 @@ pub enum Operation {
     Unregister { target: Target },
     /// `admin = { update_feature = { name, level } }`: UpdateFeatures (KIP-584).
     UpdateFeature { name: String, level: i16 },
+    /// `finalize = { features, to }`: raises feature levels to those of a release, in one UpdateFeatures request.
+    Finalize { features: super::FinalizedFeatures, to: Option<String> },
     /// `admin = { quota = { client, producer_byte_rate, consumer_byte_rate } }`: AlterClientQuotas (KIP-546).
     /// Without a client it sets the default quota. `rates` uses Kafka's names, and 0 removes a quota.
     Quota { client: Option<String>, rates: BTreeMap<String, u64> },
@@ -222,6 +224,7 @@ impl Operation {
             | Operation::ResetOffsets { .. }
             | Operation::DeleteGroup { .. }
             | Operation::UpdateFeature { .. }
+            | Operation::Finalize { .. }
             | Operation::Quota { .. }
             | Operation::AddVoter { .. }
             | Operation::RemoveVoter { .. } => FaultType::Admin,
@@ -238,6 +241,15 @@ impl Operation {
             | Operation::AddVoter { target }
             | Operation::RemoveVoter { target } => Some(target),
             _ => None,
+        }
+    }
+
+    /// Returns whether this operation can turn on a feature other than `metadata.version`.
+    pub fn may_enable(&self, feature: &str) -> bool {
+        match self {
+            Operation::UpdateFeature { name, level } => name == feature && *level > 0,
+            Operation::Finalize { features, .. } => *features == super::FinalizedFeatures::All,
+            _ => false,
         }
     }
 

@@ -66,6 +66,8 @@ pub(crate) enum Need {
 /// The type of a key's value.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Kind {
+    /// The version of a Kafka release.
+    Release,
     Text,
     Texts,
     /// A list of lists of strings.

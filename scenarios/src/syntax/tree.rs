@@ -48,6 +48,15 @@ impl Table {
 }
 
 impl Node {
+    /// Returns this node if it is a table, and otherwise a table that has it as the value of `key`.
+    pub fn or_table_with(&self, key: &str) -> Node {
+        if let Val::Table(_) = self.value {
+            return self.clone();
+        }
+        let entry = Entry { key: key.to_owned(), key_span: self.span, node: self.clone() };
+        Node { span: self.span, value: Val::Table(Table { entries: vec![entry] }) }
+    }
+
     /// Returns the value's type for use in messages, such as "a string" or "a table".
     pub fn kind(&self) -> &'static str {
         match self.value {

@@ -13,9 +13,8 @@ fn refused_by_brokers(name: &str, value: &str) -> Option<&'static str> {
     const MIN_SEGMENT_BYTES: i64 = 1 << 20;
     let number: i64 = value.parse().ok()?;
     match name {
-        "segment.bytes" | "log.segment.bytes" if number < MIN_SEGMENT_BYTES => {
-            Some("Kafka's minimum is 1048576")
-        }
+        "segment.bytes" if number < MIN_SEGMENT_BYTES => Some("since 4.1, Kafka's minimum is 1048576"),
+        "log.segment.bytes" if number < MIN_SEGMENT_BYTES => Some("since 4.0, Kafka's minimum is 1048576"),
         "log.retention.ms" if number == 0 => Some("Kafka's minimum is 1, and -1 keeps records forever"),
         _ => None,
     }

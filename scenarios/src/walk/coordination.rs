@@ -55,14 +55,13 @@ fn refuse_with_zookeeper(walk: &mut Walk<'_>, what: &str, reason: &str, span: Sp
 fn check_configs(walk: &mut Walk<'_>, coordination: Coordination, has_migration: bool) {
     for (section, name, value, span) in std::mem::take(&mut walk.configs) {
         let is_of_node = matches!(section, Section::Broker | Section::Controller);
-        let mut missing = walk.language.missing_configs.iter();
-        let missing = missing.find(|(kind, own, _)| is_of_node && *kind == coordination && *own == name);
+        let missing = walk.language.lacks_config(coordination, &name).filter(|_| is_of_node);
         match (coordination, missing) {
-            (Coordination::Kraft, Some((.., reason))) => {
+            (Coordination::Kraft, Some(reason)) => {
                 walk.warn_ignored(section, &[(&name, span)], &format!("no effect with KRaft: {reason}"));
             }
             (Coordination::Zookeeper, Some(_)) if has_migration && !is_newer_than_migration(&name) => {}
-            (Coordination::Zookeeper, Some((.., reason))) => {
+            (Coordination::Zookeeper, Some(reason)) => {
                 refuse_with_zookeeper(walk, &format!("`{name}`"), reason, span);
             }
             (Coordination::Zookeeper, None) if name == "group.protocol" && value != "classic" => {
@@ -85,20 +84,28 @@ fn check_zookeeper_cluster(walk: &mut Walk<'_>, scenario: &Scenario, root: &Tabl
         refuse_with_zookeeper(walk, "`observers`", "there are no KRaft controllers", entry.key_span);
     }
     let Some(entry) = entry("features") else { return };
-    for (name, level) in &scenario.cluster.features {
-        let reason = match walk.language.zookeeper_features.iter().find(|(own, _)| own == name) {
-            Some((_, fixed)) if fixed == level => continue,
-            Some((_, fixed)) => format!("brokers behave as at level {fixed}"),
-            None => "only KRaft has this feature".to_owned(),
-        };
+    for (name, level) in scenario.cluster.features.iter().filter(|(_, level)| **level > 0) {
         let span = walk.config_span(Some(&entry.node), name).unwrap_or(entry.key_span);
-        refuse_with_zookeeper(walk, &format!("level {level} of `{name}`"), &reason, span);
+        refuse_with_zookeeper(
+            walk,
+            &format!("level {level} of `{name}`"),
+            "only KRaft has feature levels",
+            span,
+        );
     }
 }
 
 fn check_zookeeper_fault(walk: &mut Walk<'_>, fault: &Fault, has_migration: bool) {
+    if fault.action.new_release().is_some() {
+        let message = "`upgrade` is not simulated for a cluster that starts in ZooKeeper mode";
+        let finding = Diagnostic::error("scn::not_in_this_mode", message).at(fault.action_span, "");
+        return walk.report(
+            finding.help("rehearse it in a scenario with `coordination = \"kraft\"` and `release = \"3.9\"`"),
+        );
+    }
     let FaultAction::Operate { operation, .. } = &fault.action else { return };
     let (what, reason) = match operation {
+        Operation::Finalize { .. } => ("`finalize`", "no feature level can be changed"),
         Operation::Unregister { .. } => ("`unregister`", "a registration ends with its session"),
         Operation::UpdateFeature { .. } => ("`update_feature`", "no feature level can be changed"),
         Operation::AddVoter { .. } => ("`add_voter`", "there is no KRaft quorum"),

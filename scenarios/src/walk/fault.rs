@@ -8,7 +8,7 @@ use crate::model::{
 };
 use crate::names::actions;
 use crate::spec::{self, Need};
-use crate::syntax::tree::{Entry, Node, Table as Tree, Val};
+use crate::syntax::tree::{Entry, Node, Val};
 use crate::table::Table;
 
 /// Returns whether `key` is a fault action, including those that are not modelled yet.
@@ -47,6 +47,9 @@ impl Walk<'_> {
             )
         {
             let message = match action {
+                FaultAction::RollingRestart { release: Some(_), .. } => {
+                    "an upgrade ends with its last node, so it takes no `for`: roll it back with another `upgrade`".to_owned()
+                }
                 FaultAction::RollingRestart { .. } => {
                     "a rolling restart ends with its last node, so it takes no `for`".to_owned()
                 }
@@ -55,7 +58,7 @@ impl Walk<'_> {
                 }
 FaultAction::Site(SiteAction::Lose(_)) => "the loss of a site is permanent, so it takes no `for`: for an outage, crash its brokers".to_owned(),
                 FaultAction::Clock(_) => "a clock jump is permanent, so it takes no `for`".to_owned(),
-                action => format!("`{}` is instantaneous, so it takes no `for`", action.fault_type().key()),
+                action => format!("`{}` is instantaneous, so it takes no `for`", action.key()),
             };
             self.report(Diagnostic::error("scn::needless_for", message).at(entry.key_span, ""));
         }
@@ -205,7 +208,7 @@ FaultAction::Site(SiteAction::Lose(_)) => "the loss of a site is permanent, so i
         // An action that is not modelled yet has no reader. It was reported when the table was opened.
         let read = spec::FAULT.key(&entry.key)?.action?;
         let action = read(self, node)?;
-        assert_eq!(action.fault_type().key(), entry.key, "a fault action's name must equal its key");
+        assert_eq!(action.key(), entry.key, "a fault action's name must equal its key");
         Some((action, span))
     }
 
@@ -225,12 +228,7 @@ FaultAction::Site(SiteAction::Lose(_)) => "the loss of a site is permanent, so i
         key: &str,
         table: &'static Table<T>,
     ) -> Option<T> {
-        if let Val::Table(_) = node.value {
-            return self.table(node, table);
-        }
-        let entry = Entry { key: key.to_owned(), key_span: node.span, node: node.clone() };
-        let value = Val::Table(Tree { entries: vec![entry] });
-        self.table(&Node { span: node.span, value }, table)
+        self.table(&node.or_table_with(key), table)
     }
 
     pub(crate) fn disk_keys_fit(&mut self, fields: &Fields<'_>, mode: &Option<DiskMode>) {

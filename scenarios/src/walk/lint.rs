@@ -28,6 +28,7 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     }
     config_without_reader(walk, scenario, root);
     min_isr_in_brokers_files(walk, scenario, root);
+    elr_lowers_min_isr(walk, scenario);
     fetch_longer_than_lag(walk, scenario, root);
     internal_topic_rf_above_brokers(walk, scenario, root);
     control_differs_by_more_than_fix(walk, scenario);
@@ -43,7 +44,9 @@ const LINTS: &[&str] = &[
     "config_without_reader",
     "control_differs_by_more_than_fix",
     "crash_shorter_than_session",
+    "elr_lowers_min_isr",
     "fault_after_time_limit",
+    "ignored_by_release",
     "internal_topic_rf_above_brokers",
     "min_isr_above_rf",
     "min_isr_in_brokers_files",
@@ -209,15 +212,13 @@ fn recreated_by_clients(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault)
 }
 
 const MIN_ISR: &str = "min.insync.replicas";
+const ELR: &str = "eligible.leader.replicas.version";
 
 /// Returns whether `min.insync.replicas` in the brokers' static config is ignored. With eligible leader
 /// replicas enabled, the cluster has its own value, initialised from the controller's config (KIP-966).
-fn has_cluster_min_isr(scenario: &Scenario) -> bool {
-    let level = scenario.cluster.features.get("eligible.leader.replicas.version");
+fn has_cluster_min_isr(walk: &Walk<'_>, scenario: &Scenario) -> bool {
     let may_be_isolated = scenario.cluster.mode.literals().iter().any(|mode| **mode == Mode::Isolated);
-    may_be_isolated
-        && level.is_none_or(|level| *level > 0)
-        && scenario.cluster.coordination == Coordination::Kraft
+    may_be_isolated && walk.initial_level(scenario, ELR) > 0
 }
 
 /// Returns where the file sets a config for all brokers of a cluster.
@@ -228,11 +229,36 @@ fn broker_config_span(walk: &Walk<'_>, root: &Table, name: &str) -> Option<Span>
 
 fn min_isr_in_brokers_files(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     let place = broker_config_span(walk, root, MIN_ISR);
-    let Some(span) = place.filter(|_| has_cluster_min_isr(scenario)) else { return };
+    let Some(span) = place.filter(|_| has_cluster_min_isr(walk, scenario)) else { return };
     let message =
         "with isolated controllers, `min.insync.replicas` in the brokers' static config has no effect";
     let finding = Diagnostic::warning("scn::min_isr_in_brokers_files", message).at(span, "");
     walk.report(finding.help("set it on the topic, or for the whole cluster in [controller.config]"));
+}
+
+/// Warns if enabling eligible leader replicas replaces the brokers' `min.insync.replicas` with the lower value of
+/// dedicated controllers (KIP-966).
+fn elr_lowers_min_isr(walk: &mut Walk<'_>, scenario: &Scenario) {
+    let min_isr = |config: &crate::model::ConfigMap| {
+        config.get(MIN_ISR).and_then(|value| value.parse().ok()).unwrap_or(1)
+    };
+    let (of_brokers, of_controllers): (u32, u32) =
+        (min_isr(&scenario.broker_config), min_isr(&scenario.controller_config));
+    let may_be_isolated = scenario.cluster.mode.literals().iter().any(|mode| **mode == Mode::Isolated);
+    let fault = scenario.faults.iter().find(|fault| {
+        matches!(&fault.action, FaultAction::Operate { operation, refused: None } if operation.may_enable(ELR))
+    });
+    if let Some(fault) = fault
+        && may_be_isolated
+        && of_controllers < of_brokers
+        && walk.initial_level(scenario, ELR) == 0
+    {
+        let message = format!(
+            "enabling ELR lowers {MIN_ISR} from the brokers' {of_brokers} to the controllers' {of_controllers}"
+        );
+        let finding = Diagnostic::warning("scn::elr_lowers_min_isr", message).at(fault.action_span, "");
+        walk.report(finding.help("set it in [controller.config] too, or on each topic"));
+    }
 }
 
 /// Warns if the fetch wait exceeds the maximum lag, since an idle follower would then leave the ISR. Source:
@@ -248,7 +274,7 @@ fn fetch_longer_than_lag(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table)
 }
 
 fn min_isr(walk: &mut Walk<'_>, scenario: &Scenario, topic: &Topic) {
-    let of_brokers = scenario.broker_config.get(MIN_ISR).filter(|_| !has_cluster_min_isr(scenario));
+    let of_brokers = scenario.broker_config.get(MIN_ISR).filter(|_| !has_cluster_min_isr(walk, scenario));
     let set = topic.config.get(MIN_ISR).or(scenario.controller_config.get(MIN_ISR)).or(of_brokers);
     let min_isr: u32 = set.and_then(|text| text.parse().ok()).unwrap_or(1);
     let span = walk.first_line(topic.span);

@@ -15,6 +15,7 @@
 //! | `config.rs` | tables of Kafka configs |
 //! | `cluster.rs` | cluster and topics |
 //! | `coordination.rs` | nothing: it refuses what KRaft or ZooKeeper mode lacks |
+//! | `release.rs` | Kafka releases; it also reports what they lack |
 //! | `client.rs` | producers, consumers, groups |
 //! | `librdkafka.rs` | the configs of librdkafka clients |
 //! | `deployment.rs` | groups of several tables, and rolling updates |
@@ -55,6 +56,7 @@ mod network;
 mod operation;
 mod params;
 mod phase;
+mod release;
 mod root;
 mod share;
 pub(crate) mod sites;

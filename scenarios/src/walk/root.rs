@@ -131,6 +131,7 @@ fn one_cluster(
     };
     length::fit(&mut scenario, fields.node("time_limit").and_then(|node| walk.duration(node)));
     names::check(walk, &scenario, table);
+    super::release::check(walk, &scenario, table);
     coordination::check(walk, &scenario, table);
     walk.check_time_limit(&scenario);
     walk.check_heartbeat_interval(&scenario, table);

@@ -105,10 +105,6 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
                 "give the quota a `client` that is no member, or remove it",
             );
         }
-        if scenario.cluster.features.get("share.version") == Some(&0) {
-            let message = "share.version=0 turns share groups off".to_owned();
-            report("scn::config_conflict", message, "remove it from the features in [cluster]");
-        }
         if scenario.group_ids().any(|other| other == id) {
             let message = format!("group `{id}` is already used by another kind of group");
             report("scn::duplicate_id", message, "give the share group an `id` of its own");

@@ -1,6 +1,6 @@
 //! Plans what applications do besides sending and polling: transactions, exits, poison records and late starts.
 
-use broker::metadata::find_feature;
+use broker::metadata::TRANSACTION_VERSION;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::{
     Distribution, FaultAction, Group, Micros, Poison, Processing, Producer, RollingMode, Scenario, SlowRecord,
@@ -40,15 +40,9 @@ impl PlannedTransactions {
 
     /// Plans the transactions of a producer. librdkafka does not implement KIP-890.
     pub(super) fn of(table: &Producer, scenario: &Scenario) -> Self {
-        const FEATURE: &str = "transaction.version";
-        let level = scenario
-            .cluster
-            .features
-            .get(FEATURE)
-            .copied()
-            .or(find_feature(FEATURE).map(|feature| feature.initial));
+        let level = super::release::initial_level(scenario, TRANSACTION_VERSION);
         PlannedTransactions {
-            version: level.filter(|_| table.client.is_java()).unwrap_or(0),
+            version: if table.client.is_java() { level } else { 0 },
             commit_interval_us: table
                 .commit_interval
                 .0

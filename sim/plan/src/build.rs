@@ -169,6 +169,7 @@ impl Plan {
             observers,
             external_hosts: applications.iter().map(|one| one.host).collect(),
             served: None,
+            release: super::initial_release(scenario),
             features: scenario.cluster.features.clone(),
             producers,
             consumers,
@@ -196,6 +197,7 @@ impl Plan {
             event_budget: scenario.event_budget.unwrap_or(Plan::EVENT_BUDGET),
             settle_within_us: settle_within(scenario).saturating_add(clients_lag_us),
         };
+        plan.set_release(plan.release);
         plan.settle_within_us = plan.settle_within_us.saturating_add(plan.long_session_us());
         let long_waits_us = plan.long_session_us().saturating_add(plan.longest_backoffs_us());
         // The run waits for two polls, again if they return new records, and then for the settle timeout.
@@ -322,7 +324,7 @@ fn nodes(scenario: &Scenario, seed: Seed) -> Result<Nodes, PlanError> {
     for k in dedicated {
         hosts.push(controller_host(k, super::tiered::controller_config(scenario))?);
     }
-    if scenario.cluster.features.get(ELIGIBLE_LEADER_REPLICAS).is_none_or(|level| *level > 0) {
+    if super::release::initial_level(scenario, ELIGIBLE_LEADER_REPLICAS) > 0 {
         apply_cluster_min_isr(&mut hosts)?;
     }
     let count = hosts.len() as u32;

@@ -33,11 +33,8 @@ pub struct NoSpareHost(String);
 impl Plan {
     /// Adds hosts for external clients and an operator, counts fault times from the end of the start phase, and
     /// removes the end of the run: the settle phase is dropped, and the last phase lasts until the run is
-    /// stopped. With KRaft, share groups are enabled as in Kafka, unless the scenario sets their level.
+    /// stopped.
     pub fn with_external_clients(mut self) -> Plan {
-        if !self.is_zookeeper_mode() {
-            self.enable_share_groups();
-        }
         self.add_operator();
         let outside = push_client(&mut self.hosts, "outside".to_owned());
         let spare =

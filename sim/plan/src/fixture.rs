@@ -27,6 +27,7 @@ pub fn scenario() -> Scenario {
             machine: scenarios::model::MachineProfile::Instant,
             brokers: Value::Fixed(3),
             first_broker_id: 0,
+            release: None,
             coordination: Coordination::Kraft,
             zookeepers: None,
             controllers: None,

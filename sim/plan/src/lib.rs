@@ -19,6 +19,7 @@
 //! |---|---|
 //! | `hosts.rs` | host ids and kinds: brokers, controllers, ZooKeeper servers, clients; [`MetadataQuorum`] |
 //! | `zookeeper.rs` | the hosts of a cluster in ZooKeeper mode, and of its migration |
+//! | `release.rs` | the Kafka releases and feature levels |
 //! | `model.rs` | [`Plan`] and its parts, lookups, digest |
 //! | `fault.rs` | [`PlannedFault`]: one scripted or random fault |
 //! | `fault_size.rs` | [`Plan::max_delay_of`]: the faults that are too small to cause a timeout |
@@ -74,6 +75,7 @@ mod initial_offsets;
 mod misconfiguration;
 mod model;
 mod own_code;
+mod release;
 mod replication_keys;
 mod sample;
 pub mod seed;
@@ -101,6 +103,7 @@ pub use model::{
     PlannedPhase, PlannedProducer, PlannedTopic, PlannedTransform, SlowPoll,
 };
 pub use own_code::PlannedApplication;
+pub use release::initial_release;
 pub use replication_keys::ReplicationKeys;
 pub use sample::{below, pareto_quantiles, sample, usual_range};
 pub use share::{PlannedShareGroup, PlannedShareMember, ShareWork};

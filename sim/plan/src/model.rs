@@ -19,6 +19,7 @@ use crate::seed::Seed;
 
 /// The complete description of a run. Equal plans give identical runs.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct Plan {
     /// The seed of every random stream.
     pub seed: Seed,
@@ -87,7 +88,9 @@ pub struct Plan {
     /// The hosts of the clients of `serve`; `None` in a simulation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub served: Option<super::ServedHosts>,
-    /// Feature levels that the cluster is formatted with; unlisted features have Kafka's defaults.
+    /// The Kafka release with which the nodes start. Change it with [`Plan::set_release`].
+    pub release: broker::release::Release,
+    /// Feature levels that the cluster is formatted with; unlisted features have the release's defaults.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub features: BTreeMap<String, i16>,
     /// The producers.
@@ -404,12 +407,6 @@ impl Plan {
     /// Returns the `cluster.id`.
     pub fn cluster_id(&self) -> String {
         format!("kafkasim-{}", self.seed)
-    }
-
-    /// Returns the level of a feature at cluster start.
-    pub fn initial_level(&self, feature: &str) -> i16 {
-        let initial = || broker::metadata::find_feature(feature).map_or(0, |feature| feature.initial);
-        self.features.get(feature).copied().unwrap_or_else(initial)
     }
 
     /// Returns every host with its id.

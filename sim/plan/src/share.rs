@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use broker::config::{ConfigDef, check_configs};
 use broker::group::OFFSETS_TOPIC;
-use broker::metadata::{SHARE_VERSION, find_feature};
 use broker::share::SHARE_STATE_TOPIC;
 use broker::time::Duration;
 use scenarios::model::{ConfigMap, Distribution, Micros, OnPoison, Ppm, Scenario, ShareGroup};
@@ -151,17 +150,9 @@ impl Plan {
         configured.map(|(id, group)| (id.clone(), group.config.clone())).collect()
     }
 
-    /// Sets `share.version` to its highest level, as in a new Kafka cluster, unless the scenario sets it.
-    pub(super) fn enable_share_groups(&mut self) {
-        if let Some(feature) = find_feature(SHARE_VERSION) {
-            self.features.entry(feature.name.to_owned()).or_insert(feature.supported.max);
-        }
-    }
-
     /// Adds the share groups of a scenario, and the time that they may need to recover.
     pub(super) fn add_share_groups(&mut self, scenario: &Scenario) -> Result<(), PlanError> {
         for table in &scenario.share_groups {
-            self.enable_share_groups();
             table.topics.iter().try_for_each(|topic| known_topic(scenario, &table.id, topic))?;
             let (of_group, own): (ConfigMap, ConfigMap) =
                 table.config.clone().into_iter().partition(|(name, _)| ShareGroup::is_group_config(name));

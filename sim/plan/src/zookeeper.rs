@@ -1,8 +1,7 @@
 //! The hosts of a cluster in ZooKeeper mode, and the lookups that depend on the mode.
 
-use broker::release::Release;
 use broker::time::Duration;
-use scenarios::model::{ConfigMap, Mode, Scenario, Target};
+use scenarios::model::{Mode, Scenario, Target};
 
 use super::build::{Nodes, broker_host, controller_host};
 use super::sample::sample_value;
@@ -17,9 +16,7 @@ pub const ZOOKEEPER_TICK: Duration = Duration::from_secs(2);
 /// the controller, and the KRaft controllers must keep its defaults, so all have the configs of both roles.
 pub(super) fn nodes(scenario: &Scenario, brokers: u32, servers: u32, seed: Seed) -> Result<Nodes, PlanError> {
     let standby = sample_value(&scenario.cluster.standby, &mut seed.stream("plan/cluster/standby"));
-    let defaults = Release::ZooKeeper.broker_defaults().iter();
-    let mut config: ConfigMap = defaults.map(|(name, value)| (name.to_string(), value.to_string())).collect();
-    config.extend(scenario.broker_config.clone());
+    let mut config = scenario.broker_config.clone();
     config.extend(scenario.controller_config.clone());
     let hosts = (0..brokers + standby).map(|index| broker_host(scenario, index, false, config.clone()));
     let mut hosts = hosts.collect::<Result<Vec<_>, _>>()?;
@@ -43,11 +40,9 @@ pub(super) fn nodes(scenario: &Scenario, brokers: u32, servers: u32, seed: Seed)
 }
 
 impl Plan {
-    /// Applies the feature levels of ZooKeeper mode. Unless the controllers are `isolated`, also puts each
+    /// Unless the controllers are `isolated`, puts each
     /// server or controller without a rack into that of the broker with its number, as if it were combined.
     pub(super) fn complete_zookeeper_mode(&mut self, scenario: &Scenario) {
-        let features = Release::ZooKeeper.fixed_features().iter();
-        self.features = features.map(|(name, level)| (name.to_string(), *level)).collect();
         if sample_value(&scenario.cluster.mode, &mut self.seed.stream("plan/cluster/mode")) == Mode::Isolated
         {
             return;

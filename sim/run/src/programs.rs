@@ -40,6 +40,10 @@ impl Program for NodeProgram {
     fn set_mode(&mut self, mode: NodeMode) {
         self.mode = mode;
     }
+
+    fn set_release(&mut self, release: broker::release::Release) {
+        self.config.broker = self.config.broker.in_release(release);
+    }
 }
 
 impl Machine for NodeMachine {
@@ -106,7 +110,7 @@ pub fn node_program(
     // A served node takes real time to read its logs.
     let data = (advertised.is_none() || !plan.data.is_default()).then_some(data);
     // The quorum of a migration is static (KIP-853 needs a quorum that was formatted for it).
-    let static_quorum = (is_controller && plan.migrates()).then(|| (KRAFT_VERSION.name.to_owned(), 0));
+    let static_quorum = (is_controller && plan.migrates()).then(|| (KRAFT_VERSION.to_owned(), 0));
     Ok(Box::new(NodeProgram {
         mode: if plan.is_zookeeper_mode() { NodeMode::ZooKeeper } else { NodeMode::KRaft },
         config: NodeConfig {

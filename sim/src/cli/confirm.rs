@@ -68,6 +68,7 @@ pub fn confirm(args: &ConfirmArgs, screen: &Screen) -> Result<Exit, Failure> {
         (Some(kafka), _) => run_real(args, kafka, &plan, interrupted)?,
         (None, path) => read(path.as_ref().expect("one of the two options is required"))?,
     };
+    require_release(&plan, &real.kafka)?;
     let simulations = Simulations::new(&plan, &source, &real).ok_or_else(|| {
         let message = format!(
             "the recorded run is of {}; pass that scenario with the same topics, or use --kafka",
@@ -92,6 +93,19 @@ pub fn confirm(args: &ConfirmArgs, screen: &Screen) -> Result<Exit, Failure> {
     }))
 }
 
+/// Fails unless the real cluster's version belongs to the scenario's release.
+fn require_release(plan: &Plan, version: &str) -> Result<(), Failure> {
+    let remedy = match version.parse::<broker::release::Release>() {
+        Ok(release) if release == plan.release => return Ok(()),
+        Ok(release) => format!("add --set cluster.release={release}"),
+        Err(unknown) => unknown.to_string(),
+    };
+    Err(Failure::new(
+        Exit::Usage,
+        format!("expected the scenario's Kafka {}, found {version}; {remedy}", plan.release),
+    ))
+}
+
 fn require_support(plan: &Plan, has_namespaces: bool) -> Result<(), Failure> {
     let parts = unsupported(plan, has_namespaces);
     if parts.is_empty() {
@@ -110,6 +124,7 @@ fn run_real(
     interrupted: &AtomicBool,
 ) -> Result<RealRun, Failure> {
     let kafka = Distribution::find(kafka)?;
+    require_release(plan, &kafka.version)?;
     let has_namespaces = !args.loopback && enter_namespace();
     require_support(plan, has_namespaces)?;
     let out = args.out.join(crate::run::run_key(plan));

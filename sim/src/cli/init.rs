@@ -60,6 +60,9 @@ pub struct InitArgs {
     /// Number of brokers, if there is not one file per broker.
     #[arg(long, value_name = "N", conflicts_with = "bootstrap", value_parser = clap::value_parser!(u16).range(1..=1000))]
     brokers: Option<u16>,
+    /// The Kafka release of a cluster with KRaft, such as 3.9, in place of the one that the inputs name.
+    #[arg(long, value_name = "VERSION")]
+    release: Option<broker::release::Release>,
     /// Write the scenario to this file.
     #[arg(short, long, value_name = "FILE", default_value = "my-cluster.toml")]
     out: PathBuf,
@@ -147,6 +150,7 @@ fn description(args: &InitArgs) -> Result<ClusterDescription, Failure> {
             ));
         }
     }
+    description.request_release(args.release);
     description.complete(&args.topic);
     Ok(description)
 }

@@ -1,6 +1,6 @@
 //! `kafkasim promises`: prints the guarantees of a configuration without running it.
 
-use broker::collections::btree_map;
+use broker::collections::VecSet;
 use clap::Args;
 
 use super::args::{Format, Selection};
@@ -9,7 +9,7 @@ use super::{Exit, Failure, select};
 
 const HELP: &str = "\
 Derives the guarantees of each topic and consumer group from the configuration. For a fault that puts \
-records at risk, it names the setting responsible.
+records at risk, it names the setting responsible. It also lists the known bugs of the cluster's release.
 
 Examples:
   kafkasim promises scenarios/quickstart.toml
@@ -31,11 +31,17 @@ pub struct PromisesArgs {
 pub fn promises(args: &PromisesArgs, screen: &Screen) -> Result<Exit, Failure> {
     let (origin, seed) = args.selection.choice()?.load()?;
     screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
-    let promises = crate::promises::promises(&select::plan(&origin, seed)?);
-    match args.format {
-        Format::Json => {
-            screen.print(&reports::json::to_canonical_json(&btree_map([("guarantees", promises)])))
+    let plan = select::plan(&origin, seed)?;
+    let guarantees = crate::promises::promises(&plan);
+    let releases = VecSet::from_iter(plan.clusters().flat_map(|cluster| cluster.releases()));
+    let known_bugs = Vec::from_iter(releases.into_iter().flat_map(crate::promises::known_bugs));
+    screen.print(&match args.format {
+        Format::Json => reports::json::to_canonical_json(
+            &serde_json::json!({ "guarantees": guarantees, "known_bugs": known_bugs }),
+        ),
+        Format::Human => {
+            reports::render::guarantees(&guarantees, &screen.style)
+                + &reports::render::known_bugs(&known_bugs, &screen.style)
         }
-        Format::Human => screen.print(&reports::render::guarantees(&promises, &screen.style)),
-    }
+    })
 }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use broker::release::{Behaviour, Release};
 use scenarios::catalogue::Effect;
 
 use super::command::{self, GROUPS};
@@ -19,6 +20,7 @@ fn the_reference_pages_are_current() {
         ("causes", causes()),
         ("configs", configs()),
         ("differences", differences()),
+        ("releases", releases()),
         ("client-errors", client_errors()),
         ("sql-functions", sql_functions()),
     ] {
@@ -212,7 +214,7 @@ fn configs() -> String {
 const DIFFERENCES: &str = "\
 # Differences from Kafka
 
-The known ways in which kafkasim behaves differently from Apache Kafka 4.4.0, or 3.9.2 in ZooKeeper mode, and from its clients.
+The known ways in which kafkasim behaves differently from the [releases](releases.md) of Apache Kafka that it simulates, and from its clients.
 `kafkasim list differences` prints the same list. See also [what is not modelled](../../README.md#what-is-modelled) and
 [how clients react to errors](client-errors.md#differences).
 ";
@@ -228,12 +230,43 @@ fn differences() -> String {
         (false, "Harmless differences", "change only responses, names, file formats or arbitrary choices"),
     ] {
         let mut rows = Vec::new();
-        for one in differences::all().into_iter().filter(|one| one.affects_results == affects_results) {
-            rows.push([format!("[{}](../../{})", one.subject, one.path), one.difference]);
+        for entry in differences::all().into_iter().filter(|entry| entry.affects_results == affects_results) {
+            rows.push([format!("[{}](../../{})", entry.subject, entry.path), entry.difference]);
         }
         page += &format!("\n## {title}\n\nThese {} {meaning}.\n\n", rows.len());
         page += &table(["subject", "difference"], rows);
     }
+    page
+}
+
+const RELEASES: &str = "\
+# Releases
+
+The values of `[cluster] release`. See [Rehearse an upgrade](../guides/upgrade.md). The levels are those of a new cluster; `kraft.version`
+is 0 for a static quorum. [facts.tsv](../../broker/src/release/facts.tsv) also has the API versions and the defaults of all configs.
+";
+
+fn releases() -> String {
+    let row = |title: &str, cell: &dyn Fn(Release) -> String| {
+        format!("| {title} | {} |\n", Vec::from_iter(Release::all().map(cell)).join(" | "))
+    };
+    let mut page = format!("{RELEASES}\n{}", row("release", &|release| release.to_string()));
+    page += &row("---", &|_| "---".to_owned());
+    page += &row("simulated as", &|release| release.measured().to_owned());
+    for feature in Release::LATEST.features() {
+        page += &row(&code(feature), &|release| release.default_level(feature).to_string());
+    }
+    let mut behaviour = |title, has: fn(Behaviour) -> bool| {
+        page += &row(title, &|release| if has(release.behaviour()) { "yes" } else { "no" }.to_owned());
+    };
+    behaviour("controllers use pre-vote", |own| own.has_pre_vote);
+    behaviour("`unclean.leader.election.enable` has an effect", |own| own.elects_uncleanly);
+    behaviour("a restarted broker waits for its old session after a clean stop", |own| {
+        own.session_outlasts_fencing
+    });
+    behaviour("a reassignment waits for all target replicas", |own| own.reassignment_awaits_all_replicas);
+    behaviour("a static quorum can be made dynamic", |own| own.upgrades_static_quorum);
+    behaviour("ZooKeeper mode is simulated", |own| own.has_zookeeper_mode);
     page
 }
 

@@ -62,7 +62,7 @@ impl MetadataReader {
         match &state.error {
             None => Ok(std::mem::take(&mut state.events)),
             Some(error) => Err(ConfirmError::Environment(format!(
-                "failed to read the metadata log: {error}; use Kafka 4.4"
+                "failed to read the metadata log: {error}; its release is not supported"
             ))),
         }
     }

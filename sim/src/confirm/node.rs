@@ -218,7 +218,7 @@ pub(super) fn write(path: &Path, text: &str) -> Result<(), ConfirmError> {
 }
 
 fn is_quorum_dynamic(plan: &Plan) -> bool {
-    plan.features.get(KRAFT_VERSION.name).copied().unwrap_or(KRAFT_VERSION.initial) > 0
+    plan.initial_level(KRAFT_VERSION) > 0
 }
 
 /// Returns a list with an entry for each voter, which is made from its node id and its endpoint.
@@ -230,7 +230,7 @@ fn list_voters(plan: &Plan, entry: impl Fn(i32, String) -> String) -> String {
 }
 
 fn format_options(plan: &Plan, is_initial_voter: bool) -> Vec<String> {
-    let features = plan.features.iter().filter(|(name, _)| *name != KRAFT_VERSION.name);
+    let features = plan.features.iter().filter(|(name, _)| *name != KRAFT_VERSION);
     let mut options = Vec::from_iter(features.map(|(name, level)| format!("--feature={name}={level}")));
     if is_quorum_dynamic(plan) && is_initial_voter {
         let directory = |id| BASE64_URL_SAFE_NO_PAD.encode(format!("voter-{id:010}"));

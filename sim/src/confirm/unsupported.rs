@@ -50,7 +50,7 @@ pub fn unsupported(plan: &Plan, has_namespaces: bool) -> Vec<String> {
     }
     for fault in plan.faults.iter().filter(|fault| !fault.is_chaos) {
         if let Some(why) = of_trigger(fault).or(of_action(&fault.action, has_namespaces)) {
-            found.push(format!("fault {} ({}): {why}", fault.id, fault.action.fault_type().key()));
+            found.push(format!("fault {} ({}): {why}", fault.id, fault.action.key()));
         }
     }
     for phase in plan.phases.iter().filter(|phase| phase.kind == PhaseKind::Run) {
@@ -83,7 +83,8 @@ fn of_action(action: &FaultAction, has_namespaces: bool) -> Option<&'static str>
         FaultAction::Partition { one_way: Some(_), .. } => {
             Some("a real TCP connection needs both directions: leave out one_way")
         }
-        FaultAction::Partition { links: Links::New | Links::Zookeeper, .. }
+        FaultAction::RollingRestart { release: Some(_), .. }
+        | FaultAction::Partition { links: Links::New | Links::Zookeeper, .. }
         | FaultAction::Operate { operation: Operation::MoveLog { .. }, .. } => Some(SIMULATED),
         FaultAction::Partition { .. } if !has_namespaces => Some(
             "it needs network namespaces: install iproute2, allow `unshare --user --net` or run as root, and omit --loopback",

@@ -277,6 +277,10 @@ impl Control for RealWorld {
     fn in_flight_messages(&self) -> Vec<InFlightMessage> {
         Vec::new()
     }
+    fn install(&mut self, _: HostId, _: broker::release::Release) {
+        unreachable!("`upgrade` is refused before the run")
+    }
+
     fn configure(&mut self, _: HostId, _: NodeMode) {
         self.refuse(())
     }

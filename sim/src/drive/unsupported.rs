@@ -83,6 +83,9 @@ fn unsupported_reason(fault: &PlannedFault) -> Option<&'static str> {
         (_, FaultAction::Migrate(_) | FaultAction::Znode(_)) => {
             Some("a migration to KRaft and edits of znodes need a simulated cluster: leave it out")
         }
+        (_, action) if action.new_release().is_some() => {
+            Some("an upgrade needs a simulated cluster: leave it out")
+        }
         (PlannedTrigger::On { .. }, _) => {
             Some("kafkasim cannot observe events inside a real broker: use `at` or `when` instead of `on`")
         }

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use broker::collections::{sort_by, sort_by_key};
 use broker::config::split_list;
 use broker::io::Address;
-use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION};
+use broker::metadata::METADATA_VERSION;
+use broker::release::Release;
 use broker::wire::messages::metadata_response::MetadataResponseTopic;
 use broker::wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use broker::wire::messages::{
@@ -81,12 +82,19 @@ pub fn from_cluster(
 }
 
 fn features(description: &mut ClusterDescription, remote: &mut ClusterClient) -> Result<(), RemoteError> {
+    let response = remote.api_versions()?;
+    let newest = response.supported_features.iter().find(|feature| feature.name.as_str() == METADATA_VERSION);
+    let fits = |release: &Release| {
+        Some(release.default_level(METADATA_VERSION)) <= newest.map(|feature| feature.max_version)
+    };
+    let release = Release::all().rfind(fits).or(Release::all().next()).unwrap_or_default();
+    description.hints.release.version = Some(release.into());
     let levels = remote.features()?;
-    let counts =
-        |name: &str| [ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, "transaction.version"].contains(&name);
-    for (name, known) in LANGUAGE.features.iter().filter(|(name, _)| counts(name)) {
-        match levels.get(*name).copied().unwrap_or(0) {
-            level if known.contains(&level) => _ = description.features.insert((*name).to_owned(), level),
+    for name in release.features() {
+        match levels.get(name).copied().unwrap_or(0) {
+            level if release.supported_levels(name).contains(level) => {
+                _ = description.features.insert(name.to_owned(), level)
+            }
             _ => description.skip("not simulated", name),
         }
     }

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::config::BrokerConfig;
-use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
-use broker::release::Release;
+use broker::release::{Coordination, Release};
 use scenarios::catalogue::{ConfigKind, ConfigRole, Effect, Section};
 use scenarios::model::ConfigMap;
 
@@ -12,7 +11,7 @@ use super::FileError;
 use super::application::Application;
 use super::formats::yaml;
 use super::mirrors::Flow;
-use super::nodes::{Hints, OLD_VERSION};
+use super::nodes::Hints;
 use crate::client::{ConsumerConfig, ProducerConfig};
 use crate::language::LANGUAGE;
 
@@ -39,6 +38,8 @@ pub struct ClusterDescription {
     pub(super) controller: ConfigMap,
     /// The numbers of the dedicated controllers or ZooKeeper servers in each rack.
     pub(super) controller_racks: BTreeMap<String, Vec<usize>>,
+    /// The release. It is decided by [`ClusterDescription::complete`].
+    pub(super) release: Release,
     pub(super) features: BTreeMap<String, i16>,
     /// The topics. The generated variants target the first.
     pub(super) topics: Vec<Topic>,
@@ -100,6 +101,11 @@ impl ClusterDescription {
         !self.brokers.is_empty()
     }
 
+    /// Sets the release, in place of any that the inputs name.
+    pub fn request_release(&mut self, release: Option<Release>) {
+        self.hints.release.requested = release;
+    }
+
     /// Returns one message for each assumption and for each reason why something was not imported.
     pub fn remarks(&self) -> Vec<String> {
         let skipped = self.skipped.iter().map(|(why, names)| {
@@ -120,9 +126,12 @@ impl ClusterDescription {
         self.complete_topics(topics);
         if self.uses_zookeeper {
             self.complete_zookeeper_mode();
-        } else if !self.is_combined() {
-            self.assume_controller_configs();
-            self.separate_roles();
+        } else {
+            self.complete_release();
+            if !self.is_combined() {
+                self.assume_controller_configs();
+                self.separate_roles();
+            }
         }
         self.drop_configs_of_other_mode();
         self.complete_racks();
@@ -150,7 +159,7 @@ impl ClusterDescription {
 
     /// Drops what only KRaft has: controllers, features and the newer group protocols.
     fn complete_zookeeper_mode(&mut self) {
-        self.notes.retain(|note| note != OLD_VERSION);
+        self.release = Release::of_zookeeper_mode();
         self.note("the brokers use ZooKeeper, and are assumed to behave as in Kafka 3.9");
         if self.hints.controllers == 0 {
             self.hints.controllers = 3;
@@ -169,13 +178,13 @@ impl ClusterDescription {
     }
 
     fn drop_configs_of_other_mode(&mut self) {
-        let (release, why) = match self.uses_zookeeper {
-            true => (Release::ZooKeeper, "without effect in ZooKeeper mode"),
-            false => (Release::KRaft, "without effect with KRaft"),
+        let (coordination, why) = match self.uses_zookeeper {
+            true => (Coordination::ZooKeeper, "without effect in ZooKeeper mode"),
+            false => (Coordination::KRaft, "without effect with KRaft"),
         };
         let configs =
             self.brokers.values_mut().map(|broker| &mut broker.config).chain([&mut self.controller]);
-        let lacking = |name: &String, _: &mut String| release.lacks_config(name).is_some();
+        let lacking = |name: &String, _: &mut String| coordination.lacks_config(name).is_some();
         for (name, _) in Vec::from_iter(configs.flat_map(|config| config.extract_if(.., lacking))) {
             self.skip(why, &name);
         }
@@ -316,10 +325,6 @@ impl ClusterDescription {
                 self.controller.entry(name.clone()).or_insert_with(|| value.clone());
             }
         }
-    }
-
-    fn has_eligible_leaders(&self) -> bool {
-        self.features.get(ELIGIBLE_LEADER_REPLICAS) != Some(&0)
     }
 
     /// Drops the configs that each role ignores. With eligible leader replicas, the controller's

@@ -8,6 +8,7 @@
 //! | `formats/` | a reader for each format |
 //! | `nodes.rs`, `topics.rs` | add nodes and topics, and assume what the files leave open |
 //! | `assumptions.rs` | the configs of brokers that no file describes |
+//! | `release.rs` | finds the Kafka release, and assumes feature levels |
 //! | `racks.rs` | places brokers and controllers in racks |
 //! | `application.rs` | adds the topics and producers that a SQL script reads from |
 //! | `mirrors.rs` | adds the topic, the group and the variants for MirrorMaker's flows |
@@ -31,6 +32,7 @@ mod formats;
 mod mirrors;
 mod nodes;
 mod racks;
+mod release;
 mod topics;
 mod variants;
 mod write;

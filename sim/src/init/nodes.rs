@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::config::split_list;
-use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use broker::metadata::KRAFT_VERSION;
 use scenarios::catalogue::Section;
 use scenarios::model::ConfigMap;
 
@@ -17,9 +17,6 @@ pub const SINGLE_REPLICA: [(&str, &str); 3] = [
     ("transaction.state.log.min.isr", "1"),
 ];
 
-/// The note for a KRaft cluster whose version has no eligible leader replicas.
-pub const OLD_VERSION: &str = "the version is before Kafka 4.1: eligible leader replicas are off, and the rest is assumed to behave as in 4.4";
-
 /// What the files reveal about nodes that have no file.
 #[derive(Debug, Default)]
 pub struct Hints {
@@ -32,6 +29,7 @@ pub struct Hints {
     /// Whether the files describe a deployment with all its brokers.
     pub has_all_brokers: bool,
     pub has_controller_file: bool,
+    pub release: super::release::ReleaseHints,
     /// Whether the controllers have the brokers' configs: with ZooKeeper, or in a managed service.
     pub has_shared_config: bool,
     /// The racks that the files of controllers name, by node id.
@@ -87,6 +85,12 @@ pub fn mark_ephemeral(description: &mut ClusterDescription, id: i32) {
 /// Adds a broker, a controller or a node with both roles, and returns its id.
 pub fn add_node(description: &mut ClusterDescription, mut settings: ConfigMap) -> Result<i32, FileError> {
     let names_zookeeper = settings.keys().any(|name| name.starts_with("zookeeper."));
+    description.hints.release.read_configs(&settings);
+    for (name, level) in [("controller.quorum.bootstrap.servers", 1), ("controller.quorum.voters", 0)] {
+        if settings.get(name).is_some_and(|value| !value.is_empty()) {
+            description.features.insert(KRAFT_VERSION.into(), level);
+        }
+    }
     let mut take = |name| settings.remove(name).filter(|value| !value.is_empty());
     let roles = take("process.roles");
     let id = take("node.id").or(take("broker.id")).and_then(|id| id.parse().ok()).filter(|id| *id >= 0);
@@ -107,7 +111,9 @@ pub fn add_node(description: &mut ClusterDescription, mut settings: ConfigMap) -
         .or(zookeeper)
         .map_or(0, |servers| split_list(&servers).count());
     description.hints.controllers = description.hints.controllers.max(servers);
-    if take("inter.broker.protocol.version").is_some_and(|version| !version.starts_with("3.9")) {
+    if take("inter.broker.protocol.version").is_some_and(|version| !version.starts_with("3.9"))
+        && description.uses_zookeeper
+    {
         description.note("inter.broker.protocol.version is assumed to be 3.9: raise it to that before a migration to KRaft");
     }
     let rack = take("broker.rack");
@@ -151,19 +157,6 @@ fn free_id(description: &ClusterDescription, is_broker: bool) -> i32 {
         .chain(others)
         .find(is_free)
         .expect("there are more ids than nodes")
-}
-
-/// Disables eligible leader replicas for versions before Kafka 4.1, which made them the default (KIP-966).
-/// Confluent Platform 8.1 has Kafka 4.1.
-pub fn set_version(description: &mut ClusterDescription, image: &str, tag: Option<&str>) {
-    // Some tags start with the version of Scala or Strimzi.
-    let tag = tag.unwrap_or_default().rsplit("kafka-").next().unwrap_or_default().trim_start_matches("2.13-");
-    let mut numbers = tag.split(['.', '-']).map_while(|number| number.parse::<u32>().ok());
-    let first_with_elr = if image.contains("confluentinc/") { (8, 1) } else { (4, 1) };
-    if numbers.next().is_some_and(|major| (major, numbers.next().unwrap_or(0)) < first_with_elr) {
-        description.features.insert(ELIGIBLE_LEADER_REPLICAS.into(), 0);
-        description.note(OLD_VERSION);
-    }
 }
 
 /// Adds the brokers and controllers that no file describes. `requested` is the user's count of brokers.

@@ -70,6 +70,7 @@ fn cluster(header: &str, description: &ClusterDescription, ids: &[i32]) -> Strin
         true => format!("coordination = \"zookeeper\"\nzookeepers = {}\n", description.hints.controllers),
         false => format!("controllers = {}\n", description.voters.len()),
     };
+    out += &format!("release = \"{}\"\n", description.release);
     out += &format!("mode = \"{mode}\"\n");
     let mut racks: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     for (number, broker) in brokers() {

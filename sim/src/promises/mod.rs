@@ -23,6 +23,7 @@
 //! | `remedy.rs` | adds the remedies that other remedies make necessary |
 //! | `operator.rs` | the effect of admin operations on the configuration |
 //! | `conditions.rs` | the conditions under which guarantees hold |
+//! | `known_bugs.rs` | the known bugs that a release still has |
 //! | `injected.rs` | the failure modes of the faults of a run |
 //! | `contradiction.rs` | compares a run that has one fault with the guarantees |
 
@@ -30,6 +31,7 @@ mod conditions;
 mod contradiction;
 mod idle;
 mod injected;
+mod known_bugs;
 mod mirrors;
 mod operator;
 mod racks;
@@ -51,6 +53,7 @@ use scenarios::model::FaultAction;
 use crate::plan::{MetadataQuorum, Plan, PlannedTopic};
 pub use contradiction::contradiction;
 pub use injected::injected_failures;
+pub use known_bugs::known_bugs;
 use rules::BrokenRule;
 use settings::{Group, Log, Quorum, Writer};
 use storage::Storage;
@@ -72,6 +75,14 @@ pub fn promises(plan: &Plan) -> Vec<Guarantee> {
     all
 }
 
+/// Describes the change that turns a feature on in a cluster of this release.
+pub fn describe_feature(feature: &str, release: broker::release::Release) -> String {
+    match release.needed_for(feature) {
+        Some(first) => format!("{feature}=1 (needs Kafka {first})"),
+        None => format!("{feature}=1"),
+    }
+}
+
 fn of_cluster(plan: &Plan) -> Vec<Guarantee> {
     let mut all = of_initial_config(plan);
     let mut changed = plan.clone();
@@ -79,7 +90,7 @@ fn of_cluster(plan: &Plan) -> Vec<Guarantee> {
         let is_changed = match &fault.action {
             FaultAction::Operate { operation, refused: None } => operator::apply(&mut changed, operation),
             FaultAction::Migrate(action) => operator::migrate(&mut changed, action.to),
-            _ => false,
+            action => operator::upgrade(&mut changed, action),
         };
         if !is_changed {
             continue;

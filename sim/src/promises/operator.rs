@@ -3,8 +3,11 @@
 use std::cmp::Reverse;
 
 use broker::collections::sort_by_key;
+use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use broker::release::Release;
 use scenarios::model::{
-    AlterTarget, ConfigMap, FaultAction, MigrationPhase, Operation, PartitionIndex, Replicas, Target,
+    AlterTarget, ConfigMap, FaultAction, FinalizedFeatures, MigrationPhase, Operation, PartitionIndex,
+    Replicas, Target,
 };
 
 use crate::plan::{HostId, HostKind, Plan, PlannedTopic};
@@ -27,7 +30,11 @@ pub(super) fn apply(plan: &mut Plan, operation: &Operation) -> bool {
                 (topic.assignment, topic.config) = (None, ConfigMap::new());
             }
         }
-        Operation::UpdateFeature { name, level } => _ = plan.features.insert(name.clone(), *level),
+        Operation::UpdateFeature { name, level } => set_level(plan, name, *level),
+        Operation::Finalize { features: FinalizedFeatures::All, to } => {
+            let release = to.as_ref().and_then(|name| name.parse().ok()).unwrap_or(plan.release);
+            release.features().for_each(|name| set_level(plan, name, release.default_level(name)));
+        }
         Operation::RemoveVoter { target } => {
             let voter = resolve_host(plan, target, plan.voters());
             plan.observers.extend(voter);
@@ -38,6 +45,32 @@ pub(super) fn apply(plan: &mut Plan, operation: &Operation) -> bool {
         }
         _ => return false,
     }
+    true
+}
+
+/// Changes the level of one feature. Enabling eligible leader replicas gives all nodes the controller's
+/// `min.insync.replicas` (KIP-966).
+fn set_level(plan: &mut Plan, feature: &str, level: i16) {
+    if feature == ELIGIBLE_LEADER_REPLICAS && level > plan.initial_level(feature) {
+        let value = plan.first_controller_config().min_insync_replicas.to_string();
+        let config = ConfigMap::from([("min.insync.replicas".to_owned(), value)]);
+        apply(plan, &Operation::Alter { whose: AlterTarget::Brokers, config });
+    }
+    fix_levels(plan);
+    plan.features.insert(feature.to_owned(), level);
+}
+
+/// Lists all levels in the plan, so that they no longer follow from its release or its `metadata.version`.
+fn fix_levels(plan: &mut Plan) {
+    plan.features =
+        Release::LATEST.features().map(|name| (name.to_owned(), plan.initial_level(name))).collect();
+}
+
+/// Gives the nodes the release of an `upgrade`. Returns whether the action is one.
+pub(super) fn upgrade(plan: &mut Plan, action: &FaultAction) -> bool {
+    let Some(release) = action.new_release().and_then(|name| name.parse().ok()) else { return false };
+    fix_levels(plan);
+    plan.set_release(release);
     true
 }
 

@@ -535,8 +535,8 @@ fn elr_disabled(log: &Log) -> Option<Setting> {
         true => with_remedy("no eligible leader replicas in ZooKeeper mode", "cluster.coordination=kraft")
             .only("while only one replica is in sync or the controller misses the restart"),
         false => {
-            with_remedy(format!("{ELIGIBLE_LEADER_REPLICAS}=0"), format!("{ELIGIBLE_LEADER_REPLICAS}=1"))
-                .only(ONE_IN_SYNC)
+            let remedy = super::describe_feature(ELIGIBLE_LEADER_REPLICAS, log.release);
+            with_remedy(format!("{ELIGIBLE_LEADER_REPLICAS}=0"), remedy).only(ONE_IN_SYNC)
         }
     })
 }

@@ -2,7 +2,7 @@
 
 use broker::config::{BrokerConfig, TopicConfig};
 use broker::group::OFFSETS_TOPIC;
-use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, find_feature};
+use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::Duration;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::{ConfigMap, DiskMode, ExceptionHandler, FaultAction, OnFailure};
@@ -112,6 +112,8 @@ pub(super) struct Log {
     pub most_in_rack: u32,
     /// The names of the configs that set the replication factor and the minimum ISR.
     pub replication_keys: ReplicationKeys,
+    /// The release of the cluster.
+    pub release: broker::release::Release,
     /// Whether `unclean.leader.election.enable` is set.
     pub is_unclean: bool,
     /// Whether every write is synced (`flush.messages=1`).
@@ -135,7 +137,6 @@ impl Log {
     pub fn of_topic(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Log {
         let settings = plan.topic_config(topic);
         let config = TopicConfig::resolve(plan.first_broker_config(), &topic.config).unwrap_or_default();
-        let level = plan.features.get(ELIGIBLE_LEADER_REPLICAS).copied();
         let configured_min_isr = u32::try_from(settings.min_insync_replicas).unwrap_or(1);
         Log {
             records: "records",
@@ -156,7 +157,8 @@ impl Log {
                 .faults
                 .iter()
                 .any(|fault| matches!(&fault.action, FaultAction::Disk(disk) if disk.mode == DiskMode::Lost)),
-            has_elr: level.or(find_feature(ELIGIBLE_LEADER_REPLICAS).map(|known| known.initial)) > Some(0),
+            has_elr: plan.initial_level(ELIGIBLE_LEADER_REPLICAS) > 0,
+            release: plan.release,
             is_zookeeper_mode: plan.is_zookeeper_mode(),
             segment_bytes: i64::from(config.segment_bytes),
             max_message_bytes: i64::from(config.max_message_bytes),

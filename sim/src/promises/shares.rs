@@ -60,7 +60,7 @@ impl ShareGroup<'_> {
         let (name, broker) = (self.group.dead_letter_topic()?, self.plan.first_broker_config());
         let prefix = &broker.dead_letter_prefix;
         let (because, remedy) = match self.dead_letter_topic() {
-            _ if self.plan.features.get(SHARE_VERSION) < Some(&2) => {
+            _ if self.plan.initial_level(SHARE_VERSION) < 2 => {
                 ("share.version=1".to_owned(), "share.version=2".to_owned())
             }
             _ if !name.starts_with(prefix) => {

@@ -1,6 +1,7 @@
 //! Turns settings into edits of the tables that an effect is about. A setting that the file already has gives no edit.
 
 use broker::group::OFFSETS_TOPIC;
+use broker::metadata::{METADATA_VERSION, required_metadata_version};
 use reports::model::{Anomaly, EffectKind, EffectSubject, RunEffect};
 use scenarios::catalogue::Section;
 use scenarios::draft::{Draft, Part};
@@ -451,15 +452,21 @@ impl<'a> Editor<'a> {
     }
 
     fn enable_feature(&mut self, name: &str) {
-        let mut features = self.cluster.plan.features.clone();
-        if features.insert(name.to_owned(), 1) == Some(0) {
-            let levels = Vec::from_iter(features.iter().map(|(name, level)| format!("{name:?} = {level}")));
-            let edit = Edit::Set(
-                self.cluster.path("cluster.features".to_owned()),
-                format!("{{ {} }}", levels.join(", ")),
-            );
-            self.change.add("cluster", &format!("{name}=1"), [edit]);
+        let plan = self.cluster.plan;
+        if plan.initial_level(name) > 0 || plan.is_zookeeper_mode() {
+            return;
         }
+        let mut features = plan.features.clone();
+        features
+            .retain(|other, level| other != METADATA_VERSION || *level >= required_metadata_version(name, 1));
+        features.insert(name.to_owned(), 1);
+        let levels = Vec::from_iter(features.iter().map(|(name, level)| format!("{name:?} = {level}")));
+        let path = |key: &str| self.cluster.path(format!("cluster.{key}"));
+        let mut edits = vec![Edit::Set(path("features"), format!("{{ {} }}", levels.join(", ")))];
+        edits.extend(
+            plan.release.needed_for(name).map(|release| Edit::Set(path("release"), format!("\"{release}\""))),
+        );
+        self.change.add("cluster", &crate::promises::describe_feature(name, plan.release), edits);
     }
 
     fn remove_defects(&mut self) {

@@ -107,17 +107,21 @@ impl ClusterClient {
 
     /// Fetches the finalized feature levels (KIP-584). An absent feature has level 0.
     pub fn features(&mut self) -> Result<BTreeMap<String, i16>, RemoteError> {
+        let finalized = self.api_versions()?.finalized_features;
+        Ok(finalized.iter().map(|feature| (feature.name.to_string(), feature.max_version_level)).collect())
+    }
+
+    /// Fetches the APIs and features that a broker supports.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no broker responds.
+    pub fn api_versions(&mut self) -> Result<broker::wire::messages::ApiVersionsResponse, RemoteError> {
         let request = ApiVersionsRequest::default().with_client_software_name(text("kafkasim"));
-        let Response::ApiVersions(response) =
-            self.send(request.with_client_software_version(text(env!("CARGO_PKG_VERSION"))))?
-        else {
-            return Err(RemoteError::Unsupported(ApiKey::ApiVersions));
-        };
-        Ok(response
-            .finalized_features
-            .iter()
-            .map(|one| (one.name.to_string(), one.max_version_level))
-            .collect())
+        match self.send(request.with_client_software_version(text(env!("CARGO_PKG_VERSION"))))? {
+            Response::ApiVersions(response) => Ok(*response),
+            _ => Err(RemoteError::Unsupported(ApiKey::ApiVersions)),
+        }
     }
 
     /// Fetches the leader and voters of the metadata quorum. Returns `None` if DescribeQuorum fails or the

@@ -77,6 +77,11 @@ fn measured_report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     let seed = Seed(plan.seed.0);
     let mut report = Report::without_results(tool(), origin.scenario(), seed, expected(outcome));
     report.plan_digest = plan.digest();
+    for release in plan.clusters().flat_map(|cluster| cluster.releases()).map(String::from) {
+        if !report.kafka_releases.contains(&release) {
+            report.kafka_releases.push(release);
+        }
+    }
     report.verdict = outcome.conclusion.verdict;
     report.reasons = outcome.conclusion.reasons.clone();
     report.outcome = outcome.conclusion.outcome;

@@ -106,6 +106,7 @@ fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
             format!("disk lost {bytes} unsynced bytes and {entries} directory entries")
         }
         WorldEvent::BufferLost { values } => format!("loses its buffer with {}", records(plan, values)),
+        WorldEvent::Installed { release } => format!("boots with Kafka {release}"),
         WorldEvent::Configured { mode: NodeMode::ZooKeeper } => "boots in ZooKeeper mode".to_owned(),
         WorldEvent::Configured { mode: NodeMode::Migrating } => "boots in migration mode".to_owned(),
         WorldEvent::Configured { mode: NodeMode::KRaft } => "boots in KRaft mode".to_owned(),

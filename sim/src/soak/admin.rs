@@ -21,8 +21,11 @@ const TIERING_CHANGES: [&[(&str, &str)]; 3] = [
 impl FaultGenerator<'_> {
     /// Generates a request that pauses or resumes uploads, or in an unsafe plan turns tiered storage off.
     pub fn alter_tiering(&mut self) -> Operation {
-        let values =
-            self.rng.pick(&TIERING_CHANGES[..TIERING_CHANGES.len() - usize::from(self.base.has.safety)]);
+        let mut changes =
+            TIERING_CHANGES[..TIERING_CHANGES.len() - usize::from(self.base.has.safety)].to_vec();
+        let release = self.base.has.release;
+        changes.retain(|values| !values.iter().any(|(name, _)| release.predates_config("topic", name)));
+        let values = self.rng.pick(&changes);
         let config = values.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
         Operation::Alter { whose: AlterTarget::Topic(self.topic()), config }
     }
@@ -126,6 +129,8 @@ impl FaultGenerator<'_> {
         // effect cannot be controlled.
         let features = ["eligible.leader.replicas.version", "transaction.version", "group.version"];
         let feature = self.rng.pick(&features[usize::from(base.has.safety)..]);
+        // Lowering transaction.version to 0 is not simulated.
+        let level = if feature == "transaction.version" { 1 } else { level };
         let observer = base.controllers + self.rng.between(0, base.observers.max(1) - 1);
         match self.rng.between(0, 4) {
             0 | 1 if base.observers > 0 => Operation::AddVoter { target: Target::Controller(observer) },

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use broker::release::Release;
+use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, KRAFT_VERSION};
+use broker::release::{Coordination, Release};
 use reports::model::CauseKind;
 use scenarios::model::CORRECTIONS;
 
@@ -105,10 +106,14 @@ impl BaseScenario {
             brokers,
             standby: u32::from(rng.one_in(5)),
             controllers: rng.pick(controllers),
-            observers: u32::from(rng.one_in(5) && !has.zookeeper),
+            observers: u32::from(
+                rng.one_in(5) && !has.zookeeper && has.release.supported_levels(KRAFT_VERSION).max > 0,
+            ),
             is_isolated,
             has_racks: rng.one_in(4),
-            has_elr: !rng.one_in(4) && !has.zookeeper,
+            has_elr: !rng.one_in(4)
+                && !has.zookeeper
+                && has.release.supported_levels(ELIGIBLE_LEADER_REPLICAS).max > 0,
             is_compacted: rng.one_in(5) && !has.tiered_storage,
             has_log_dirs: rng.one_in(4),
             has_retention: rng.one_in(if has.tiered_storage { 2 } else { 6 }),
@@ -130,22 +135,27 @@ impl BaseScenario {
         base
     }
 
-    /// Appends the lines of a [template](SimRng::expand).
+    /// Appends the lines of a [template](SimRng::expand), without the configs that are newer than a cluster's release.
     pub fn add(&mut self, template: &str, rng: &mut SimRng) {
         for line in rng.expand(template).lines().map(str::trim).filter(|line| !line.is_empty()) {
+            let name = line.split_whitespace().next().unwrap_or_default().trim_start_matches("config.");
+            if ["broker", "topic"].iter().any(|kind| self.has.oldest_release().predates_config(kind, name)) {
+                continue;
+            }
             let gap = if line.starts_with('[') { "\n" } else { "" };
             self.text += &format!("{gap}{line}\n");
         }
     }
 
-    /// Like [`add`](Self::add), without the configs that a cluster's release of Kafka lacks.
+    /// Like [`add`](Self::add), without the configs that a cluster's coordination lacks.
     fn add_configs(&mut self, template: &str, rng: &mut SimRng) {
-        let release = if self.has.has_old_release() { Release::ZooKeeper } else { Release::KRaft };
+        let coordination =
+            if self.has.has_zookeeper_cluster() { Coordination::ZooKeeper } else { Coordination::KRaft };
         for line in rng.expand(template).lines() {
             let name = line.split_whitespace().next().unwrap_or_default();
             let is_of_kraft =
                 ["broker.", "controller.", "metadata."].iter().any(|prefix| name.starts_with(prefix));
-            if release.lacks_config(name).is_none() || self.has.migration && is_of_kraft {
+            if coordination.lacks_config(name).is_none() || self.has.migration && is_of_kraft {
                 self.add(line, rng);
             }
         }
@@ -169,6 +179,9 @@ impl BaseScenario {
             features.eligible.leader.replicas.version = {elr}"
         );
         self.add(&keys, rng);
+        if has.release != Release::LATEST {
+            self.add(&format!("release = '{}'", has.release), rng);
+        }
         if has.zookeeper {
             self.add("coordination = 'zookeeper'", rng);
         }

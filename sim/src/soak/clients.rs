@@ -214,7 +214,7 @@ impl BaseScenario {
     ) {
         self.add(&format!("{table} \n processing = '<0|20|300>ms'"), rng);
         let is_java = self.library(5_000, rng);
-        if rng.one_in(2) && !self.has.has_old_release() {
+        if rng.one_in(2) && self.has.enables(broker::metadata::GROUP_VERSION) {
             self.assign_by_broker("consumer", is_static, rng);
             self.client_kinds.push("consumer");
         } else {
@@ -380,7 +380,7 @@ impl BaseScenario {
         if script.has_pull_queries && rng.one_in(2) {
             self.add("pull_queries = { rate = '2/s', standby_reads = <true|false> }", rng);
         }
-        if rng.one_in(2) && !self.has.has_old_release() {
+        if rng.one_in(2) && self.has.enables(broker::metadata::STREAMS_VERSION) {
             self.assign_by_broker("streams", is_static, rng);
         } else {
             self.add(&format!("config.num.standby.replicas = <0|1> \n {CLASSIC_SESSION}"), rng);

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use broker::metadata::SHARE_VERSION;
+use broker::release::Release;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
@@ -35,6 +37,10 @@ pub enum Kind {
     Guarantees,
     /// An ordinary deployment with default timeouts, and one to three faults that `confirm` supports.
     Everyday,
+    /// A release before the newest, with KRaft.
+    Releases,
+    /// An upgrade to a newer release, which is finalized or rolled back.
+    Upgrade,
 }
 
 impl fmt::Display for Kind {
@@ -67,6 +73,10 @@ pub(super) struct Features {
     pub single_fault: bool,
     /// A scenario that can run on a real cluster. Of the other features, it can have only transactions.
     pub everyday: bool,
+    /// The release with which clusters with KRaft start.
+    pub release: Release,
+    /// The release to which the first cluster is upgraded.
+    pub upgrade_to: Option<Release>,
 }
 
 impl Features {
@@ -76,16 +86,21 @@ impl Features {
             let (transform, transactional_producer) = (rng.one_in(4), rng.one_in(4));
             return Features { everyday: true, transform, transactional_producer, ..Features::default() };
         }
+        let all = Vec::from_iter(Release::all());
+        let is_older = matches!(kind, Kind::Releases | Kind::Upgrade);
+        let release = if is_older { rng.pick(&all[..all.len() - 1]) } else { Release::LATEST };
+        let newer = Vec::from_iter(Release::all().filter(|other| *other > release));
+        let upgrade_to = (kind == Kind::Upgrade).then(|| rng.pick(&newer));
         let mut has = |forced_by: Kind, one_in: u32| rng.one_in(one_in) || kind == forced_by;
         // Kafka 3.9, the last release with ZooKeeper, has no share groups.
-        let needs_kraft = kind == Kind::Shares;
+        let needs_kraft = kind == Kind::Shares || is_older;
         let migration = has(Kind::Migration, 30) && !needs_kraft && kind != Kind::Guarantees;
         let zookeeper = has(Kind::ZooKeeper, 6) && !needs_kraft || migration;
         let mut has = Features {
             safety: has(Kind::Safe, 2) && kind != Kind::Any,
             zookeeper,
             migration,
-            share_group: has(Kind::Shares, 5) && !zookeeper,
+            share_group: has(Kind::Shares, 5) && !zookeeper && release.default_level(SHARE_VERSION) > 0,
             tiered_storage: has(Kind::Tiered, 7),
             stream: has(Kind::Queries, 6),
             deployment: has(Kind::Deployments, 4),
@@ -96,16 +111,31 @@ impl Features {
             zookeeper_target: false,
             single_fault: false,
             everyday: false,
+            release,
+            upgrade_to,
         };
         // The clusters share their configs, and ZooKeeper mode refuses those of a migration and of share groups.
-        has.zookeeper_target =
-            has.mirror && !migration && !has.share_group && rng.one_in(if zookeeper { 2 } else { 4 });
+        has.zookeeper_target = has.mirror
+            && !migration
+            && !is_older
+            && !has.share_group
+            && rng.one_in(if zookeeper { 2 } else { 4 });
         has.single_fault = kind == Kind::Guarantees || kind == Kind::Mixed && !migration && rng.one_in(6);
         has
     }
 
-    /// Returns whether any cluster runs Kafka 3.9, which lacks newer configs and group protocols.
-    pub fn has_old_release(self) -> bool {
+    /// Returns whether any cluster starts in ZooKeeper mode, which lacks the configs of KRaft.
+    pub fn has_zookeeper_cluster(self) -> bool {
         self.zookeeper || self.zookeeper_target
+    }
+
+    /// Returns the oldest release that any node runs.
+    pub fn oldest_release(self) -> Release {
+        if self.has_zookeeper_cluster() { Release::of_zookeeper_mode() } else { self.release }
+    }
+
+    /// Returns whether all clusters start with a feature turned on.
+    pub fn enables(self, feature: &str) -> bool {
+        self.oldest_release().default_level(feature) > 0
     }
 }

@@ -27,7 +27,7 @@ fn on(point: &str) -> Trigger {
     Trigger::on(Point { point: point.to_owned(), node: None, partition: None, nth: 1 })
 }
 
-fn after(fault: &str) -> Trigger {
+pub(super) fn after(fault: &str) -> Trigger {
     Trigger::After { fault: fault.to_owned(), condition: None, once: true, within: None }
 }
 
@@ -66,7 +66,8 @@ impl FaultGenerator<'_> {
         START_MS + rolls_ms * 3 / 2 + if is_repeated { whole_ms } else { 0 }
     }
 
-    fn add(&mut self, id: &str, trigger: Trigger, action: FaultAction) {
+    /// Adds an action of the operator.
+    pub fn add(&mut self, id: &str, trigger: Trigger, action: FaultAction) {
         let (id, phase) = (id.to_owned(), Some("chaos".to_owned()));
         self.faults.push(Fault { id, phase, ..Fault::new(trigger, action, None) });
     }

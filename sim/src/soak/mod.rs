@@ -15,6 +15,7 @@
 //! | `admin.rs` | admin operations |
 //! | `zookeeper.rs` | the fault actions of ZooKeeper mode |
 //! | `migration.rs` | the operator's actions in a migration to KRaft |
+//! | `upgrade.rs` | the operator's actions in an upgrade |
 //! | `mirrors.rs` | a second cluster, and failovers |
 //! | `everyday.rs` | deployments and faults that `confirm` can run on Kafka |
 //! | `targets.rs` | targets and conditions |
@@ -38,6 +39,7 @@ mod targets;
 #[cfg(test)]
 mod tests;
 mod trial;
+mod upgrade;
 mod zookeeper;
 
 use clap::ValueEnum;
@@ -69,5 +71,6 @@ pub fn file_named(name: &str) -> Option<String> {
 
 /// Lint warnings that point out probable mistakes in hand-written files. They mean nothing for random ones.
 pub const ALLOWED: &str = "[\"acks_all_min_isr_1\", \"config_without_reader\", \"crash_shorter_than_session\", \
+                       \"elr_lowers_min_isr\", \"ignored_by_release\", \
                        \"internal_topic_rf_above_brokers\", \"min_isr_above_rf\", \"min_isr_in_brokers_files\", \
                        \"partition_shorter_than_lag\", \"refused_by_brokers\", \"when_before_lag\"]";

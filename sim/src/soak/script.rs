@@ -65,7 +65,15 @@ const ACTIONS: &[ActionRow] = &[
     (16, |base| base.has.zookeeper, |s| s.disturb_zookeeper()),
     (2, |base| base.has.zookeeper && !base.has.safety && !base.has.migration, |s| s.reset_zookeeper()),
     (10, |base| base.has.tiered_storage, |s| s.disturb_store()),
-    (5, |base| base.has.tiered_storage && !base.has.zookeeper, |s| admin(s.alter_tiering())),
+    (
+        5,
+        |base| {
+            base.has.tiered_storage
+                && !base.has.zookeeper
+                && !base.has.release.predates_config("topic", "remote.log.copy.disable")
+        },
+        |s| admin(s.alter_tiering()),
+    ),
     (16, |base| base.has.stream, |s| s.stop(Target::Members("app".to_owned()).random(1))),
     (20, |base| base.has.deployment, |s| s.respond_with_error()),
     (6, |base| base.has.deployment, |s| admin(s.change_offsets())),
@@ -114,6 +122,7 @@ pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> String {
     if needs_time && !script.rng.one_in(4) {
         script.clock_ms = if has.mirror { 8_000 } else { 3_000 };
     }
+    let upgrade_ms = has.upgrade_to.map_or(0, |release| script.add_upgrade(release));
     let mut elsewhere = String::new();
     if has.everyday {
         script.add_everyday_faults();
@@ -127,8 +136,8 @@ pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> String {
             elsewhere = script.fault_of_second_cluster();
         }
     }
-    let chaos_ms =
-        script.clock_ms.max(script.migration_ms.unwrap_or(0)) + if needs_time { 8_000 } else { 3_000 };
+    let chaos_ms = script.clock_ms.max(script.migration_ms.unwrap_or(upgrade_ms))
+        + if needs_time { 8_000 } else { 3_000 };
     format!(
         "{}\n{elsewhere}\n[[phase]]\nname = \"chaos\"\nfor = \"{chaos_ms}ms\"\n\n\
          [[phase]]\nname = \"settle\"\nheal = \"all\"\nuntil = \"drained && all_isr_full\"\nwithin = \"3m\"\n\n\

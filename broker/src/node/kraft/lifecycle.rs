@@ -14,8 +14,9 @@ use crate::config::NodeConfig;
 use crate::idle::IdleTimers;
 use crate::ids::{BrokerEpoch, NodeId, Offset, Uuid};
 use crate::io::{ExitReason, Listener};
-use crate::metadata::{CORDONED_TAG, Endpoint, FEATURES};
+use crate::metadata::{CORDONED_TAG, Endpoint};
 use crate::records::tagged;
+use crate::release::Release;
 use crate::replica::LogDirIds;
 use crate::rpc::{Call, CallResult, Caller, Outbox};
 use crate::time::{Duration, Instant, earliest};
@@ -80,9 +81,8 @@ pub struct LifecycleManager {
     /// Whether the broker is in ZooKeeper mode (KIP-866). Its state is then reported by its own lifecycle.
     is_migrating: bool,
     endpoints: Vec<Endpoint>,
-    /// The features to register. One that is off by default counts only if the cluster was formatted with it, so that
-    /// adding it has not changed the runs of other scenarios.
-    features: Vec<&'static crate::metadata::Feature>,
+    /// The release, whose features the broker registers.
+    release: Release,
     rack: Option<StrBytes>,
     heartbeat_interval: Duration,
     request_timeout: Duration,
@@ -128,10 +128,7 @@ impl LifecycleManager {
             incarnation_id,
             is_migrating: config.is_migrating(),
             endpoints: config.broker_endpoints(),
-            features: FEATURES
-                .iter()
-                .filter(|one| one.initial > 0 || config.features.contains_key(one.name))
-                .collect(),
+            release: config.broker.release,
             rack: config.rack.clone().map(StrBytes::from_string),
             heartbeat_interval: config.broker.heartbeat_interval,
             request_timeout: config.broker.session_timeout / 2,
@@ -337,23 +334,20 @@ impl LifecycleManager {
                 .with_port(endpoint.port)
                 .with_security_protocol(endpoint.security_protocol)
         };
+        let feature = |name| {
+            let levels = self.release.supported_levels(name);
+            Feature::default()
+                .with_name(StrBytes::from_static_str(name))
+                .with_min_supported_version(levels.min)
+                .with_max_supported_version(levels.max)
+        };
         BrokerRegistrationRequest::default()
             .with_broker_id(BrokerId(self.node_id.0))
             .with_is_migrating_zk_broker(self.is_migrating)
             .with_cluster_id(self.cluster_id.clone())
             .with_incarnation_id(self.incarnation_id)
             .with_listeners(self.endpoints.iter().map(listener).collect())
-            .with_features(
-                self.features
-                    .iter()
-                    .map(|feature| {
-                        Feature::default()
-                            .with_name(StrBytes::from_static_str(feature.name))
-                            .with_min_supported_version(feature.supported.min)
-                            .with_max_supported_version(feature.supported.max)
-                    })
-                    .collect(),
-            )
+            .with_features(self.release.features().map(feature).collect())
             .with_log_dirs(self.log_dirs.online.clone())
             .with_rack(self.rack.clone())
             .with_previous_broker_epoch(self.previous_broker_epoch)

@@ -27,7 +27,6 @@ use crate::ids::NodeId;
 use crate::io::{Address, Disk, DiskError, Input, SyncToken};
 use crate::metadata::{MetadataImage, MetadataLog, NotLeader};
 use crate::raft::{Raft, RaftEvent};
-use crate::release::Release;
 use crate::rpc::{Caller, Outbox, Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
 use crate::wire::{Component, Request};
@@ -41,6 +40,14 @@ impl MetadataLog for Raft {
 
     fn next_offset(&self) -> Option<i64> {
         Raft::next_offset(self)
+    }
+
+    fn kraft_version(&self) -> i16 {
+        Raft::kraft_version(self)
+    }
+
+    fn make_quorum_dynamic(&mut self, validate_only: bool) -> bool {
+        Raft::make_quorum_dynamic(self, validate_only)
     }
 }
 
@@ -78,7 +85,7 @@ impl KRaftPlane {
     fn handle_quorum_request(&mut self, to: ReplyTo, request: Request, cx: &mut Context<'_>) {
         match request {
             Request::ApiVersions(_) => {
-                let response = api::api_versions(to, Release::KRaft, self.image(cx));
+                let response = api::api_versions(to, cx.config, self.image(cx));
                 cx.out.reply(to, response)
             }
             Request::DescribeQuorum(request) => {

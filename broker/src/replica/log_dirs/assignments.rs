@@ -5,7 +5,7 @@ use crate::collections::VecMap;
 use crate::ids::{NodeId, TopicId, Uuid};
 use crate::io::Listener;
 use crate::metadata::MetadataImage;
-use crate::release::Release;
+use crate::release::Coordination;
 use crate::replica::Scope;
 use crate::replica::partitions::Partitions;
 use crate::rpc::{Call, Caller};
@@ -27,8 +27,8 @@ pub(in crate::replica) struct AssignmentsManager {
 }
 
 impl AssignmentsManager {
-    pub fn new(release: Release) -> Self {
-        AssignmentsManager { is_enabled: release == Release::KRaft, ..Self::default() }
+    pub fn new(coordination: Coordination) -> Self {
+        AssignmentsManager { is_enabled: coordination == Coordination::KRaft, ..Self::default() }
     }
 
     /// Schedules a comparison of the replicas' actual log directories with those in the metadata.

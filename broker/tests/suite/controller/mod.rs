@@ -8,8 +8,8 @@
 use kafkasim_broker::config::BrokerConfig;
 use kafkasim_broker::defects::{Defect, DefectSet};
 use kafkasim_broker::ids::{NodeId, Uuid};
-use kafkasim_broker::metadata::FEATURES;
-use kafkasim_broker::metadata::{ELIGIBLE_LEADER_REPLICAS, find_feature};
+use kafkasim_broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use kafkasim_broker::release::Release;
 use kafkasim_broker::testing::{CLUSTER_ID, text};
 use kafkasim_broker::time::Duration;
 use kafkasim_broker::wire::messages::alter_partition_request::{BrokerState, PartitionData, TopicData};
@@ -43,14 +43,15 @@ fn registration_request(
     previous: i64,
 ) -> BrokerRegistrationRequest {
     let listener = Listener::default().with_name(text("CLIENT")).with_host(text("b")).with_port(9092);
-    let supported = FEATURES.map(|feature| {
+    let supported = Release::LATEST.features().map(|name| {
+        let levels = Release::LATEST.supported_levels(name);
         Feature::default()
-            .with_name(text(feature.name))
-            .with_min_supported_version(feature.supported.min)
-            .with_max_supported_version(if broker == OLD_BROKER { 0 } else { feature.supported.max })
+            .with_name(text(name))
+            .with_min_supported_version(levels.min)
+            .with_max_supported_version(if broker == OLD_BROKER { 0 } else { levels.max })
     });
     BrokerRegistrationRequest::default()
-        .with_features(supported.to_vec())
+        .with_features(supported.collect())
         .with_broker_id(BrokerId(broker))
         .with_cluster_id(text(cluster))
         .with_incarnation_id(Uuid::from_u128(incarnation))
@@ -214,7 +215,7 @@ fn start(c: &Args<'_>) -> World {
     // No-op records would clutter the scripts. The one script about them enables them.
     settings.set("metadata.max.idle.interval.ms", "3600000").unwrap();
     for (name, value) in c.values() {
-        if find_feature(name).is_some() {
+        if Release::LATEST.features().any(|feature| feature == name) {
             features.push((name.to_string(), value.parse().unwrap()));
         } else if name == "defects" {
             defects.extend(value.split(',').map(|id| Defect::find(id).unwrap()));

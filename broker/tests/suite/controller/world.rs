@@ -11,7 +11,7 @@ use kafkasim_broker::defects::DefectSet;
 use kafkasim_broker::ids::{NodeId, Offset, TopicId, Uuid};
 use kafkasim_broker::io::Listener;
 use kafkasim_broker::metadata::{
-    CommittedBatch, ELIGIBLE_LEADER_REPLICAS, FEATURES, LeaderRecoveryState, MetadataImage, MetadataLog,
+    CommittedBatch, ELIGIBLE_LEADER_REPLICAS, LeaderRecoveryState, MetadataImage, MetadataLog,
     MetadataRecord, NoOpRecord, NotLeader,
 };
 use kafkasim_broker::rpc::{Outbox, Outgoing, ReplyTo};
@@ -160,7 +160,7 @@ impl World {
 
     /// Creates the controllers of a cluster with the given features and defects.
     pub fn with(ids: &[i32], broker: BrokerConfig, features: &[(String, i16)], defects: DefectSet) -> World {
-        let mut levels = VecMap::from_iter(FEATURES.map(|feature| (feature.name.to_string(), 0)));
+        let mut levels = VecMap::from_iter(broker.release.features().map(|name| (name.to_string(), 0)));
         levels.extend(features.iter().cloned());
         let controller = |id: &i32| {
             let config = NodeConfig {

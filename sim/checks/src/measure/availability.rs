@@ -386,6 +386,9 @@ impl AvailabilityTracker {
 
     /// Closes any open interruption, when the topic is deleted or the run ends.
     pub fn finish(&mut self, at: Instant, model: &Model) {
+        if let Some(last) = self.availability.windows.last_mut() {
+            last.is_resolved_at_end = last.to_us == at.0;
+        }
         self.on_leader_available(at);
         let is_waiting = self.waiting.values().any(|records| !records.is_empty());
         self.detect_stall(if is_waiting { at } else { self.failed_at }, self.oldest_pending_send());

@@ -99,8 +99,21 @@ fn build_task(injection: &mut Injection<'_>, operation: &Operation) -> Option<Ta
         }
         Operation::UpdateFeature { name, level } => {
             let is_upgrade = *level > injection.view.feature_level(name);
-            let steps = vec![AdminStep::UpdateFeature { name: name.clone(), level: *level, is_upgrade }];
+            let steps = vec![AdminStep::UpdateFeatures { levels: vec![(name.clone(), *level)], is_upgrade }];
             Some(TaskSpec { what: format!("feature {name} to level {level}"), steps, targets: Vec::new() })
+        }
+        Operation::Finalize { features, to } => {
+            let release = super::upgrade::finalized_release(to.as_deref(), injection.plan, injection.view);
+            let levels = super::upgrade::finalized_levels(release, *features);
+            let what = match &levels[..] {
+                [(name, _)] => format!("finalize {name} for Kafka {release}"),
+                _ => format!("finalize all features for Kafka {release}"),
+            };
+            Some(TaskSpec {
+                what,
+                steps: vec![AdminStep::UpdateFeatures { levels, is_upgrade: true }],
+                targets: Vec::new(),
+            })
         }
         Operation::Quota { client, rates } => {
             let what: Vec<String> = rates

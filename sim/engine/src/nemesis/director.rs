@@ -381,6 +381,11 @@ impl Director {
             }),
             _ => None,
         };
+        if fault.action.new_release().is_some() {
+            // An upgrade replaces one that is in progress.
+            let upgrades = self.plan.faults.iter().filter(|other| other.action.new_release().is_some());
+            self.cancel(&Heal::Faults(upgrades.map(|other| other.id.clone()).collect()), now, control);
+        }
         let outcome = if self.is_inert {
             InjectionOutcome::NoEffect
         } else {
@@ -411,6 +416,7 @@ impl Director {
             InjectionOutcome::NoTarget => self.triggers[index].missed = Some(UnfiredReason::NoTarget),
             InjectionOutcome::NoEffect => self.triggers[index].missed = Some(UnfiredReason::NoEffect),
             InjectionOutcome::MigrationRequested => self.request_migration(index, view, control),
+            InjectionOutcome::Refused(reason) => self.triggers[index].refusal = Some(reason),
             InjectionOutcome::Skipped => self.skipped += 1,
             InjectionOutcome::RollingRestartStarted { targets, what, params } => {
                 self.triggers[index].fired += 1;

@@ -66,6 +66,8 @@ impl Control for FakeControl {
         is_crashed || mode == CrashMode::Wipe
     }
     fn configure(&mut self, _: HostId, _: plan::NodeMode) {}
+
+    fn install(&mut self, _: HostId, _: broker::release::Release) {}
     fn back_up_disk(&mut self, _: HostId) {}
 
     fn delete_log(&mut self, _: HostId, _: &broker::ids::TopicPartition) {}

@@ -54,6 +54,8 @@ impl SuppressedFaults {
 /// The outcome of injecting a fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum InjectionOutcome {
+    /// The fault cannot be simulated in the present state, for this reason.
+    Refused(String),
     /// No host matched the target.
     NoTarget,
     /// The fault changed nothing.
@@ -151,15 +153,28 @@ impl Injection<'_> {
     /// Injects the fault.
     pub fn inject(&mut self) -> InjectionOutcome {
         let action = self.action;
+        if let Some(reason) = super::upgrade::limit(action, self.plan, self.view) {
+            return InjectionOutcome::Refused(reason);
+        }
         match action {
             FaultAction::Crash { target, mode, .. } => process::crash(self, target, *mode),
             FaultAction::Restart { target } => process::restart(self, target),
             FaultAction::Shutdown { target, .. } => process::shutdown(self, target),
-            FaultAction::RollingRestart { target, mode, gap, down, replace_with, surge, await_ready } => {
+            FaultAction::RollingRestart {
+                target,
+                mode,
+                gap,
+                down,
+                replace_with,
+                surge,
+                await_ready,
+                release,
+            } => {
                 let params = RollingParams::new(*mode, *gap, *down, *await_ready);
-                match replace_with {
-                    Some(name) => super::update::begin(self, target, name, *surge, params),
-                    None => process::rolling_restart(self, target, params),
+                match (replace_with, release.as_ref().and_then(|name| name.parse().ok())) {
+                    (Some(name), _) => super::update::begin(self, target, name, *surge, params),
+                    (None, Some(release)) => super::upgrade::begin(self, target, release, params),
+                    (None, None) => process::rolling_restart(self, target, params),
                 }
             }
             FaultAction::Pause { target, .. } => process::pause(self, target),

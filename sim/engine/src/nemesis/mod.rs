@@ -19,6 +19,7 @@
 //! | `injection.rs` | dispatch by fault type; limits of random faults |
 //! | `rolling.rs` | `Rolling`: a rolling restart |
 //! | `migration/` | the operator of a migration from ZooKeeper to KRaft |
+//! | `upgrade.rs` | upgrades to another release, and changes of feature levels |
 //! | `update.rs` | `RollingUpdate`: replaces the members of a group |
 //! | `process.rs`, `hardware.rs`, `network.rs`, `message.rs`, `cluster.rs`, `expiry.rs`, `zookeeper.rs`, `sites.rs`, `heal.rs` | the fault families |
 //!
@@ -47,6 +48,7 @@ mod target;
 mod throttles;
 mod trigger;
 mod update;
+mod upgrade;
 mod view;
 mod zookeeper;
 

@@ -10,6 +10,7 @@ use scenarios::model::{Micros, RollingMode};
 use super::ClusterView;
 use super::active_faults::ActiveFaults;
 use super::update::RollingUpdate;
+use super::upgrade::Upgrade;
 use crate::world::{Control, HostState};
 
 /// The state of the machine that is being restarted.
@@ -39,6 +40,7 @@ pub(super) struct RollingRestart {
     remaining: VecDeque<HostId>,
     current: Option<(HostId, Stage)>,
     update: Option<RollingUpdate>,
+    upgrade: Option<Upgrade>,
 }
 
 /// The parameters of a rolling restart.
@@ -51,6 +53,8 @@ pub(super) struct RollingParams {
     pub await_ready: bool,
     /// The steps that replace the machines, if they are not restarted.
     pub update: Option<RollingUpdate>,
+    /// What an upgrade does in addition.
+    pub upgrade: Option<Upgrade>,
 }
 
 impl RollingParams {
@@ -62,6 +66,7 @@ impl RollingParams {
             down: Duration::from_micros(down.0),
             await_ready,
             update: None,
+            upgrade: None,
         }
     }
 }
@@ -83,7 +88,7 @@ pub(super) fn stop(
 impl RollingRestart {
     /// Creates a rolling restart that has not stopped any machine yet.
     pub fn new(fault: usize, n: u32, params: &RollingParams, hosts: &[HostId]) -> RollingRestart {
-        let RollingParams { mode, gap, down, await_ready, update } = params.clone();
+        let RollingParams { mode, gap, down, await_ready, update, upgrade } = params.clone();
         RollingRestart {
             fault,
             n,
@@ -93,6 +98,7 @@ impl RollingRestart {
             await_ready,
             remaining: hosts.iter().copied().filter(|_| update.is_none()).collect(),
             update,
+            upgrade,
             current: None,
         }
     }
@@ -110,7 +116,15 @@ impl RollingRestart {
         }
         loop {
             let Some((host, stage)) = self.current else {
-                let Some(host) = self.remaining.pop_front() else { return true };
+                let Some(&host) = self.remaining.front() else { return true };
+                if self
+                    .upgrade
+                    .as_mut()
+                    .is_some_and(|upgrade| !upgrade.try_install(host, view, active_faults, control))
+                {
+                    return false;
+                }
+                self.remaining.pop_front();
                 stop(host, self.mode, active_faults, control);
                 self.current = Some((host, Stage::Stopping));
                 continue;
@@ -157,6 +171,7 @@ impl RollingRestart {
     pub fn awaited(&self) -> Option<HostId> {
         match self.current {
             Some((host, Stage::Starting(_))) if self.await_ready => Some(host),
+            None if let Some(upgrade) = &self.upgrade => upgrade.awaited,
             _ => self.update.as_ref()?.awaited(),
         }
     }

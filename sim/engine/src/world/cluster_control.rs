@@ -38,6 +38,7 @@ impl Control for ClusterControl<'_> {
         crash(host: HostId, mode: CrashMode) -> bool;
         start_after(host: HostId, delay: Duration) -> bool;
         configure(host: HostId, mode: NodeMode);
+        install(host: HostId, release: broker::release::Release);
         back_up_disk(host: HostId);
         restore_disk(host: HostId) -> bool;
         delete_log(host: HostId, partition: &TopicPartition);

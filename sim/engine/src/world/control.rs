@@ -163,6 +163,8 @@ pub trait Control {
     fn start_after(&mut self, host: HostId, delay: Duration) -> bool;
     /// Changes a node's config files, so that it has this mode from its next boot on.
     fn configure(&mut self, host: HostId, mode: NodeMode);
+    /// Replaces a node's binaries, so that it runs this release from its next boot on.
+    fn install(&mut self, host: HostId, release: broker::release::Release);
     /// Copies a machine's files, unsynced writes included, in place of its last copy.
     fn back_up_disk(&mut self, host: HostId);
     /// Stops a machine as a wipe does, and puts its last copy on the new disk. Returns `false` if it has no copy.

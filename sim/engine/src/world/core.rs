@@ -193,6 +193,10 @@ impl Core {
             slot.program.set_mode(mode);
             self.record(host, WorldEvent::Configured { mode });
         }
+        if let Some(release) = self.hosts[host as usize].new_release.take() {
+            self.hosts[host as usize].program.set_release(release);
+            self.record(host, WorldEvent::Installed { release });
+        }
         self.record_with_threads(host, WorldEvent::Started { incarnation });
         self.lifecycle.push(Lifecycle::Start(host));
     }
@@ -337,6 +341,10 @@ impl Control for Core {
 
     fn configure(&mut self, host: HostId, mode: NodeMode) {
         self.hosts[host.0 as usize].mode = Some(mode);
+    }
+
+    fn install(&mut self, host: HostId, release: broker::release::Release) {
+        self.hosts[host.0 as usize].new_release = Some(release);
     }
 
     fn back_up_disk(&mut self, host: HostId) {

@@ -34,6 +34,8 @@ pub(crate) struct HostSlot {
     pub(crate) process: Option<HostId>,
     /// The mode in the node's config files, if a migration has changed them.
     pub(crate) mode: Option<NodeMode>,
+    /// The release that has been installed since the last boot.
+    pub(crate) new_release: Option<broker::release::Release>,
     pub(crate) clock: SkewedClock,
     pub(crate) disk: SimDisk,
     pub(crate) state: HostState,
@@ -66,6 +68,7 @@ impl HostSlot {
             program,
             is_node,
             mode: None,
+            new_release: None,
             clock,
             disk,
             state: HostState::Down,

@@ -99,6 +99,9 @@ pub trait Program: Send {
     /// Sets the mode of the incarnations that boot from now on. Only Kafka nodes have one.
     fn set_mode(&mut self, _mode: NodeMode) {}
 
+    /// Sets the release of the incarnations that boot from now on. Only Kafka nodes have one.
+    fn set_release(&mut self, _release: broker::release::Release) {}
+
     /// Returns the hosts that stand for further threads of the machine. Their own programs never run: they start,
     /// pause and stop with this one.
     fn threads(&self) -> Vec<HostId> {

@@ -25,6 +25,11 @@ pub trait FromConfigMap: Sized {
     ///
     /// Fails if a value is invalid, or two values conflict.
     fn from_config_map(values: &ConfigMap) -> Result<Self, ConfigError>;
+
+    /// Like [`from_config_map`](Self::from_config_map), with the same defaults as this config.
+    fn with_values(&self, values: &ConfigMap) -> Result<Self, ConfigError> {
+        Self::from_config_map(values)
+    }
 }
 
 /// The typed configs of a group member. A scenario sets those of all its clients in one table.
@@ -57,7 +62,8 @@ impl<T: FromConfigMap> Configs<T> {
     pub fn with(&self, name: &str, value: &str) -> Result<Self, ConfigError> {
         let mut values = ConfigMap::clone(self);
         values.insert(name.to_owned(), value.to_owned());
-        Self::parse(values)
+        let typed = self.typed().with_values(&values)?;
+        Ok(Configs(Arc::new((values, typed))))
     }
 
     /// Returns the typed values, including the defaults.
@@ -73,6 +79,11 @@ impl<T: FromConfigMap> Default for Configs<T> {
 }
 
 impl Configs<BrokerConfig> {
+    /// Returns what a node of this release makes of the same file.
+    pub fn in_release(&self, release: broker::release::Release) -> Self {
+        Configs(Arc::new((ConfigMap::clone(self), self.typed().in_release(release))))
+    }
+
     /// Returns the configs of a node that sets nothing.
     pub fn defaults() -> &'static Self {
         static DEFAULTS: LazyLock<Configs<BrokerConfig>> = LazyLock::new(|| Configs(Arc::default()));
@@ -109,6 +120,10 @@ impl<'de, T: FromConfigMap> Deserialize<'de> for Configs<T> {
 }
 
 impl FromConfigMap for BrokerConfig {
+    fn with_values(&self, values: &ConfigMap) -> Result<Self, ConfigError> {
+        Ok(Self::from_map(values)?.in_release(self.release))
+    }
+
     fn from_config_map(values: &ConfigMap) -> Result<Self, ConfigError> {
         Self::from_map(values)
     }

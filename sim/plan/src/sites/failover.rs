@@ -208,7 +208,6 @@ impl NewCluster<'_> {
     fn add_share_groups(&mut self) -> Result<(), PlanError> {
         let home = self.home;
         for (id, group) in &home.share_groups {
-            self.plan.enable_share_groups();
             self.plan
                 .check_share_group(group)
                 .map_err(|reason| PlanError::Client { name: id.clone(), reason })?;

@@ -172,6 +172,8 @@ pub enum WorldEvent {
     /// The node's next process has this mode. Directly precedes each `Started` of a node whose config files a
     /// migration has changed.
     Configured { mode: NodeMode },
+    /// The node's next process runs this release. Directly precedes the first `Started` after an upgrade.
+    Installed { release: broker::release::Release },
     /// The operator begins a step of a migration or of its rollback.
     MigrationStep { step: MigrationStep },
     /// A failover has stopped the members of this group for good.

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use broker::config::{BrokerConfig, TopicConfig};
 use broker::ids::{LogId, NodeId, TopicPartition};
 use broker::metadata::ResourceType;
-use broker::release::Release;
+use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, STREAMS_VERSION, TRANSACTION_VERSION};
 use broker::trace::{ConfigResource, Election, MetadataEvent, PartitionSnapshot};
 use broker::zk::Entity;
 use broker::zk::znodes::{self, EntityConfig, NO_LEADER, PartitionState, ProducerIdBlock, TopicAssignment};
@@ -57,11 +57,10 @@ fn decode<T: DeserializeOwned>(znode: &Option<(Bytes, Stat)>) -> Option<T> {
     znodes::decode(&znode.as_ref()?.0)
 }
 
+/// Returns the features that are off in ZooKeeper mode.
 fn features() -> Vec<MetadataEvent> {
-    let levels = Release::ZooKeeper.fixed_features().iter();
-    levels
-        .map(|(name, level)| MetadataEvent::FeatureChanged { name: (*name).to_owned(), level: *level })
-        .collect()
+    let names = [TRANSACTION_VERSION, GROUP_VERSION, ELIGIBLE_LEADER_REPLICAS, STREAMS_VERSION];
+    names.map(|name| MetadataEvent::FeatureChanged { name: name.to_owned(), level: 0 }).into()
 }
 
 fn registration(broker: NodeId, change: &Change) -> Vec<MetadataEvent> {

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::yaml::{self, entries, items, text};
 use super::{count, environment, properties};
 use crate::init::files::SideFiles;
-use crate::init::nodes::{SINGLE_REPLICA, add_node, mark_ephemeral, set_version};
+use crate::init::nodes::{SINGLE_REPLICA, add_node, mark_ephemeral};
 use crate::init::{ClusterDescription, FileError};
 
 /// Returns whether a document is a Compose file.
@@ -71,7 +71,10 @@ pub fn read(
     }
     for (service, settings) in nodes {
         let image = text(&service["image"]);
-        set_version(description, &image, image.split('@').next().and_then(|image| image.rsplit(':').next()));
+        description
+            .hints
+            .release
+            .read_tag(&image, image.split('@').next().and_then(|image| image.rsplit(':').next()));
         let is_in_memory = has_logs_in_tmpfs(service, &settings);
         let id = add_node(description, settings)?;
         if is_in_memory {

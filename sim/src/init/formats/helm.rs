@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::yaml::{self, entries, flatten, items, text};
 use super::{count, environment, letters, properties};
 use crate::init::files::SideFiles;
-use crate::init::nodes::{Pool, SINGLE_REPLICA, add_pool, set_version};
+use crate::init::nodes::{Pool, SINGLE_REPLICA, add_pool};
 use crate::init::racks::assume_racks;
 use crate::init::{ClusterDescription, FileError};
 use crate::language::LANGUAGE;
@@ -133,7 +133,7 @@ pub fn read(
     let maker = if chart == Chart::Confluent { "confluentinc/" } else { "" };
     // Bitnami's last public chart installs Kafka 4.0.
     let tag = values["image"]["tag"].as_str().or(values["imageTag"].as_str());
-    set_version(description, maker, tag.or((chart != Chart::CloudPirates).then_some("4.0")));
+    description.hints.release.read_tag(maker, tag.or((chart != Chart::CloudPirates).then_some("4.0")));
     for (pool, roles, default_size) in pools(chart, values, has_zookeeper) {
         let size = count(
             ["replicaCount", "brokers", "replicas"].iter().find_map(|key| pool[key].as_str()),

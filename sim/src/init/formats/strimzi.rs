@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::count;
 use super::yaml::{flatten, items, text};
 use crate::init::assumptions::TIERED_STORAGE;
-use crate::init::nodes::{Pool, add_pool, set_version};
+use crate::init::nodes::{Pool, add_pool};
 use crate::init::racks::assume_racks;
 use crate::init::{ClusterDescription, FileError};
 
@@ -94,7 +94,10 @@ fn nodes(description: &mut ClusterDescription, spec: &Value, pools: &[&Value]) -
         description.hints.controllers = servers;
         settings.insert("zookeeper.connect".into(), "zookeeper".into());
     }
-    set_version(description, "", kafka["metadataVersion"].as_str().or(kafka["version"].as_str()));
+    description.hints.release.read_tag("", kafka["version"].as_str().or(kafka["metadataVersion"].as_str()));
+    description.hints.release.metadata_version = kafka["metadataVersion"].as_str().map(str::to_owned);
+    // Strimzi's quorum is static.
+    description.features.insert(broker::metadata::KRAFT_VERSION.into(), 0);
     for pool in pools.iter().map(|pool| &pool["spec"]).chain(pools.is_empty().then_some(kafka)) {
         add_pool(description, node_pool(pool, settings.clone())?)?;
     }

@@ -14,8 +14,9 @@ pub use offsets::ReplicaOffsets;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset};
-use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, METADATA_VERSION};
 use broker::node::SHUTTING_DOWN;
+use broker::release::Release;
 use broker::trace::{MetadataEvent, Observation};
 use broker::zk::ZkModeEvent;
 use broker::zk::migration::MigrationEvent;
@@ -101,6 +102,10 @@ pub struct Cluster {
     kraft: ControlPlane,
     zookeeper: ControlPlane,
     features: VecMap<String, i16>,
+    /// The highest level that each feature has had.
+    highest_levels: VecMap<String, i16>,
+    /// The release of each node that has been upgraded.
+    releases: VecMap<HostId, Release>,
     /// The newest quorum epoch in which a vote was lost together with its voter's disk.
     forgotten_vote: Option<LeaderEpoch>,
     initial_quorum: MetadataQuorum,
@@ -126,6 +131,8 @@ impl Cluster {
             kraft: ControlPlane::default(),
             zookeeper: ControlPlane::default(),
             features: VecMap::new(),
+            highest_levels: VecMap::new(),
+            releases: VecMap::new(),
             forgotten_vote: None,
             initial_quorum: MetadataQuorum::initial(kinds.clone()),
             controllers: MetadataQuorum::KRaft.hosts(kinds.clone()).collect(),
@@ -142,6 +149,9 @@ impl Cluster {
         match (data, host) {
             (EventData::World(WorldEvent::MigrationStep { step: MigrationStep::Provision }), _) => {
                 (self.kraft, self.forgotten_vote) = Default::default();
+            }
+            (EventData::World(WorldEvent::Installed { release }), Some(host)) => {
+                _ = self.releases.insert(host, *release)
             }
             (EventData::World(data), Some(host)) => self.world(host, data),
             (EventData::Node(Observation::MetadataCommitted { offset, record }), _)
@@ -215,6 +225,8 @@ impl Cluster {
             }
             MetadataEvent::FeatureChanged { name, level } if commit == Commit::Valid => {
                 self.features.insert(name.clone(), *level);
+                let highest = self.highest_levels.entry(name.clone()).or_default();
+                *highest = (*highest).max(*level);
                 commit
             }
             _ => commit,
@@ -461,9 +473,19 @@ impl Cluster {
         self.feature(ELIGIBLE_LEADER_REPLICAS).is_some_and(|level| level > 0)
     }
 
-    /// Returns whether a feature that is enabled by default is enabled; true until a level is committed.
+    /// Returns whether a feature is enabled; true until the cluster has its initial levels.
     pub fn is_feature_enabled(&self, feature: &str) -> bool {
-        self.feature(feature) != Some(0)
+        self.feature(feature).map_or(self.feature(METADATA_VERSION).is_none(), |level| level > 0)
+    }
+
+    /// Returns the highest level that each feature has had.
+    pub fn highest_levels(&self) -> impl Iterator<Item = (&str, i16)> {
+        self.highest_levels.iter().map(|(name, level)| (name.as_str(), *level))
+    }
+
+    /// Returns the release of a node's current or last process.
+    pub fn release_of(&self, host: HostId, plan: &plan::Plan) -> Release {
+        self.releases.get(&host).copied().unwrap_or(plan.release)
     }
 
     /// Returns whether any metadata record has been committed.

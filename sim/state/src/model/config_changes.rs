@@ -9,14 +9,14 @@ use std::collections::BTreeMap;
 use broker::config::ThrottleSide;
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::NodeId;
-use broker::metadata::{QuotaEntity, QuotaName};
+use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, QuotaEntity, QuotaName};
 use broker::share::SHARE_STATE_TOPIC;
 use broker::tiered::{REMOTE_METADATA_TOPIC, metadata_topic_configs};
 use broker::trace::{ConfigResource, MetadataEvent, Observation};
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::Plan;
 use plan::history::HistoryEvent;
-use plan::trace::{EventData, TraceEvent};
+use plan::trace::{EventData, TraceEvent, WorldEvent};
 use scenarios::model::{AlterTarget, ConfigMap, Operation};
 
 use super::{Model, Step};
@@ -102,12 +102,20 @@ impl Model {
                     MetadataEvent::ConfigChanged { resource, name, value } => {
                         self.on_config_record(resource, (name.clone(), value.clone()))
                     }
+                    MetadataEvent::FeatureChanged { name, level: 1.. }
+                        if self.firings.requests().next().is_some() =>
+                    {
+                        self.settings.enabled_at.insert(name.clone(), event.at);
+                    }
                     // A client may have created it, without overrides. Those of the plan follow in the same batch.
                     MetadataEvent::TopicCreated { topic, .. } if self.is_topic_deleted(topic) => {
                         self.change_configs(&ConfigResource::Topic(topic.clone()), ConfigMap::clear)
                     }
                     _ => {}
                 }
+            }
+            EventData::World(WorldEvent::Installed { release }) => {
+                event.host.into_iter().for_each(|host| self.change_release(host, *release))
             }
             EventData::World(_) => self.is_settling |= event.starts_settle_phase(),
             _ => {}
@@ -154,6 +162,9 @@ impl Model {
             (Operation::Reassign { partition, throttle: Some(_), .. }, Some(topic)) => {
                 is_throttle_config(name) && partition.topic == topic
             }
+            (_, None) if operation.may_enable(ELIGIBLE_LEADER_REPLICAS) => {
+                name == MIN_ISR && self.is_unified_min_isr(resource, value)
+            }
             (Operation::Reassign { throttle: Some(rate), .. }, None) => is_unlimited || is_rate(*rate),
             _ => effect_of(operation).is_some_and(|(own, edits)| {
                 own == *resource && edits.contains(&(name.to_owned(), value.map(str::to_owned)))
@@ -163,6 +174,20 @@ impl Model {
             || is_unlimited && self.is_settling
             || resource.topic().is_some_and(|topic| self.is_set_by_creator(topic, name, value))
             || self.firings.requests().any(|(_, operation)| is_set_by(operation))
+    }
+
+    /// Returns whether enabling eligible leader replicas gives a resource this `min.insync.replicas`: no broker keeps
+    /// its own, and a cluster without a default gets the value in a controller's file (KIP-966).
+    fn is_unified_min_isr(&self, resource: &ConfigResource, value: Option<&str>) -> bool {
+        let plan = &self.config.plan;
+        let is_of_controller = |host: plan::HostId| {
+            value == Some(&plan.hosts[host.0 as usize].config.typed().min_insync_replicas.to_string())
+        };
+        match resource {
+            ConfigResource::Broker(_) => value.is_none(),
+            ConfigResource::Brokers => plan.controllers().into_iter().any(is_of_controller),
+            _ => false,
+        }
     }
 
     /// Returns whether the creator of a topic may give it this value. Any broker may create the topic of a coordinator,

@@ -75,6 +75,10 @@ pub(super) struct Settings {
     pub values: BTreeMap<ConfigResource, ConfigMap>,
     /// The event at which the operator began the last request that has taken effect.
     pub last_request: u64,
+    /// The static configs of the nodes that have been upgraded, with the defaults of their present release.
+    upgraded: VecMap<HostId, BrokerConfig>,
+    /// When each feature was last turned on, if it was off before.
+    pub enabled_at: VecMap<String, Instant>,
     has_throttled_replicas: bool,
     /// The end of the metadata log after each change, and its time.
     changes: Vec<(Offset, Instant)>,
@@ -105,7 +109,8 @@ impl Settings {
         for (host, planned) in plan.hosts() {
             let HostKind::Node { node_id, is_broker, is_controller } = planned.kind else { continue };
             self.applied.entry(host).or_default();
-            let shared = planned.config.typed().with_overrides(self.values.get(&ConfigResource::Brokers));
+            let file = self.upgraded.get(&host).unwrap_or(planned.config.typed());
+            let shared = file.with_overrides(self.values.get(&ConfigResource::Brokers));
             if is_broker {
                 let own = shared.with_overrides(self.values.get(&ConfigResource::Broker(node_id)));
                 self.nodes.entry((host, Role::Broker)).or_default().set(own, self.changes.len());
@@ -261,8 +266,30 @@ impl Model {
             }
             ConfigResource::Other(..) => return,
         }
-        settings.changes.push((self.cluster.last_change + 1, self.now));
-        settings.next_check = Some(self.now);
+        self.await_settings();
+    }
+
+    /// Gives a node the defaults and the behaviour of another release.
+    pub(super) fn change_release(&mut self, host: HostId, release: broker::release::Release) {
+        let file = self.config.plan.hosts[host.0 as usize].config.typed();
+        self.settings.upgraded.insert(host, file.in_release(release));
+        self.settings.resolve_nodes(&self.config.plan);
+        self.await_settings();
+    }
+
+    /// Notes a change of settings, which each node applies in its own time.
+    fn await_settings(&mut self) {
+        self.settings.changes.push((self.cluster.last_change + 1, self.now));
+        self.settings.next_check = Some(self.now);
+    }
+
+    /// Returns whether a broker may consider a feature to be off: it is, or it was until recently.
+    pub fn may_be_feature_off(&self, feature: &str) -> bool {
+        let is_recent = |at: &Instant| {
+            self.undisturbed_since().is_none_or(|since| self.now < since.max(*at) + PROPAGATION_TIME)
+        };
+        !self.cluster.is_feature_enabled(feature)
+            || self.settings.enabled_at.get(feature).is_some_and(is_recent)
     }
 
     /// Records a new high watermark of a node's metadata log.

@@ -659,6 +659,7 @@ impl ClusterState {
             | WorldEvent::FaultHealed { .. }
             | WorldEvent::PhaseStarted { .. }
             | WorldEvent::Configured { .. }
+            | WorldEvent::Installed { .. }
             | WorldEvent::MigrationStep { .. }
             | WorldEvent::GroupMoved { .. }
             | WorldEvent::DiskLost { .. }

@@ -258,6 +258,16 @@ impl ClusterState {
         self.cluster.feature(name).unwrap_or(0)
     }
 
+    /// Returns the highest level that each feature has had.
+    pub fn highest_levels(&self) -> impl Iterator<Item = (&str, i16)> {
+        self.cluster.highest_levels()
+    }
+
+    /// Returns the release of a node's current or last process.
+    pub fn release_of(&self, host: HostId, plan: &plan::Plan) -> broker::release::Release {
+        self.cluster.release_of(host, plan)
+    }
+
     /// Returns a progress counter that increases when records are newly processed, written, read or
     /// replicated.
     pub fn progress_count(&self) -> u64 {

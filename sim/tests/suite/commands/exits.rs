@@ -12,7 +12,10 @@ fn as_expected_is_0() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let ended = kafkasim(dir.path(), &["run", "tiny.toml"]);
     assert_eq!(ended.code, Some(0), "{ended:?}");
-    assert!(ended.out.starts_with("PASS  ") && ended.out.contains("\ntiny   seed 1"), "{ended:?}");
+    assert!(
+        ended.out.starts_with("PASS  ") && ended.out.contains("\ntiny   Kafka 4.4   seed 1"),
+        "{ended:?}"
+    );
 }
 
 #[test]

@@ -80,7 +80,7 @@ fn compose_resolves_anchors_variables_and_overrides() {
 #[test]
 fn compose_uses_the_defaults_of_the_image_or_a_mounted_file() {
     let file = "services:\n k:\n  image: bitnami/kafka:3.9\n  environment: [KAFKA_CFG_NUM_PARTITIONS=2]\n";
-    let expected = "topic.0.partitions=2 cluster.features.eligible.leader.replicas.version=0
+    let expected = "topic.0.partitions=2 cluster.release=3.9
         broker.config.offsets.topic.replication.factor=1";
     assert_imports(&[("a", file)], &[], expected);
     let mounted = format!("{file}  volumes: ['./k.conf:/bitnami/kafka/config/server.properties']");
@@ -342,7 +342,7 @@ fn an_msk_cluster_has_its_configuration_over_the_defaults_of_msk() {
         (
             "3.6.0",
             "4.1.x.kraft",
-            "cluster.controllers=3 cluster.features=- controller.config.min.insync.replicas=2",
+            "cluster.controllers=3 cluster.release=4.1 controller.config.min.insync.replicas=2",
         ),
         (r#", "s-3""#, "", "cluster.racks.zone-b=[1,3,5] broker.config.min.insync.replicas=1"),
         ("LOCAL", "TIERED", "broker.config.unclean=- broker.config.remote.log.storage.system.enable=true"),
@@ -357,7 +357,7 @@ fn a_terraform_plan_describes_what_exists_after_it_is_applied() {
     let aiven = "topic.0.name=clicks topic.0.partitions=5 topic.0.replication_factor=2 topic.0.config.flush=-
         topic.0.config.unclean.leader.election.enable=true topic.0.config.min.insync.replicas=1";
     let msk = "cluster.racks.zone-b=[1] cluster.controller_racks.site-3=[2] topic.0.replication_factor=2
-        cluster.features.eligible.leader.replicas.version=0 controller.config.unclean.leader.election.enable=false";
+        cluster.release=3.9 controller.config.unclean.leader.election.enable=false";
     let confluent = "topic.0.partitions=6 topic.0.replication_factor=3 topic.1=-";
     for (resource, expected) in
         [("aiven_kafka_topic", aiven), ("aws_msk_cluster.small", msk), ("confluent_kafka_topic", confluent)]
@@ -384,7 +384,30 @@ fn terraform_output_is_refused_unless_it_determines_one_cluster() {
     }
 }
 
-/// Only a power loss of all brokers remains, because Kafka does not sync its writes.
+#[test]
+fn the_release_comes_from_the_files_and_an_unknown_level_is_the_less_safe_one() {
+    const ELR: &str = "cluster.features.eligible.leader.replicas.version";
+    let broker = "process.roles=broker\ncontroller.quorum.voters=9@a:1\nmin.insync.replicas=2\n";
+    let old = format!("{broker}inter.broker.protocol.version=3.9");
+    let image = |name: &str| {
+        format!("services:\n k:\n  image: {name}\n  environment: [KAFKA_PROCESS_ROLES=broker]\n")
+    };
+    for (text, options, expected) in [
+        (&*old, &[][..], format!("cluster.release=3.9 {ELR}=- broker.config.min.insync.replicas=2")),
+        (&old, &["--release=3.8"], "cluster.release=3.8 cluster.features=-".to_owned()),
+        (broker, &[], format!("cluster.release=4.4 {ELR}=0 cluster.features.kraft.version=0")),
+        (&image("confluentinc/cp-kafka:8.1.0"), &[], format!("cluster.release=4.1 {ELR}=0")),
+        (&image("apache/kafka:3.5.1"), &[], "cluster.release=3.7".to_owned()),
+    ] {
+        assert_imports(&[("a", text)], options, &expected);
+    }
+    // Here eligible leader replicas would lower min.insync.replicas to the controller's 1.
+    let files = [("a", broker), ("b", "process.roles=controller\nnode.id=9")];
+    assert!(assert_imports(&files, &[], &format!("{ELR}=1")).contains("kafka-features.sh"));
+}
+
+/// Only a power loss of all brokers remains, because Kafka does not sync its writes, and the risks without eligible
+/// leader replicas, which no file shows.
 #[test]
 fn assumptions_add_no_risk() {
     let broker = "process.roles=broker\nmin.insync.replicas=2";
@@ -408,7 +431,9 @@ fn assumptions_add_no_risk() {
         let guarantees: Vec<Guarantee> = serde_json::from_value(document["guarantees"].take()).unwrap();
         for guarantee in guarantees {
             assert!(
-                guarantee.holds || guarantee.failure_mode == FailureMode::ClusterPowerLoss,
+                guarantee.holds
+                    || guarantee.failure_mode == FailureMode::ClusterPowerLoss
+                    || guarantee.reason.as_deref() == Some("eligible.leader.replicas.version=0"),
                 "{guarantee:?}\n{text}"
             );
         }

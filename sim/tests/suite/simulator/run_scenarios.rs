@@ -96,6 +96,8 @@ const FAULTS: &[&str] = &[
     r#"expire_session = "leader(orders/0)""#,
     r#"backup_zookeeper = "zookeepers""#,
     r#"restore_zookeeper = "random(zookeepers - zookeeper_leader)""#,
+    r#"upgrade = { to = "4.4", target = "broker(0)" }"#,
+    r#"finalize = "all""#,
     r#"migrate = "hybrid""#,
     r#"znode = { delete = "/controller" }"#,
     r#"object_store = "brokers""#,
@@ -122,7 +124,11 @@ fn with_one_fault(fault: &str) -> Plan {
     };
     let needs_zookeeper =
         ["expire_session", "migrate", "znode"].contains(&action) || action.ends_with("_zookeeper");
-    let quorum = if needs_zookeeper { "coordination = \"zookeeper\"" } else { "observers = 1" };
+    let quorum = match action {
+        _ if needs_zookeeper => "coordination = \"zookeeper\"",
+        "upgrade" => "release = \"4.3\"",
+        _ => "observers = 1",
+    };
     let text = format!(
         r#"
 format = 1

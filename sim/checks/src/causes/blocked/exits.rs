@@ -183,6 +183,8 @@ impl Exits {
         own.end_transaction(host, model);
         let taint = if let Some(cause) = own.cause_of_error(host, reason, refusal, model) {
             Taint::caused_by(exited(error?, cause), scope, exit)
+        } else if let Some(feature) = missing_feature(host, error, model) {
+            Taint::caused_by(Cause::Blocked(BlockReason::FeatureOff(feature)), scope, exit)
         } else if let Some((fencing, request)) = context.fencings.of_process(host)
             && error.is_some_and(is_fencing_error)
         {
@@ -202,6 +204,12 @@ impl Exits {
     pub fn of(&self, host: HostId) -> Option<TaintId> {
         self.clients.get(&host)?.exit
     }
+}
+
+/// Returns the feature of a member's group protocol, if it is off and the member got UNSUPPORTED_VERSION.
+fn missing_feature(host: HostId, error: Option<ClientError>, model: &Model) -> Option<&'static str> {
+    let feature = model.config().groups[model.config().group_of(host)?].feature?;
+    (error? == ErrorCode::UnsupportedVersion && model.may_be_feature_off(feature)).then_some(feature)
 }
 
 fn exited(error: impl ToString, cause: ExitCause) -> Cause {

@@ -31,7 +31,7 @@ impl Shares {
             Some(ErrorCode::GroupIdNotFound) => {
                 return self.state.lost_record(group, None, model, taints).map(|lost| lost.derive(scope));
             }
-            Some(ErrorCode::UnsupportedVersion) if !model.cluster().is_feature_enabled(SHARE_VERSION) => {
+            Some(ErrorCode::UnsupportedVersion) if model.may_be_feature_off(SHARE_VERSION) => {
                 BlockReason::FeatureOff(SHARE_VERSION)
             }
             _ => {

@@ -19,11 +19,21 @@ use crate::{Check, Findings, Interest, Violation};
 /// while a majority can reach the leader. Source: Q-18, KIP-996, KAFKA-16164.
 ///
 /// A node that boots with a persisted vote for itself resumes its candidacy without a pre-vote, because the
-/// epoch is not new.
+/// epoch is not new. So does a node of a release without pre-vote, and one that has asked such a node.
 #[derive(Debug, Default)]
 pub struct PreVoteQuiet {
     /// For each candidate, its epoch and the nodes that granted it a pre-vote in that epoch.
     granted: VecMap<NodeId, (LeaderEpoch, VecSet<HostId>)>,
+    /// The nodes that began their last pre-vote while a voter ran a release without pre-vote.
+    asked_old_voter: VecSet<HostId>,
+}
+
+/// Returns whether a node, or one of the voters that it knows, runs a release without pre-vote.
+fn lacks_pre_vote(host: HostId, model: &Model) -> bool {
+    let voters = model.voters(host).iter().filter_map(|voter| model.host_of(*voter));
+    voters
+        .chain([host])
+        .any(|node| !model.cluster().release_of(node, &model.config().plan).behaviour().has_pre_vote)
 }
 
 impl PreVoteQuiet {
@@ -58,6 +68,9 @@ impl PreVoteQuiet {
         findings: &mut Findings,
     ) -> Option<String> {
         let before = step.quorum_state_before.filter(|before| before.epoch < epoch)?;
+        if self.asked_old_voter.contains(&host) || lacks_pre_vote(host, model) {
+            return None;
+        }
         findings.evaluations += 1;
         let (node, voters) = (model.node_of(host)?, model.voters(host));
         let others = self.granted.get(&node).filter(|(grant_epoch, _)| *grant_epoch == before.epoch);
@@ -91,6 +104,8 @@ impl Check for PreVoteQuiet {
                 if *role == QuorumRole::Prospective {
                     // A new pre-vote round starts, so earlier grants no longer count.
                     self.granted.extend(model.node_of(host).map(|node| (node, Default::default())));
+                    self.asked_old_voter.remove(&host);
+                    self.asked_old_voter.extend(lacks_pre_vote(host, model).then_some(host));
                 }
                 return;
             }

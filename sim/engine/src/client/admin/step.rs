@@ -200,14 +200,16 @@ impl AdminStep {
                 let resource = set_configs(resource_type, name, configs);
                 IncrementalAlterConfigsRequest::default().with_resources(vec![resource]).into()
             }
-            AdminStep::UpdateFeature { name, level, is_upgrade } => {
-                let update = FeatureUpdateKey::default()
-                    .with_feature(StrBytes::from_string(name.clone()))
-                    .with_max_version_level(*level)
-                    .with_upgrade_type(if *is_upgrade { UPGRADE } else { UNSAFE_DOWNGRADE });
+            AdminStep::UpdateFeatures { levels, is_upgrade } => {
+                let update = |(name, level): &(String, i16)| {
+                    FeatureUpdateKey::default()
+                        .with_feature(StrBytes::from_string(name.clone()))
+                        .with_max_version_level(*level)
+                        .with_upgrade_type(if *is_upgrade { UPGRADE } else { UNSAFE_DOWNGRADE })
+                };
                 UpdateFeaturesRequest::default()
                     .with_timeout_ms(timeout_ms)
-                    .with_feature_updates(vec![update])
+                    .with_feature_updates(levels.iter().map(update).collect())
                     .into()
             }
             AdminStep::Limit { client, rates } => {
@@ -296,7 +298,7 @@ impl AdminStep {
             (AdminStep::Alter { .. }, Response::IncrementalAlterConfigs(body)) => {
                 outcome_of(body.responses.iter().map(|resource| error_of!(resource)), |_| false)
             }
-            (AdminStep::UpdateFeature { .. }, Response::UpdateFeatures(body)) => {
+            (AdminStep::UpdateFeatures { .. }, Response::UpdateFeatures(body)) => {
                 let features = body.results.iter().map(|feature| error_of!(feature));
                 outcome_of([error_of!(body)].into_iter().chain(features), |_| false)
             }

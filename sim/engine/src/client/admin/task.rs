@@ -60,7 +60,7 @@ pub enum AdminStep {
     Alter { whose: ConfigTarget, configs: BTreeMap<String, String> },
     /// UpdateFeatures (KIP-584); `level` 0 disables the feature. `is_upgrade` means that the current level is
     /// lower.
-    UpdateFeature { name: String, level: i16, is_upgrade: bool },
+    UpdateFeatures { levels: Vec<(String, i16)>, is_upgrade: bool },
     /// AlterClientQuotas (KIP-546) for one client id, or for the default (`None`); a rate of 0 removes the
     /// quota.
     Limit { client: Option<String>, rates: BTreeMap<String, u64> },

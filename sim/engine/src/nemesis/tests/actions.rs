@@ -157,6 +157,7 @@ fn a_machine_that_shuts_down_boots_again_when_its_time_is_over_and_it_is_down() 
 fn rolling(mode: RollingMode) -> FaultAction {
     let (gap, down) = (Micros::from_secs(5), Micros::from_secs(1));
     FaultAction::RollingRestart {
+        release: None,
         target: Target::Brokers,
         mode,
         gap,

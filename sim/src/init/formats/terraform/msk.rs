@@ -8,7 +8,7 @@ use crate::init::assumptions::{TIERED_STORAGE, small_cluster_configs};
 use crate::init::description::MIN_ISR;
 use crate::init::formats::properties;
 use crate::init::formats::yaml::{items, text};
-use crate::init::nodes::{Pool, add_pool, set_version};
+use crate::init::nodes::{Pool, add_pool};
 use crate::init::racks::assume_racks;
 use crate::init::{ClusterDescription, FileError};
 
@@ -30,7 +30,7 @@ pub(super) fn read(
     };
     if major >= 4 || version.ends_with(".kraft") {
         settings.insert("process.roles".into(), "broker".into());
-        set_version(description, "", Some(version));
+        description.hints.release.read_tag("", Some(version));
     } else {
         settings.insert("zookeeper.connect".into(), "z-1,z-2,z-3".into());
     }

@@ -1,0 +1,64 @@
+//! One row for each simulated release. `facts.tsv` has the part of a row that is derived from the release's jars.
+//!
+//! To add a release: append a row, and run `sim/interop/run releases --update`.
+
+/// What follows the binaries of a release, whatever the feature levels are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Behaviour {
+    /// Whether a voter runs a pre-vote before it starts an election (KIP-996).
+    pub has_pre_vote: bool,
+    /// Whether the KRaft controller honours `unclean.leader.election.enable` (KAFKA-12670).
+    pub elects_uncleanly: bool,
+    /// Whether a fenced broker keeps its session, so that after a controlled shutdown its next process has to wait
+    /// for `broker.session.timeout.ms` (`BrokerHeartbeatTracker`).
+    pub session_outlasts_fencing: bool,
+    /// Whether a reassignment completes only when all target replicas are in the ISR, and not just the new ones
+    /// (`PartitionReassignmentReplicas`).
+    pub reassignment_awaits_all_replicas: bool,
+    /// Whether raising `kraft.version` makes a static quorum dynamic. Otherwise the request succeeds without an effect.
+    pub upgrades_static_quorum: bool,
+    /// Whether brokers can run in ZooKeeper mode in the simulator.
+    pub has_zookeeper_mode: bool,
+}
+
+pub(super) struct Row {
+    pub name: &'static str,
+    /// The patch release that was measured.
+    pub measured: &'static str,
+    pub behaviour: Behaviour,
+}
+
+const V3_7: Behaviour = Behaviour {
+    has_pre_vote: false,
+    elects_uncleanly: false,
+    session_outlasts_fencing: false,
+    reassignment_awaits_all_replicas: false,
+    upgrades_static_quorum: false,
+    has_zookeeper_mode: false,
+};
+const V3_8: Behaviour = Behaviour { reassignment_awaits_all_replicas: true, ..V3_7 };
+const V3_9: Behaviour = Behaviour { elects_uncleanly: true, has_zookeeper_mode: true, ..V3_8 };
+const V4_0: Behaviour =
+    Behaviour { has_pre_vote: true, session_outlasts_fencing: true, has_zookeeper_mode: false, ..V3_9 };
+const V4_1: Behaviour = Behaviour { upgrades_static_quorum: true, ..V4_0 };
+const V4_3: Behaviour = Behaviour { reassignment_awaits_all_replicas: false, ..V4_1 };
+
+/// The releases, oldest first.
+pub(super) const ROWS: &[Row] = &[
+    Row { name: "3.7", measured: "3.7.2", behaviour: V3_7 },
+    Row { name: "3.8", measured: "3.8.1", behaviour: V3_8 },
+    Row { name: "3.9", measured: "3.9.2", behaviour: V3_9 },
+    Row { name: "4.0", measured: "4.0.2", behaviour: V4_0 },
+    Row { name: "4.1", measured: "4.1.2", behaviour: V4_1 },
+    Row { name: "4.2", measured: "4.2.2", behaviour: V4_1 },
+    Row { name: "4.3", measured: "4.3.2", behaviour: V4_3 },
+    Row { name: "4.4", measured: "4.4.0", behaviour: V4_3 },
+];
+
+/// The broker configs whose absence in a release is not like their later default, each with the value that it is like.
+pub(super) const WHEN_ABSENT: &[(&str, &str)] = &[
+    ("group.consumer.assignment.interval.ms", "0"),
+    ("group.share.assignment.interval.ms", "0"),
+    ("group.streams.assignment.interval.ms", "0"),
+    ("log.dir.failure.timeout.ms", "2147483647"),
+];
