@@ -1,6 +1,5 @@
 //! `confirm`, without Java: it compares with the recorded runs of `sim/interop/confirm/`, or starts a fake JVM.
 
-use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -39,16 +38,35 @@ struct Score {
     outages_within_tolerance: usize,
 }
 
-/// Compares every `step`th run of a folder. Fails if a verdict differs without a row in `explanations.tsv`.
-fn score(folder: &str, step: usize) -> Score {
-    let table = read(&recorded(), "explanations.tsv");
-    let explanations = BTreeMap::from_iter(table.lines().filter_map(|line| line.split_once('\t')));
+/// Returns the recorded runs of a folder.
+fn runs_in(folder: &str) -> Vec<PathBuf> {
     let mut files =
         Vec::from_iter(recorded().join(folder).read_dir().unwrap().map(|file| file.unwrap().path()));
     files.retain(|file| file.extension().is_some_and(|extension| extension == "json"));
     files.sort();
+    assert!(!files.is_empty(), "expected recorded runs in {folder}");
+    files
+}
+
+/// Returns whether a simulation has Kafka's verdict, or `explanations.tsv` has a row for the scenario.
+fn is_verdict_accepted(result: &Confirmation) -> bool {
+    let prefix = format!("{}\t", result.real.scenario);
+    result.has_same_verdict()
+        || read(&recorded(), "explanations.tsv").lines().any(|line| line.starts_with(&prefix))
+}
+
+/// Compares only the verdicts of every `step`th run of a folder, for which one simulation is usually enough.
+fn assert_verdicts_agree(folder: &str, step: usize) {
+    for file in runs_in(folder).iter().step_by(step) {
+        let is_accepted = is_verdict_accepted(&compare(file, 1)) || is_verdict_accepted(&compare(file, 10));
+        assert!(is_accepted, "expected Kafka's verdict or an explanation: {}", file.display());
+    }
+}
+
+/// Compares all runs of a folder. Fails if a verdict differs without an explanation.
+fn score(folder: &str) -> Score {
     let (mut score, mut unexplained) = (Score::default(), Vec::new());
-    for file in files.iter().step_by(step) {
+    for file in &runs_in(folder) {
         // Further simulations only widen the ranges.
         let mut result = compare(file, 1);
         if result.differences() > 0 {
@@ -57,7 +75,7 @@ fn score(folder: &str, step: usize) -> Score {
         if result.differences() > 0 {
             println!("{}", reports::render::confirmation(&result, &Default::default()));
         }
-        if !result.has_same_verdict() && !explanations.contains_key(result.real.scenario.as_str()) {
+        if !is_verdict_accepted(&result) {
             unexplained.push(result.real.scenario.clone());
         }
         score.runs += 1;
@@ -70,7 +88,6 @@ fn score(folder: &str, step: usize) -> Score {
     }
     println!("{folder}: {score:?}");
     assert!(unexplained.is_empty(), "expected Kafka's verdict or an explanation: {unexplained:?}");
-    assert!(score.runs > 0, "expected recorded runs in {folder}");
     score
 }
 
@@ -81,24 +98,38 @@ fn assert_most_outages_agree(score: &Score) {
 
 #[test]
 fn recorded_recipes_have_the_simulated_verdicts() {
-    score("recipes", 1);
+    assert_verdicts_agree("recipes", 1);
 }
 
 #[test]
 fn recorded_failovers_have_the_simulated_outages() {
-    assert_most_outages_agree(&score("failovers", 1));
+    assert_most_outages_agree(&score("failovers"));
 }
 
-/// They have too few outages for a percentage.
 #[test]
 fn some_recorded_everyday_runs_have_the_simulated_verdicts() {
-    score("everyday", 4);
+    assert_verdicts_agree("everyday", 4);
 }
 
 #[test]
 #[ignore = "a campaign"]
 fn all_recorded_everyday_runs_have_the_simulated_results() {
-    assert_most_outages_agree(&score("everyday", 1));
+    assert_most_outages_agree(&score("everyday"));
+}
+
+#[test]
+fn recorded_runs_on_older_releases_have_the_simulated_verdicts() {
+    assert_verdicts_agree("releases", 2);
+    let line = "confirm quickstart --set cluster.release=3.9 --recorded sim/interop/confirm/recorded/quickstart.json";
+    assert_has(&ends(&root(), line, 64).err, &["expected the scenario's Kafka 3.9, found 4.4.0"]);
+}
+
+#[test]
+#[ignore = "a campaign"]
+fn all_further_recorded_runs_have_the_simulated_verdicts() {
+    score("recipes");
+    score("releases");
+    score("held-out");
 }
 
 #[test]

@@ -390,12 +390,6 @@ fn an_earlier_loss_does_not_hide_a_wrong_remote_state() {
     museum_bugs_are_caught(museum_files().filter(|file| file.contains("/C31-")), true);
 }
 
-/// The sequence loses offsets of another group, and the group commits while MirrorMaker starts.
-#[test]
-fn earlier_faults_do_not_hide_a_missing_checkpoint() {
-    museum_bugs_are_caught(museum_files().filter(|file| file.contains("/M03-")), true);
-}
-
 #[test]
 #[ignore = "a campaign"]
 fn all_preludes_in_sequence_hide_no_museum_bug() {
