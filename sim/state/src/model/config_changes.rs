@@ -115,7 +115,9 @@ impl Model {
                 }
             }
             EventData::World(WorldEvent::Installed { release }) => {
-                event.host.into_iter().for_each(|host| self.change_release(host, *release))
+                if let Some(host) = event.host {
+                    self.change_release(host, *release);
+                }
             }
             EventData::World(_) => self.is_settling |= event.starts_settle_phase(),
             _ => {}
