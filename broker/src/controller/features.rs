@@ -175,8 +175,8 @@ impl Update<'_> {
 
     /// Checks that this controller and every registered broker support the level, whether the broker runs or not.
     ///
-    /// Differs from Kafka: controllers do not register, so the other controllers are not asked. A run in which one of
-    /// them would refuse a level is INCONCLUSIVE.
+    /// Differs from Kafka (affects results): controllers do not register, so the other controllers are not asked. A
+    /// run in which one of them would refuse a level is INCONCLUSIVE.
     fn check_support(&self) -> Result<(), String> {
         if !Release::LATEST.features().any(|name| name == self.name) {
             return Err("Unsupported feature.".into());
