@@ -28,6 +28,9 @@ pub struct RealRun {
     pub schema: String,
     /// The run, as `SCENARIO[@VARIANT]:SEED`.
     pub scenario: String,
+    /// The digest of the scenario's values, without its descriptions, expectations and planted bugs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scenario_digest: Option<String>,
     /// The version of Kafka.
     pub kafka: String,
     /// The replicas of each partition at the start, by topic. It includes the internal topics.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use clap::Args;
+use reports::json::Document;
 use reports::model::RealRun;
 use reports::write::write_document;
 
@@ -14,7 +15,7 @@ use super::screen::Screen;
 use super::{Exit, Failure, interrupt, select};
 use crate::confirm::{
     ConfirmError, Distribution, Network, RealOptions, Simulations, compare, enter_namespace, run_on_kafka,
-    unsupported, without_expectations,
+    scenario_digest, unsupported, without_expectations,
 };
 use crate::plan::Plan;
 use crate::run::suite::parallel_map;
@@ -65,13 +66,13 @@ pub fn confirm(args: &ConfirmArgs, screen: &Screen) -> Result<Exit, Failure> {
     require_support(&plan, !args.loopback)?;
     let interrupted = interrupt::listen();
     let real = match (&args.kafka, &args.recorded) {
-        (Some(kafka), _) => run_real(args, kafka, &plan, interrupted)?,
+        (Some(kafka), _) => run_real(args, kafka, &plan, scenario_digest(&source), interrupted)?,
         (None, path) => read(path.as_ref().expect("one of the two options is required"))?,
     };
     require_release(&plan, &real.kafka)?;
     let simulations = Simulations::new(&plan, &source, &real).ok_or_else(|| {
         let message = format!(
-            "the recorded run is of {}; pass that scenario with the same topics, or use --kafka",
+            "the recorded run is of {}; pass that scenario as it was then, or use --kafka",
             real.scenario
         );
         Failure::new(Exit::Usage, message)
@@ -121,6 +122,7 @@ fn run_real(
     args: &ConfirmArgs,
     kafka: &Path,
     plan: &Plan,
+    scenario_digest: String,
     interrupted: &AtomicBool,
 ) -> Result<RealRun, Failure> {
     let kafka = Distribution::find(kafka)?;
@@ -129,6 +131,8 @@ fn run_real(
     require_support(plan, has_namespaces)?;
     let out = args.out.join(crate::run::run_key(plan));
     let _lock = lock(&out)?;
+    // An earlier result must not stay beside the logs of this run.
+    let _ = std::fs::remove_file(out.join(RealRun::FILE_NAME));
     let network = if has_namespaces { Network::of_namespaces(plan) } else { Network::loopback() }?;
     let place = if has_namespaces { "in network namespaces" } else { "on loopback" };
     eprintln!(
@@ -137,8 +141,13 @@ fn run_real(
         out.display()
     );
     let (status, work) = (Status::start(), select::directory()?.join(&out));
-    let options =
-        RealOptions { kafka: &kafka, work: &work, interrupted, show_status: &|text| status.set(text) };
+    let options = RealOptions {
+        kafka: &kafka,
+        scenario_digest,
+        work: &work,
+        interrupted,
+        show_status: &|text| status.set(text),
+    };
     let real = run_on_kafka(plan, network, &options)?;
     write_document(&out, &real)?;
     Ok(real)

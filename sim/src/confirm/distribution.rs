@@ -1,5 +1,6 @@
 //! Finds Java and the jars of Apache Kafka.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -32,15 +33,13 @@ impl Distribution {
     ///
     /// Fails if one of them is missing.
     pub fn find(folder: &Path) -> Result<Distribution, ConfirmError> {
-        let found = [folder.join("libs"), folder.to_owned()]
-            .into_iter()
-            .find_map(|libs| Some((version_in(&libs)?, libs)));
-        let Some((version, libs)) = found else {
-            return Err(ConfirmError::Environment(format!(
-                "{} has no kafka_2.13-VERSION.jar; pass the folder of an unpacked Kafka distribution, or of its jars",
-                folder.display()
-            )));
-        };
+        let libs = if folder.join("libs").is_dir() { folder.join("libs") } else { folder.to_owned() };
+        let version = version_in(&libs).map_err(|problem| {
+            ConfirmError::Environment(format!(
+                "{} {problem}; pass the folder of an unpacked Kafka distribution, or of its jars",
+                libs.display()
+            ))
+        })?;
         let home = std::env::var_os("JAVA_HOME").filter(|home| !home.is_empty());
         let java = home.map_or("java".into(), |home| Path::new(&home).join("bin/java"));
         require(&java, "-version", "install Java 17 or newer, or set JAVA_HOME")?;
@@ -60,18 +59,23 @@ impl Distribution {
     }
 }
 
-fn version_in(libs: &Path) -> Option<String> {
-    let mut versions = Vec::new();
-    for entry in libs.read_dir().ok()?.flatten() {
+/// Returns the version of the broker's jar in a folder, or what is wrong with the folder.
+fn version_in(libs: &Path) -> Result<String, String> {
+    let mut versions = BTreeSet::new();
+    for entry in libs.read_dir().map_err(|error| format!("cannot be read: {error}"))?.flatten() {
         if let Some(name) = entry.file_name().to_str()
             && let Some(rest) = name.strip_prefix("kafka_2.").and_then(|rest| rest.strip_suffix(".jar"))
             && let Some((_scala, version)) = rest.split_once('-')
         {
-            versions.push(version.to_owned());
+            versions.insert(version.to_owned());
         }
     }
-    // The others have a classifier, such as `-sources`.
-    versions.into_iter().min()
+    let first = versions.pop_first().ok_or("has no kafka_2.13-VERSION.jar")?;
+    // Jars of the same version have a classifier, such as `-sources`.
+    match versions.iter().find(|other| !other.starts_with(&format!("{first}-"))) {
+        Some(other) => Err(format!("has the jars of both {first} and {other}")),
+        None => Ok(first),
+    }
 }
 
 fn require(program: &Path, argument: &str, remedy: &str) -> Result<(), ConfirmError> {

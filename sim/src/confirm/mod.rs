@@ -37,7 +37,7 @@ pub use compare::compare;
 pub use distribution::Distribution;
 pub use network::{Network, enter_namespace};
 pub use real::{RealOptions, run_on_kafka};
-pub use simulated::{SimulatedRun, Simulations, without_expectations};
+pub use simulated::{SimulatedRun, Simulations, scenario_digest, without_expectations};
 pub use unsupported::unsupported;
 
 /// The reason why a plan could not be run on Kafka.

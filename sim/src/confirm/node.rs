@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpStream};
-use std::os::unix::process::CommandExt;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -43,6 +43,8 @@ pub(super) struct Node {
     pub is_restart_requested: bool,
     /// Whether one of its servers has exited by itself.
     pub has_exited: bool,
+    /// The signal that has ended one of its servers. The scenario has not sent it.
+    pub killed_by: Option<i32>,
     name: String,
     folder: PathBuf,
     config: ConfigMap,
@@ -75,6 +77,7 @@ impl Node {
             state: HostState::Down,
             is_restart_requested: false,
             has_exited: false,
+            killed_by: None,
             folder: work.join(&name),
             name,
             config: config(plan, host),
@@ -156,6 +159,9 @@ impl Node {
         };
         if let Some(status) = server.try_wait().map_err(failed_to("wait for a node"))? {
             self.has_exited = true;
+            // A JVM that is still starting does not handle the signal of a shutdown.
+            let is_requested = |signal: &i32| self.is_stopping && *signal == Signal::SIGTERM as i32;
+            self.killed_by = self.killed_by.or(status.signal().filter(|signal| !is_requested(signal)));
             let reason = if self.is_stopping {
                 ExitReason::ControlledShutdown
             } else {

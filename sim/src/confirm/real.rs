@@ -42,6 +42,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Where and how a plan runs.
 pub struct RealOptions<'a> {
     pub kafka: &'a Distribution,
+    /// The [digest](super::scenario_digest) that the result names.
+    pub scenario_digest: String,
     /// The absolute path of the folder for the nodes' configs, logs and disks.
     pub work: &'a Path,
     pub interrupted: &'a AtomicBool,
@@ -77,11 +79,12 @@ pub fn run_on_kafka(
     run.start_cluster(&topics)?;
     let assignment = run.assignment();
     run.run_phases(start, end)?;
-    let mut inconclusive = run.unfinished();
+    let mut inconclusive = run.deviations();
     let logs = run.read_logs(&mut inconclusive);
     Ok(RealRun {
         schema: RealRun::SCHEMA.to_owned(),
         scenario: run_name(plan),
+        scenario_digest: Some(options.scenario_digest.clone()),
         kafka: options.kafka.version.clone(),
         assignment,
         restarts_ms: run.restarts.times_ms,
@@ -233,8 +236,11 @@ impl Run<'_> {
                 return Ok(());
             }
             for event in events {
-                if let WorldEvent::FaultFired { what, .. } = &event {
-                    self.last_fault = format!("; at {}, {what}", rounded_seconds(self.world.now.0));
+                let now = rounded_seconds(self.world.now.0);
+                match &event {
+                    WorldEvent::FaultFired { what, .. } => self.last_fault = format!("; at {now}, {what}"),
+                    WorldEvent::FaultHealed { id, .. } => self.last_fault = format!("; at {now}, {id} ended"),
+                    _ => {}
                 }
                 self.record(event.host(), &EventData::World(event));
             }
@@ -263,9 +269,15 @@ impl Run<'_> {
         assignment
     }
 
-    /// Describes the parts of the scenario that have not happened.
-    fn unfinished(&self) -> Vec<String> {
+    /// Describes how the run has departed from the scenario.
+    fn deviations(&self) -> Vec<String> {
         let mut reasons = Vec::new();
+        for (host, node) in &self.world.nodes {
+            if let Some(signal) = node.killed_by {
+                let name = self.plan.host_name(*host);
+                reasons.push(format!("{name} was killed by signal {signal}, and not by the scenario"));
+            }
+        }
         if !self.plan.expect.accepts_unfired {
             for fault in self.director.unfired(&self.view) {
                 reasons.push(format!("fault {}: {}", fault.id, fault.detail));

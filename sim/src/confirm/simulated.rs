@@ -1,10 +1,12 @@
 //! Simulates a plan from the state in which its real run started.
 
+use std::collections::BTreeMap;
 use std::sync::mpsc::{Sender, channel};
 
 use broker::config::Delay;
 use broker::time::Instant;
 use reports::model::{Observed, ObservedVerdict, RealRun, Verdict, scenario_key};
+use scenarios::draft::Draft;
 use scenarios::model::{Expect, PhaseKind};
 
 use super::measure::Measurement;
@@ -35,6 +37,19 @@ pub(super) fn run_name(plan: &Plan) -> String {
     format!("{}:{}", scenario_key(&plan.scenario, plan.variant.as_deref()), plan.seed)
 }
 
+/// Returns the digest of the values in a scenario that can change a run on Kafka.
+pub fn scenario_digest(source: &ScenarioSource) -> String {
+    let mut draft = Draft::of(&source.parsed);
+    for key in ["about", "tags", "refs", "seed", "allow", "defects", "checks", "expect"] {
+        draft.remove(key);
+    }
+    let mut values = BTreeMap::new();
+    for part in draft.parts().into_iter().filter(|part| part.is_leaf) {
+        values.insert(part.path, part.value);
+    }
+    reports::digest::of_json(&values)
+}
+
 /// Returns when the clients start and when the run ends in a simulation.
 pub(super) fn schedule(plan: &Plan) -> (Instant, Instant) {
     let outcome = simulate(plan, &RunSetup::kafka(), RunOptions::default());
@@ -63,9 +78,11 @@ impl<'a> Simulations<'a> {
     const ATTEMPTS: u32 = 40;
     const ELECTED: Instant = Instant(4_000_000);
 
-    /// Returns `None` if the real run is of another scenario or seed, or has other topics.
+    /// Returns `None` if the real run is of another scenario or seed, or the scenario has changed since.
     pub fn new(plan: &'a Plan, source: &'a ScenarioSource, real: &RealRun) -> Option<Self> {
-        if real.scenario != run_name(plan) {
+        let has_changed =
+            real.scenario_digest.as_ref().is_some_and(|digest| *digest != scenario_digest(source));
+        if real.scenario != run_name(plan) || has_changed {
             return None;
         }
         let topics = InitialTopics::of(plan).with_assignment(&real.assignment)?;

@@ -139,6 +139,16 @@ fn the_guide_shows_the_output_for_the_recorded_quickstart() {
 }
 
 #[test]
+fn a_recorded_run_is_refused_after_its_scenario_has_changed() {
+    let line = "confirm quickstart --runs 1 --recorded sim/interop/confirm/recorded/quickstart.json";
+    for change in ["fault.0.at=20s", "producer.0.config.linger.ms=7"] {
+        assert_has(&ends(&root(), &format!("{line} --set {change}"), 64).err, &["as it was then"]);
+    }
+    let reworded = execute(&root(), &Vec::from_iter(line.split(' ').chain(["--set", "about='other'"])));
+    assert_has(&reworded.out, &["1 real run, 1 simulated"]);
+}
+
+#[test]
 fn a_planted_bug_is_a_difference() {
     let line = "confirm recipes/P05-unclean-election --runs 1 --recorded sim/interop/confirm/recorded/recipes/P05.json";
     ends(&root(), line, 0);
@@ -158,12 +168,17 @@ fn invalid_input_is_refused_before_a_process_starts() {
         ("power.toml", &power),
         ("partition.toml", &partition),
         ("run.json", &quickstart),
+        ("two/kafka_2.13-3.9.2.jar", ""),
+        ("two/kafka_2.13-3.9.2-sources.jar", ""),
+        ("two/kafka_2.13-4.4.0.jar", ""),
     ];
     let dir = directory(&files);
     for (line, code, message) in [
         ("power.toml --kafka .", 65, "fault stop (crash): a power loss can only be simulated"),
         ("partition.toml --kafka . --loopback", 65, "fault stop (partition): it needs network namespaces"),
         ("tiny.toml --kafka .", 74, ". has no kafka_2.13-VERSION.jar"),
+        ("tiny.toml --kafka missing", 74, "missing cannot be read: No such file"),
+        ("tiny.toml --kafka two", 74, "two has the jars of both 3.9.2 and 4.4.0"),
         ("tiny.toml --recorded tiny.toml", 74, "failed to read tiny.toml"),
         ("tiny.toml --recorded run.json", 64, "the recorded run is of quickstart:1"),
     ] {
@@ -186,8 +201,12 @@ fn with_fake_java(script: &str) -> (TempDir, Command) {
 
 #[test]
 fn a_missing_java_and_a_failed_start_are_explained() {
-    let (_dir, mut confirm) = with_fake_java("echo 'ConfigException: no such value'; exit 1");
+    let (dir, mut confirm) = with_fake_java("echo 'ConfigException: no such value'; exit 1");
+    let earlier = dir.path().join("kafkasim-out/confirm/a/seed-1/real-run.json");
+    std::fs::create_dir_all(earlier.parent().unwrap()).unwrap();
+    std::fs::write(&earlier, "{}").unwrap();
     let ended: CommandOutput = confirm.output().unwrap().into();
+    assert!(!earlier.exists(), "an earlier result stays beside the new logs");
     assert_eq!(ended.code, Some(74), "{ended:?}");
     assert_has(
         &ended.err,
