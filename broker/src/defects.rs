@@ -282,6 +282,10 @@ defects! {
         "a broker does not delay an out-of-sync follower although its replication throttle is exceeded (KIP-73)";
     ZooKeeperAckBeforeSync = "C21", "zookeeper-ack-before-sync",
         "a ZooKeeper server acknowledges a transaction before it has synced its log";
+    BatchDroppedOnDisconnect = "C22", "batch-dropped-on-disconnect",
+        "a producer neither retries nor fails a batch that was in flight when its connection closed (KIP-91)";
+    NoFetchAfterTruncation = "C23", "no-fetch-after-truncation",
+        "a consumer that has moved its position to the divergence offset does not fetch the partition again (KIP-320)";
     UnstableSegmentUploaded = "C30", "unstable-segment-uploaded",
         "a leader uploads closed segments above the last stable offset (KIP-405)";
     RemoteProducersIgnored = "C31", "remote-producers-ignored",

@@ -91,10 +91,12 @@ fn disagreement(history: &Recorded, check_results: &CheckResults) -> Option<Prob
             let is_reported = checks.iter().any(has_reported)
                 || key.is_some_and(|key| match anomaly {
                     Anomaly::Duplicate => is_copy_lost(found, key, check_results),
-                    // The record was truncated, and a retry has put it at the same offset again.
-                    Anomaly::GroupDoubleDelivery => {
-                        is_lost(found.detail["offset"].as_i64(), key, check_results)
-                    }
+                    // The record was truncated, and a retry has put it at the same offset again. Or a crash has
+                    // reverted the log start offset while the group was resetting its position to it.
+                    Anomaly::GroupDoubleDelivery => found.detail["offset"].as_i64().is_some_and(|offset| {
+                        is_lost(Some(offset), key, check_results)
+                            || key.undeleted.iter().any(|offsets| offsets.contains(&offset))
+                    }),
                     Anomaly::LostWrite | Anomaly::Unseen | Anomaly::TornTransaction
                         if is_left_unread(missing_offset(found, history), key, check_results) =>
                     {

@@ -180,6 +180,13 @@ impl Collector {
                 self.keys.all[key].start = self.keys.all[key].start.max(*to);
                 self.entries.push(Entry::LogStart(key, *to));
             }
+            Observation::LogOpened { log, log_start, .. } => {
+                if let Some(key) =
+                    self.keys.all.iter_mut().find(|key| key.log == *log && key.start > *log_start)
+                {
+                    key.undeleted.push(*log_start..key.start);
+                }
+            }
             _ => {}
         }
     }

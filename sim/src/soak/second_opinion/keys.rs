@@ -1,6 +1,8 @@
 //! Assigns history keys. A topic that is deleted and re-created gets new keys, because its offsets start
 //! again.
 
+use std::ops::Range;
+
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LogId, Offset, TopicId, TopicPartition};
 
@@ -24,6 +26,8 @@ pub struct Key {
     pub polled_to: Offset,
     /// The highest log start offset that any replica had.
     pub start: Offset,
+    /// The offsets that a replica had again after a restart, although they were below `start`.
+    pub undeleted: Vec<Range<Offset>>,
 }
 
 /// The keys of a run, and the topic id that each client uses for each topic name.
@@ -84,6 +88,7 @@ impl Keys {
                 end: None,
                 polled_to: 0,
                 start: 0,
+                undeleted: Vec::new(),
             });
             self.all.len() - 1
         })

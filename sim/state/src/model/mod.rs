@@ -5,6 +5,7 @@
 //! imports nothing from the checks. Everything here costs O(log n) per event at most (opening a log costs its
 //! length, as the event itself does).
 
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 
 use broker::collections::{VecMap, VecSet};
@@ -346,12 +347,16 @@ impl Model {
 
     /// Returns the broker whose log counts at the end of the run: the leader. If the leader has restarted and not
     /// registered again, it no longer leads despite the metadata, and the ISR member that would be elected counts
-    /// instead. An offline partition waits for an eligible leader replica (KIP-966), so its last leader counts only
-    /// if it is one, or if there is none.
+    /// instead. An offline partition waits for an eligible leader replica (KIP-966), so the most complete of them
+    /// counts. The last leader is preferred among equals, and counts if none is eligible.
     pub fn final_leader(&self, log: &LogModel) -> Option<NodeId> {
         let state = log.partition.as_ref();
         let elr = state.map_or(&[][..], |state| &state.elr);
-        let awaited = log.last_leader.filter(|last| elr.contains(last)).or(elr.first().copied());
+        let awaited = elr.iter().copied().min_by_key(|node| {
+            let replica = self.replica_on(log, *node);
+            let complete_to = replica.map_or(0, |replica| replica.chain.divergence_offset(&log.committed));
+            (Reverse(complete_to), log.last_leader != Some(*node))
+        });
         let leader = state.and_then(|state| state.leader).or(awaited).or(log.last_leader);
         let isr = state.into_iter().flat_map(|state| state.isr.iter().copied());
         let mut candidates = leader.into_iter().chain(isr);
@@ -421,6 +426,12 @@ impl Model {
     /// Returns whether the last process that stopped on a host was shut down on request.
     pub fn was_shut_down(&self, host: HostId) -> bool {
         self.hosts[host.0 as usize].was_clean_shutdown
+    }
+
+    /// Returns whether no process is expected on a client's host: it was shut down on request, or has never started.
+    pub fn is_retired(&self, host: HostId) -> bool {
+        self.cluster.state(host) == HostState::Down
+            && (self.was_shut_down(host) || self.client(host).stopped_at.is_none())
     }
 
     /// Returns whether a host's disk was ever replaced by an empty one.

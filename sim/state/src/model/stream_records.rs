@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use broker::collections::VecMap;
+use broker::collections::{VecMap, sort_by_key};
 use broker::ids::{Offset, TopicPartition};
 use broker::trace::Observation;
 use plan::HostId;
@@ -37,6 +37,8 @@ pub struct ReceivedRecord {
     pub deliveries: u32,
     /// Whether a task began to read at this record.
     pub follows_task_start: bool,
+    /// The event of the first delivery that was committed, or else of its first delivery.
+    pub applied_at: u64,
     /// The events from its first delivery to its last delivery or commit.
     pub events: RangeInclusive<u64>,
 }
@@ -47,6 +49,8 @@ struct Reading {
     thread: HostId,
     /// Indexes into [`StreamInput::records`], in the order of delivery.
     records: Vec<usize>,
+    /// The event of each of these deliveries.
+    events: Vec<u64>,
     /// How many of them a coordinator has accepted a commit for.
     accepted: usize,
     /// How many of them are committed.
@@ -68,8 +72,22 @@ impl StreamInput {
         self.index.get(delivered).map(|index| &self.records[*index])
     }
 
+    /// Returns the records in the order in which they have changed the application's state. A thread that starts
+    /// again below its first record has received the later ones first.
+    pub fn in_applied_order(&self) -> Vec<&ReceivedRecord> {
+        let mut records = Vec::from_iter(&self.records);
+        sort_by_key(&mut records, |record| (record.applied_at, record.offset));
+        records
+    }
+
     fn start_reading(&mut self, thread: HostId) -> usize {
-        self.readings.push(Reading { thread, records: Vec::new(), accepted: 0, committed: 0 });
+        self.readings.push(Reading {
+            thread,
+            records: Vec::new(),
+            events: Vec::new(),
+            accepted: 0,
+            committed: 0,
+        });
         self.readings.len() - 1
     }
 
@@ -88,6 +106,7 @@ impl StreamInput {
                     stage: InputStage::Received,
                     deliveries: 0,
                     follows_task_start: false,
+                    applied_at: event,
                     events: event..=event,
                 });
             }
@@ -96,6 +115,7 @@ impl StreamInput {
             record.follows_task_start |= reading.records.is_empty();
             record.events = *record.events.start()..=event;
             reading.records.push(index);
+            reading.events.push(event);
         }
     }
 
@@ -119,8 +139,11 @@ impl StreamInput {
             else {
                 continue;
             };
-            for index in reading.records.get(reading.committed..=last).unwrap_or_default() {
-                let record = &mut self.records[*index];
+            for delivery in reading.committed..=last {
+                let record = &mut self.records[reading.records[delivery]];
+                if stage == InputStage::Committed && record.stage < stage {
+                    record.applied_at = reading.events[delivery];
+                }
                 record.stage = record.stage.max(stage);
                 record.events = *record.events.start()..=event;
             }

@@ -39,6 +39,11 @@ fn the_settle_phase_does_not_wait_for_a_transaction_that_its_coordinator_has_los
     assert_has(&run(&format!("defects = ['C04']\n{text}"), 1), &["FAIL", "no-aborted-reads"]);
 }
 
+#[test]
+fn a_group_that_resets_to_a_reverted_log_start_offset_reads_records_again() {
+    assert_eq!(saved_trial(Kind::Releases, 11_157).problem, None);
+}
+
 fn assert_summaries_fit(seeds: std::ops::Range<u64>) {
     for seed in seeds {
         let files = directory(&[("a.toml", &kafkasim::soak::file(Kind::Mixed, seed))]);

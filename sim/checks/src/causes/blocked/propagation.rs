@@ -204,7 +204,9 @@ impl Causes {
         }
         let exit_of =
             |member: &HostId| model.config().threads_with(*member).find_map(|thread| self.exits.of(thread));
-        let exits: Option<Vec<_>> = spec.members.iter().map(exit_of).collect();
+        let remaining =
+            spec.members.iter().filter(|host| exit_of(host).is_some() || !model.is_retired(**host));
+        let exits: Option<Vec<_>> = remaining.map(exit_of).collect();
         let first_exit =
             exits.into_iter().flatten().map(|exit| self.taints.get(exit)).min_by_key(|taint| taint.opened);
         all.extend(first_exit.map(|taint| Blocking::permanent(taint.derive(group().whole()))));

@@ -116,10 +116,9 @@ fn of_members(
         return None;
     }
     subscribers().filter_map(block_of).max_by_key(|block| block.taint.opened).or_else(|| {
-        let is_retired = |host| model.was_shut_down(host) || model.client(host).stopped_at.is_none();
         let reason = BlockReason::NoSubscriber { group: id.to_string(), topic: topic.to_owned() };
         subscribers()
-            .all(is_retired)
+            .all(|host| model.is_retired(host))
             .then(|| Blocking::temporary(Taint::new(Cause::Blocked(reason), reads(key).whole(), 0)))
     })
 }

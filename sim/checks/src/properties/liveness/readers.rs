@@ -206,15 +206,15 @@ impl WaitingReader<'_> {
                 let may_be_refused = group.refusals.iter().any(|(member, _)| member == host);
                 (group.all_subscribe_to(topic)
                     || subscriptions.all(|(_, topics)| topics.iter().any(|own| own == topic)))
-                    && (!may_be_refused || self.has_position(*host))
+                    && (!may_be_refused || self.position(*host).is_some())
             }
             (None, Some((_, member))) => member.topics.iter().any(|own| own == topic),
             (None, None) => true,
         })
     }
 
-    fn has_position(&self, host: HostId) -> bool {
-        self.model.client(host).reads.get(&self.stall.log).is_some_and(|read| read.position.is_some())
+    fn position(&self, host: HostId) -> Option<Offset> {
+        self.model.client(host).reads.get(&self.stall.log)?.position
     }
 
     /// Returns the logs that the reader needs: its input, its output, and those of its coordinators. `None` stands for
@@ -247,8 +247,8 @@ impl WaitingReader<'_> {
             (self.model, &self.reader.planned, &self.reader.positions[&self.stall.log]);
         let mut times = Vec::new();
         // A member that has a position and writes nothing needs only the leader.
-        let only_fetches =
-            self.producers().next().is_none() && planned.hosts.iter().any(|host| self.has_position(*host));
+        let only_fetches = self.producers().next().is_none()
+            && planned.hosts.iter().any(|host| self.position(*host).is_some());
         let takeover = if only_fetches { Duration::ZERO } else { self.takeover_time() };
         let healed = model.fault_free_since(&planned.hosts)?;
         if healed > Instant::ZERO {
@@ -342,7 +342,7 @@ impl WaitingReader<'_> {
 
     fn anomaly(&self, offset: Offset, counted: CountedWait) -> Anomaly {
         let (planned, log, offsets) = (&self.reader.planned, self.stall.log, offset..offset + 1);
-        let scopes = match &planned.group {
+        let mut scopes = match &planned.group {
             Some(id) => Scope::of_unread_by(id, log, offsets.clone(), planned.is_read_committed),
             None => {
                 let mut scopes = Scope::of_unread(log, offsets.clone(), planned.is_read_committed);
@@ -352,6 +352,10 @@ impl WaitingReader<'_> {
                 scopes
             }
         };
+        // Lost records delay only a reader whose position is still ahead of the records that have replaced them.
+        if planned.hosts.iter().any(|host| self.position(*host).is_some_and(|position| position <= offset)) {
+            scopes.retain(|scope| scope.subject != Subject::Branch(log));
+        }
         let summary = format!(
             "{} has made no progress at offset {offset} of {} since {}, for {} of that in a healthy cluster, expected progress within {}",
             self.reader.name(self.model),

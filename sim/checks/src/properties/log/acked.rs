@@ -360,6 +360,15 @@ mod tests {
         }
 
         #[test]
+        fn an_offline_partition_loses_only_what_no_eligible_leader_replica_has() {
+            let mut trace = acked();
+            trace.crash(0, CrashMode::Power).elect(None, 1, &[]).open(0, 1, &[]).truncate(1, 4, 2);
+            trace.register_partition(|state| state.elr = nodes(&[0, 1]));
+            let result = trace.verdict(NAME);
+            assert_eq!((result.result, result.count), (CheckResult::Violated, 2));
+        }
+
+        #[test]
         fn a_stale_leaders_acknowledgement_must_be_kept_too() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(1), 1, &[1, 2]).commit(0, 0, 0, 2);

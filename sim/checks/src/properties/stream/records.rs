@@ -59,7 +59,7 @@ impl Application<'_> {
         for (partition, input) in &self.records.inputs {
             let Some(topic) = topology.find(&partition.topic) else { continue };
             let (mut entries, mut has_started) = (Vec::new(), false);
-            for received in &input.records {
+            for received in input.in_applied_order() {
                 has_started |= received.follows_task_start;
                 if self.is_processed(received).unwrap_or(with_uncertain)
                     && let Some(content) = &received.content

@@ -314,6 +314,9 @@ impl Consumer {
         let Some(position) = self.positions.get_mut(&one.partition) else { return };
         let is_moved = end < position.offset;
         position.move_to(end.min(position.offset), epoch, Some(one.leader));
+        if is_moved && self.defects.has(Defect::NoFetchAfterTruncation) {
+            position.transition_to(Stage::Stopped);
+        }
         if is_moved {
             self.record_position(one.partition, PositionReason::TruncationDetected, out);
         }

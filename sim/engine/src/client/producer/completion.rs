@@ -144,6 +144,10 @@ impl Producer {
     }
 
     fn on_request_failed(&mut self, id: BatchId, reason: RequestFailure, now: Instant, out: &mut Outputs) {
+        if self.drops_disconnected_batches && reason == RequestFailure::Disconnected {
+            self.accumulator.remove(id);
+            return;
+        }
         if let Some(batch) = self.accumulator.get_mut(id) {
             batch.is_uncertain = true;
         }

@@ -91,6 +91,8 @@ pub struct Producer {
     pub(super) config: ProducerConfig,
     /// The age at which a batch expires: `delivery.timeout.ms`.
     pub(super) batch_timeout: Duration,
+    /// Whether the planted bug [`Defect::BatchDroppedOnDisconnect`] is enabled.
+    pub(super) drops_disconnected_batches: bool,
     pub(super) cluster: Cluster<RequestTag>,
     pub(super) accumulator: Accumulator,
     pub(super) sequences: Option<Sequences>,
@@ -132,6 +134,7 @@ impl Producer {
         Producer {
             library: ClientLibrary::Java,
             batch_timeout: config.delivery_timeout,
+            drops_disconnected_batches: false,
             cluster,
             accumulator: Accumulator::new(batch_size, config.linger, config.buffer_memory),
             sequences: config.enable_idempotence.then(Sequences::default),
@@ -159,6 +162,7 @@ impl Producer {
     pub fn enable_defects(&mut self, defects: &DefectSet) {
         self.partitioner.keeps_sign_bit =
             defects.has(Defect::Murmur2KeepsSignBit) && self.config.partitioner.is_some();
+        self.drops_disconnected_batches = defects.has(Defect::BatchDroppedOnDisconnect);
         if defects.has(Defect::ExpiryAtRequestTimeout) {
             self.batch_timeout = self.config.request_timeout;
         }
