@@ -26,6 +26,9 @@ pub struct Fault {
     pub fired_at_us: u64,
     /// The time at which the fault ended; null if it has no end or had not ended.
     pub healed_at_us: Option<u64>,
+    /// The error with which Kafka refused an operator's request, e.g. `INVALID_UPDATE_VERSION`; otherwise absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refused: Option<String>,
     /// The names of the affected nodes, after targets such as `leader(orders/0)` were resolved.
     pub targets: Vec<String>,
     /// The event id of the injection.

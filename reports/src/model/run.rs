@@ -21,7 +21,8 @@ pub struct Report {
     pub tool: Tool,
     /// The scenario file, with the variant and overrides of this run.
     pub scenario: Scenario,
-    /// The Kafka releases that were simulated, such as `3.9`: those with which the clusters start, and of upgrades.
+    /// The Kafka releases that were simulated, such as `3.9`: those with which the clusters start, and those that nodes
+    /// were upgraded to.
     #[serde(default)]
     pub kafka_releases: Vec<String>,
     /// The seed from which all randomness of the run derives.

@@ -1,7 +1,9 @@
 //! The table of advised changes, and the result of further seeds.
 
 use super::style::counted;
-use crate::model::{AdvisedChange, ChangeStatus, EffectUnit, Reduction, Report, Risk, RunEffect};
+use crate::model::{
+    AdvisedChange, ChangeStatus, EffectLevel, EffectUnit, Reduction, Report, Risk, RunEffect,
+};
 
 /// Describes what is known about a change: `no reads 185s -> 30s`.
 pub(crate) fn result(change: &AdvisedChange, report: &Report) -> String {
@@ -60,10 +62,10 @@ pub(crate) fn best(report: &Report) -> Vec<&AdvisedChange> {
             others.push(change);
         }
     }
-    // What was rerun comes first, unless it is for a less serious effect than the worst.
+    // What was rerun comes first, unless it is for an effect that is neither serious nor the worst.
     let level = |change: &AdvisedChange| Some(report.effects.get(*change.effects.first()?)?.level);
-    let worst = first.first().and_then(|change| level(change));
-    first.sort_by_key(|change| (level(change) != worst, change.status));
+    let serious = first.first().and_then(|change| level(change)).max(Some(EffectLevel::Warning));
+    first.sort_by_key(|change| (level(change) > serious, change.status));
     [first, others].concat()
 }
 

@@ -226,7 +226,10 @@ fn end_of(fault: &Fault) -> &'static str {
 /// Returns an entry for the start of a fault, and one for its end if it ended.
 fn of_fault(fault: &Fault) -> Vec<Entry> {
     let node = if OPERATORS.contains(&fault.kind.as_str()) { "operator" } else { "fault" };
-    let description = fault.description.clone();
+    let description = match &fault.refused {
+        Some(error) => format!("{}: refused with {error}", fault.description),
+        None => fault.description.clone(),
+    };
     let mut entries = vec![Entry {
         t_us: fault.fired_at_us,
         event: Some(fault.event),

@@ -85,6 +85,7 @@ fn crash() -> Fault {
         trigger: Some("isr(orders/0) == [0] && acked_since(starve) >= 50".into()),
         fired_at_us: 40_511_230,
         healed_at_us: None,
+        refused: None,
         targets: vec!["broker-0".into()],
         event: 151_002,
     }
@@ -98,6 +99,7 @@ fn cut() -> Fault {
         description: "replication links cut: broker-0 <-> broker-1, broker-2".into(),
         fired_at_us: 10_000_000,
         healed_at_us: Some(51_220_144),
+        refused: None,
         targets: vec!["broker-0".into()],
         event: 70_110,
         ..Fault::default()

@@ -384,8 +384,8 @@ fn an_outage_is_a_warning_beyond_a_minute_or_the_limit_of_the_scenario() {
 }
 
 #[test]
-fn a_remedy_comes_before_a_suggestion_for_an_equally_serious_effect() {
-    for (level, remedy_is_first) in [("warning", true), ("notable", false)] {
+fn a_remedy_for_a_serious_effect_comes_before_a_suggestion() {
+    for (level, remedy_is_first) in [("anomaly", true), ("warning", true), ("notable", false)] {
         let effect = |level: &str| {
             json!({
                 "subject": { "group": "g" }, "kind": "no-progress", "description": "stall", "size": 90_000_000,
@@ -398,7 +398,7 @@ fn a_remedy_comes_before_a_suggestion_for_an_equally_serious_effect() {
             { "description": "confirmed", "status": "remedy", "effects": [1], "reductions": [rest], "new_effects": [] },
         ]);
         let report = Report {
-            effects: serde_json::from_value(json!([effect("warning"), effect(level)])).unwrap(),
+            effects: serde_json::from_value(json!([effect("anomaly"), effect(level)])).unwrap(),
             changes: serde_json::from_value(changes).unwrap(),
             ..support::pass()
         };

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use broker::collections::{VecMap, VecSet};
+use broker::release::Release;
 use broker::time::{Duration, Instant};
 use plan::history::{HistoryEvent, InFlightRecords, ShareMemberEvent, Value};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
@@ -21,6 +22,8 @@ use super::fault_latency::FaultLatency;
 pub struct RunStats {
     /// The faults that fired, in order.
     pub faults: Vec<Fault>,
+    /// The Kafka releases with which nodes have started after an upgrade or a rollback.
+    pub installed: VecSet<Release>,
     /// The panics, in order.
     pub panics: Vec<Panic>,
     /// The machines that halted on their own, each with its name, the time and the reason.
@@ -80,6 +83,7 @@ impl RunStats {
     pub(super) fn add(&mut self, other: &RunStats) {
         self.faults.extend_from_slice(&other.faults);
         broker::collections::sort_by_key(&mut self.faults, |fault| fault.event);
+        self.installed.extend(other.installed.iter().copied());
         self.panics.extend_from_slice(&other.panics);
         self.halts.extend_from_slice(&other.halts);
         self.produced += other.produced;
@@ -135,16 +139,16 @@ impl RunStats {
                         .collect(),
                     fired_at_us: event.at.0,
                     healed_at_us: None,
+                    refused: None,
                     event: event.event,
                 });
             }
             WorldEvent::FaultHealed { id, n } => {
-                let is_it = |firing: &&mut Fault| firing.id == *id && firing.occurrence == u64::from(*n);
-                let firing = self.faults.iter_mut().find(is_it);
-                if let Some(firing) = firing {
+                if let Some(firing) = self.firing(id, *n) {
                     firing.healed_at_us = Some(event.at.0);
                 }
             }
+            WorldEvent::Installed { release } => _ = self.installed.insert(*release),
             WorldEvent::Stopped { kind } => self.on_stopped(plan, event, kind),
             WorldEvent::DroppedConnectionUsed { .. } if self.first_dropped_connection.is_none() => {
                 self.first_dropped_connection = event.host.map(|host| (host, event.at));
@@ -156,6 +160,10 @@ impl RunStats {
             }
             _ => {}
         }
+    }
+
+    fn firing(&mut self, id: &str, n: u32) -> Option<&mut Fault> {
+        self.faults.iter_mut().find(|firing| firing.id == id && firing.occurrence == u64::from(n))
     }
 
     fn on_stopped(&mut self, plan: &Plan, event: &TraceEvent, kind: &StopKind) {
@@ -183,7 +191,12 @@ impl RunStats {
     fn client(&mut self, host: HostId, at: Instant, history: &HistoryEvent) {
         let in_flight = self.in_flight.entry(host).or_default();
         match history {
-            HistoryEvent::Operated { fault, n, .. } => self.fault_latency.end(fault, *n, at),
+            HistoryEvent::Operated { fault, n, refused, .. } => {
+                self.fault_latency.end(fault, *n, at);
+                if let Some(firing) = self.firing(fault, *n) {
+                    firing.refused.clone_from(refused);
+                }
+            }
             HistoryEvent::Sent { values, .. } => {
                 self.produced += values.count();
                 in_flight.insert(*values, at);

@@ -40,6 +40,11 @@ impl Change {
         }
     }
 
+    /// Adds a condition under which the edits were made.
+    pub(super) fn add_condition(&mut self, place: &str, text: &str) {
+        self.texts.push((place.to_owned(), text.to_owned()));
+    }
+
     /// Returns this change followed by one of its result, unless both set the same key.
     pub fn followed_by(&self, next: &Change) -> Option<Change> {
         let is_set =

@@ -383,6 +383,10 @@ impl<'a> Editor<'a> {
             Value::AtLeast(members as u64).instead_of(&current.to_string()),
             path,
         );
+        // No fault of a rack reaches the added nodes.
+        if !plan.racks.is_empty() && (brokers > plan.initial_broker_count() || members > current) {
+            self.change.add_condition("cluster", "the new nodes in a new rack");
+        }
     }
 
     fn set_replicas(&mut self, count: usize) {

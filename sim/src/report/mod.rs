@@ -77,7 +77,8 @@ fn measured_report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     let seed = Seed(plan.seed.0);
     let mut report = Report::without_results(tool(), origin.scenario(), seed, expected(outcome));
     report.plan_digest = plan.digest();
-    for release in plan.clusters().flat_map(|cluster| cluster.releases()).map(String::from) {
+    let initial = plan.clusters().map(|cluster| cluster.release);
+    for release in initial.chain(outcome.stats.installed.iter().copied()).map(String::from) {
         if !report.kafka_releases.contains(&release) {
             report.kafka_releases.push(release);
         }

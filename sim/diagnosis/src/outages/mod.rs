@@ -102,7 +102,7 @@ impl OutageReasons<'_> {
             }
             _ => root.to_string(),
         };
-        partition.unreadable_reason = Some(format!("{cause} stopped the high watermark"));
+        partition.unreadable_reason = Some(format!("the high watermark did not advance: {cause}"));
         partition.unreadable_wait = Some(root.reason());
     }
 

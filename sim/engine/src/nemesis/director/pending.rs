@@ -103,13 +103,26 @@ impl Director {
         }
     }
 
+    /// Returns whether an item shows its harm only while producers write: to new partitions, or to those of a dead
+    /// member whose session is long enough for a warning.
+    fn needs_load(&self, item: &Pending) -> bool {
+        match item.kind {
+            PendingKind::NewPartitions => true,
+            PendingKind::SessionExpiry => self
+                .timers
+                .stopped_at(item.client)
+                .is_some_and(|stopped| item.due.0 > stopped.0 + reports::effects::WARNING_US),
+            _ => false,
+        }
+    }
+
     /// Returns whether the default run phase, which is otherwise over, continues for what cannot be left to the settle
     /// phase. It does not beside a repeating fault, which could renew the wait for ever.
     pub(super) fn extend_run(&mut self, view: &ClusterView, quiet: Duration, now: Instant) -> bool {
         let mut faults = self.plan.faults.iter().zip(&self.triggers);
         let repeats = faults.any(|(fault, trigger)| !fault.is_chaos && trigger.fired > 0 && !trigger.is_over);
         let mut awaited = self.pending(view);
-        awaited.retain(|item| item.kind == PendingKind::NewPartitions || self.is_preempted_by_settle(item));
+        awaited.retain(|item| self.needs_load(item) || self.is_preempted_by_settle(item));
         awaited.retain(|item| now < item.due && item.due + quiet <= self.latest_wait_end());
         if !repeats
             && !self.is_site_lost
@@ -180,7 +193,7 @@ impl Director {
     /// Reports what is pending at the end of the run. What only delays reads does not matter once all is read.
     pub(super) fn report_pending_at_end(&mut self, view: &ClusterView, now: Instant) {
         for item in self.pending(view) {
-            if !self.is_settled || matches!(item.kind, PendingKind::NewPartitions | PendingKind::SlowPoll) {
+            if !self.is_settled || self.needs_load(&item) || item.kind == PendingKind::SlowPoll {
                 self.report_pending(&item, now);
             }
         }
