@@ -69,12 +69,7 @@ pub(super) fn add_for_group(own: &mut [Guarantee], plan: &Plan, id: &str) {
 
 /// Adds the conditions of the guarantees of a mirror flow.
 pub(super) fn add_for_flow(own: &mut [Guarantee]) {
-    add(
-        own,
-        &[FailureMode::MirrorRestart],
-        "unless the lag exceeds the source's retention",
-        &[CauseKind::MirrorGap],
-    );
+    add(own, &FailureMode::ALL, "unless the lag exceeds the source's retention", &[CauseKind::MirrorGap]);
 }
 
 /// Adds the conditions of the guarantees of the metadata quorum.

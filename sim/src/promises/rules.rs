@@ -343,7 +343,10 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
             if !group.is_static || !group.config.is_assigned_by_broker() {
                 None
             } else if group.stays_down {
-                Some(with_remedy("group.instance.id with restart=false", "restart=true"))
+                Some(with_remedy(
+                    "group.instance.id, and no restart after an exit",
+                    "a [[restart_policy]] with restart=true",
+                ))
             } else {
                 group
                     .replaces_threads

@@ -236,7 +236,7 @@ pub(super) struct Group {
     pub is_static: bool,
     /// Whether the members are instances of a stream application.
     pub is_stream: bool,
-    /// Whether the restart policy leaves a member down after a fatal error.
+    /// Whether no restart policy starts a member again after a fatal error.
     pub stays_down: bool,
     /// Whether a stream instance replaces a thread that has failed (KIP-671).
     pub replaces_threads: bool,
@@ -280,7 +280,7 @@ impl Group {
             is_static: member.is_static,
             is_stream: member.stream.is_some(),
             is_java: member.client.is_java(),
-            stays_down: plan.restart_policy(member.host).is_some_and(|policy| !policy.restart),
+            stays_down: plan.restart_policy(member.host).is_none_or(|policy| !policy.restart),
             replaces_threads: member
                 .stream
                 .as_ref()

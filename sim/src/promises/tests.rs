@@ -272,12 +272,14 @@ fn a_group_that_cannot_work_survives_nothing() {
 }
 
 #[test]
-fn a_replaced_thread_of_a_static_instance_can_be_refused() {
+fn a_static_instance_can_be_refused_for_good_unless_its_process_is_restarted() {
     let sql = "CREATE STREAM t (k STRING KEY, n BIGINT) WITH (kafka_topic='t', format='JSON'); CREATE STREAM u AS SELECT * FROM t;";
     let tables =
         format!("[[stream]]\nname = 's'\nsql = {sql:?}\nstatic = true\nconfig.group.protocol = 'streams'\n");
-    for (handler, is_at_risk) in [("", false), ("uncaught_exception_handler = 'replace_thread'", true)] {
-        let all = guarantees_of("group s", &format!("{tables}{handler}"));
+    let policy = "[[restart_policy]]\ntarget = 'clients'\nrestart = true";
+    let replaces = "uncaught_exception_handler = 'replace_thread'";
+    for (handler, policy, is_at_risk) in [("", policy, false), (replaces, policy, true), ("", "", true)] {
+        let all = guarantees_of("group s", &format!("{tables}{handler}\n{policy}"));
         assert_eq!(
             all.iter()
                 .flat_map(|guarantee| &guarantee.risk)
