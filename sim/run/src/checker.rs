@@ -9,8 +9,8 @@ use checks::{CheckResults, Checker};
 use diagnosis::{Diagnoser, Diagnosis};
 use engine::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
 use engine::workload::{
-    consumer_misconfiguration, group_misconfiguration, max_group_size, possible_refusals,
-    quorum_misconfiguration, slow_poll, slow_transaction,
+    consumer_misconfiguration, group_misconfiguration, max_group_size, member_misconfiguration,
+    possible_refusals, quorum_misconfiguration, slow_poll, slow_transaction,
 };
 use plan::history::UnansweredRequest;
 use plan::history::Value;
@@ -248,6 +248,9 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group.rebalance_timeout = config.max_poll_interval.max(group.rebalance_timeout);
         group.partition_discovery_time =
             if config.is_assigned_by_broker() { Duration::ZERO } else { config.metadata_max_age };
+        group
+            .blocked_members
+            .extend(member_misconfiguration(plan, member).map(|setting| (member.host, setting)));
         group.slow_polls.extend(slow_poll(member));
         group.slow_transactions.extend(slow_transaction(member, broker));
         let work = member.max_processing_us();

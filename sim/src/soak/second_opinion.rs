@@ -97,6 +97,10 @@ fn disagreement(history: &Recorded, check_results: &CheckResults) -> Option<Prob
                         is_lost(Some(offset), key, check_results)
                             || key.undeleted.iter().any(|offsets| offsets.contains(&offset))
                     }),
+                    // The member has moved to the divergence offset while its earlier commit was in flight.
+                    Anomaly::CommitRegression => {
+                        is_lost(found.detail["offsets"][1].as_i64(), key, check_results)
+                    }
                     Anomaly::LostWrite | Anomaly::Unseen | Anomaly::TornTransaction
                         if is_left_unread(missing_offset(found, history), key, check_results) =>
                     {

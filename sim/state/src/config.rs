@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use broker::collections::VecMap;
 use broker::config::BrokerConfig;
 use broker::ids::{Offset, TopicPartition};
 use broker::metadata::STREAMS_VERSION;
@@ -239,6 +240,8 @@ pub struct GroupSpec {
     pub partition_discovery_time: Duration,
     /// A setting that stops the group from ever finishing a record, and the change that would fix it.
     pub blocking_setting: Option<Misconfiguration>,
+    /// The members that such a setting stops, even if it does not stop the others.
+    pub blocked_members: VecMap<HostId, Misconfiguration>,
     /// The errors with which a coordinator may refuse each member because of a config.
     pub refusals: Vec<(HostId, ErrorCode)>,
     /// The highest number of members that the coordinator allows, unless the group is a classic one.

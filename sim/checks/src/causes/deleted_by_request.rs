@@ -121,13 +121,13 @@ fn delete_topic(
 }
 
 /// Returns whether a producer has written to a partition only before its topic was deleted. The new leader
-/// then rejects its next sequence number.
+/// then rejects its next sequence number, also after a transaction marker.
 pub fn has_deleted_sequence(partition: &TopicPartition, producer: ProducerId, model: &Model) -> bool {
     let has_batch = |log: &LogModel| {
         log.appends_by_epoch
             .values()
             .flat_map(|line| &line.batches)
-            .any(|batch| batch.producer_id == producer)
+            .any(|batch| batch.producer_id == producer && !batch.is_control)
     };
     model.deleted_logs(partition).any(has_batch)
         && model.log_of(partition).is_some_and(|log| !has_batch(model.log(log)))

@@ -10,18 +10,19 @@ use crate::client::{ConsumerConfig, OffsetReset};
 /// Returns the config that keeps a group from ever getting past its first records, and a remedy. Returns
 /// `None` if at least one member can make progress.
 pub fn group_misconfiguration(plan: &Plan, group: &str) -> Option<Misconfiguration> {
-    let (members, broker) =
-        (plan.members.iter().filter(|member| member.group == group), plan.first_broker_config());
-    let brokers = plan.initial_broker_count();
+    let members = plan.members.iter().filter(|member| member.group == group);
     let all: Option<Vec<Misconfiguration>> = members
-        .map(|member| {
-            missing_coordinator(member, broker, brokers)
-                .or_else(|| member_misconfiguration(member, broker))
-                .or_else(|| consumer_misconfiguration(plan, member.host, &member.config.typed().consumer))
-                .or_else(|| missing_reset_policy(member))
-        })
+        .map(|member| member_misconfiguration(plan, member).or_else(|| missing_reset_policy(member)))
         .collect();
     all?.into_iter().next()
+}
+
+/// Returns the config that keeps one member from finishing a record, whatever offsets its group has.
+pub fn member_misconfiguration(plan: &Plan, member: &PlannedMember) -> Option<Misconfiguration> {
+    let broker = plan.first_broker_config();
+    missing_coordinator(member, broker, plan.initial_broker_count())
+        .or_else(|| unusable_timeout(member, broker))
+        .or_else(|| consumer_misconfiguration(plan, member.host, &member.config.typed().consumer))
 }
 
 /// Detects an internal topic that cannot be created because its replication factor exceeds the broker count,
@@ -47,7 +48,8 @@ fn missing_reset_policy(member: &PlannedMember) -> Option<Misconfiguration> {
         .then(Misconfiguration::no_reset_policy)
 }
 
-fn member_misconfiguration(member: &PlannedMember, broker: &BrokerConfig) -> Option<Misconfiguration> {
+/// Detects a timeout that the broker refuses, or that the member always exceeds.
+fn unusable_timeout(member: &PlannedMember, broker: &BrokerConfig) -> Option<Misconfiguration> {
     let config = &member.config.typed().consumer;
     // With the new protocol the coordinator sets the session timeout.
     if let Some(refused) = invalid_session_timeout(config, broker).filter(|_| !config.is_assigned_by_broker())
@@ -241,8 +243,7 @@ mod tests {
 
     #[test]
     fn only_slow_processing_and_a_missing_reset_policy_block_a_member() {
-        let reason =
-            |member| member_misconfiguration(&member, &BrokerConfig::default()).map(|one| one.reason);
+        let reason = |member| unusable_timeout(&member, &BrokerConfig::default()).map(|one| one.reason);
         assert_eq!(reason(member("earliest", 900_000, 420, false)), None);
         assert_eq!(reason(member("earliest", 300_000, 420, true)), None);
         assert_eq!(
@@ -267,7 +268,7 @@ mod tests {
         let mut copy = member("earliest", 300_000, 1, false);
         let reason = |copy: &PlannedMember| {
             let broker = BrokerConfig { transaction_max_timeout_ms: 10_000, ..BrokerConfig::default() };
-            member_misconfiguration(copy, &broker).map(|one| one.reason)
+            unusable_timeout(copy, &broker).map(|one| one.reason)
         };
         assert_eq!(reason(&copy), None, "it has no transactions");
         let (to, transactional_id) = ("out".to_owned(), "copy-0".to_owned());
@@ -280,9 +281,8 @@ mod tests {
 
     #[test]
     fn processing_that_outlasts_the_transaction_blocks_only_transforms() {
-        let reason = |member: &PlannedMember| {
-            member_misconfiguration(member, &BrokerConfig::default()).map(|one| one.reason)
-        };
+        let reason =
+            |member: &PlannedMember| unusable_timeout(member, &BrokerConfig::default()).map(|one| one.reason);
         let mut copy = member("earliest", 300_000, 90, false);
         assert_eq!(reason(&copy), None, "it has no transactions");
         let (to, transactional_id) = ("out".to_owned(), "copy-0".to_owned());
@@ -313,7 +313,7 @@ mod tests {
             let mut member = member("earliest", 300_000, 1, false);
             member.config = member.config.with("group.protocol", protocol).unwrap();
             member.config = member.config.with("session.timeout.ms", &session_ms.to_string()).unwrap();
-            let actual = member_misconfiguration(&member, &BrokerConfig::default()).map(|one| one.reason);
+            let actual = unusable_timeout(&member, &BrokerConfig::default()).map(|one| one.reason);
             assert_eq!(actual.as_deref(), wanted, "{protocol} {session_ms}");
         }
     }

@@ -48,7 +48,7 @@ pub use crate::client::{MirrorEndpoint, MirrorLoad};
 pub use consume::ConsumeLoad;
 pub use gauge::Gauge;
 pub use keys::Keys;
-pub use misconfiguration::{group_misconfiguration, slow_poll, slow_transaction};
+pub use misconfiguration::{group_misconfiguration, member_misconfiguration, slow_poll, slow_transaction};
 pub use operator::OperatorProgram;
 pub use produce::ProduceLoad;
 pub use refusals::{max_group_size, possible_refusals};

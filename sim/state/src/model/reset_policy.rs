@@ -15,7 +15,19 @@ impl Model {
         let has_offsets = has_no_reset_policy(spec)
             && !self.may_have_lost_offsets(group)
             && logs.all(|log| !log.is_deleted && self.committed_offset(group, log).is_some());
-        spec.blocking_setting.clone().filter(|_| !has_offsets)
+        spec.blocking_setting
+            .clone()
+            .or_else(|| self.setting_of_remaining_members(spec))
+            .filter(|_| !has_offsets)
+    }
+
+    /// Returns the setting that stops every member that a rolling update or a shutdown has left.
+    fn setting_of_remaining_members(&self, spec: &GroupSpec) -> Option<Misconfiguration> {
+        let mut setting = None;
+        for host in spec.members.iter().filter(|host| !self.is_retired(**host)) {
+            setting = Some(spec.blocked_members.get(host)?);
+        }
+        setting.cloned()
     }
 
     /// Returns whether a group has `auto.offset.reset=none`, and a position in this log that may be out of range:

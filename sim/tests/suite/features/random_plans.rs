@@ -39,9 +39,27 @@ fn the_settle_phase_does_not_wait_for_a_transaction_that_its_coordinator_has_los
     assert_has(&run(&format!("defects = ['C04']\n{text}"), 1), &["FAIL", "no-aborted-reads"]);
 }
 
+/// A group resets to a log start offset that a crash has reverted, gets its coordinator only at the end of the run, or
+/// commits a lower offset after a truncation.
 #[test]
-fn a_group_that_resets_to_a_reverted_log_start_offset_reads_records_again() {
-    assert_eq!(saved_trial(Kind::Releases, 11_157).problem, None);
+fn random_plans_of_older_releases_that_raised_false_alarms_pass() {
+    for seed in [11_157, 12_286, 12_819] {
+        assert_eq!(saved_trial(Kind::Releases, seed).problem, None, "{seed}");
+    }
+}
+
+#[test]
+fn the_session_of_a_stream_thread_expires_after_its_replacement_or_shutdown() {
+    assert_eq!(saved_trial(Kind::Upgrade, 20_645).problem, None);
+    assert_eq!(saved_trial(Kind::Mixed, 51_455).problem, None);
+}
+
+/// A static member exits and is not restarted; retention overtakes a mirror flow at its start.
+#[test]
+fn random_plans_that_contradicted_a_guarantee_pass() {
+    for seed in [50_244, 50_971] {
+        assert_eq!(saved_trial(Kind::Mixed, seed).problem, None, "{seed}");
+    }
 }
 
 fn assert_summaries_fit(seeds: std::ops::Range<u64>) {

@@ -8,8 +8,9 @@ use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::HostId;
-use plan::history::HistoryEvent;
+use plan::history::{HistoryEvent, StreamEvent};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
+use scenarios::model::FaultType;
 use state::{CheckerConfig, GroupSpec, Model, Step};
 
 use crate::{Check, Findings, Interest};
@@ -27,6 +28,12 @@ pub struct SessionsLegal {
 }
 
 impl SessionsLegal {
+    fn record_stops(&mut self, hosts: impl IntoIterator<Item = HostId>, model: &Model) {
+        for group in hosts.into_iter().filter_map(|host| model.config().group_of(host)) {
+            self.stops.entry(group.to_owned()).or_default().push(model.now());
+        }
+    }
+
     /// Returns how long ago the earliest event was that can have interrupted a member's heartbeats.
     fn interrupted_for(&self, name: &str, group: &GroupSpec, model: &Model) -> Duration {
         let within = longest_session(group, model);
@@ -48,17 +55,20 @@ impl SessionsLegal {
 
 impl Check for SessionsLegal {
     fn interest(&self) -> Interest {
-        Interest::OTHER_NODE.and(Interest::STOPPED)
+        Interest::OTHER_NODE.and(Interest::STOPPED).and(Interest::STREAM).and(Interest::FAULT)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let config = model.config();
         match &event.data {
-            EventData::World(_) => {
-                let group = event.host.and_then(|host| config.group_of(host));
-                group
-                    .into_iter()
-                    .for_each(|group| self.stops.entry(group.to_owned()).or_default().push(event.at));
+            // A stream thread can end long before the other threads of its process.
+            EventData::World(WorldEvent::FaultFired { kind: FaultType::Shutdown, targets, .. }) => {
+                self.record_stops(targets.iter().copied(), model)
+            }
+            // One that is replaced does not leave its group.
+            EventData::World(WorldEvent::Stopped { .. })
+            | EventData::Client(HistoryEvent::Stream(StreamEvent::ThreadFailed { .. })) => {
+                self.record_stops(event.host, model)
             }
             EventData::Node(Observation::SessionExpired { group: name }) => {
                 // A static member that exceeds `max.poll.interval.ms` stops its heartbeats without leaving.
@@ -206,16 +216,22 @@ mod tests {
 
     #[test]
     fn a_session_does_not_expire_early() {
-        for (ms, expected) in [(4_000, Held), (3_000, Violated)] {
-            let config = group_config().with_group(|group| {
-                (group.min_session_duration, group.rebalance_timeout) = (Duration::from_secs(4), RECOVERY)
-            });
-            let mut trace = TraceBuilder::started(config);
-            trace
-                .crash(CONSUMER, CrashMode::Process)
-                .wait(ms)
-                .node(0, Observation::SessionExpired { group: GROUP.into() });
-            assert_eq!(trace.outcome("sessions-legal"), expected, "{ms} ms");
+        let call = plan::history::BlockingCall::Delivery;
+        let replacement =
+            HistoryEvent::Stream(StreamEvent::ThreadFailed { task: None, call, is_replaced: true });
+        let crash = WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Process) };
+        let (id, what, targets) = ("stop".to_owned(), String::new(), vec![HostId(CONSUMER)]);
+        let shutdown = WorldEvent::FaultFired { id, n: 1, kind: FaultType::Shutdown, what, targets };
+        for stop in [EventData::World(crash), EventData::World(shutdown), EventData::Client(replacement)] {
+            for (ms, expected) in [(4_000, Held), (3_000, Violated)] {
+                let config = group_config().with_group(|group| {
+                    (group.min_session_duration, group.rebalance_timeout) = (Duration::from_secs(4), RECOVERY)
+                });
+                let mut trace = TraceBuilder::started(config);
+                trace.event(Some(CONSUMER), stop.clone()).wait(ms);
+                trace.node(0, Observation::SessionExpired { group: GROUP.into() });
+                assert_eq!(trace.outcome("sessions-legal"), expected, "{ms} ms after {stop:?}");
+            }
         }
     }
 

@@ -174,9 +174,13 @@ impl Check for GroupsConverge {
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
         if let Some(PartitionStep { log, before, .. }) = &step.partition {
+            // The metadata names a stopped leader until a controller has fenced it.
+            let has_stopped = |leader| model.host_of(leader).is_some_and(|host| !model.is_running(host));
             match before {
                 None => _ = self.created_at.insert(*log, event.at),
-                Some(before) if !accepts_writes(before) => _ = self.writable_since.insert(*log, event.at),
+                Some(before) if !accepts_writes(before) || before.leader.is_some_and(has_stopped) => {
+                    _ = self.writable_since.insert(*log, event.at)
+                }
                 Some(_) => {}
             }
         }
