@@ -18,8 +18,9 @@ use crate::wire::ErrorCode;
 use crate::wire::messages::ProduceRequest;
 
 /// The verification guard: the offset of the producer's last marker when verification started. If another
-/// marker has been appended since, the verified transaction has already ended (KAFKA-14884).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// marker has been appended since, the verified transaction has already ended (KAFKA-14884). The deletion of the
+/// marker by retention ends nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct VerificationGuard(Option<Offset>);
 
 /// A partition in which a producer is about to open a transaction.
@@ -98,5 +99,5 @@ pub(super) fn check_verification(
 ) -> Result<(), ErrorCode> {
     let Some(verification) = verification(partitions, key, records) else { return Ok(()) };
     let guard = (*verified.get(&key).unwrap_or(&Err(ErrorCode::InvalidTxnState)))?;
-    if guard == verification.guard { Ok(()) } else { Err(ErrorCode::InvalidTxnState) }
+    if verification.guard <= guard { Ok(()) } else { Err(ErrorCode::InvalidTxnState) }
 }
