@@ -2,19 +2,15 @@
 //! (LOG-4).
 //!
 //! Batch headers are always read, because the index, leader epoch cache and producer state are derived from
-//! them. After an unclean shutdown every batch's CRC is verified too, and the log is truncated at the first
-//! batch that is incomplete, corrupt or does not follow its predecessor.
+//! them. After an unclean shutdown the CRCs are verified too, from the segment with the recovery point on
+//! (`LogLoader.recoverLog`). The log is truncated at the first batch that is incomplete, corrupt or does not
+//! follow its predecessor. A corrupt batch in an older segment stays, and is served.
 //!
 //! A power failure can also undo individual file creations and deletions. The directory may therefore mix
 //! segments from before and after truncations that did or did not become durable. Each segment's name
 //! includes the generation of the previous segment. The log consists of the newest segment that can be traced
 //! back to a first segment, and its predecessors. Data in a segment at or beyond the next segment's base
 //! offset predates a truncation and is dropped. All other segments are deleted.
-//!
-//! Differs from Kafka (affects results): after a crash the whole log is verified, and truncated at a corrupt
-//! batch. Kafka verifies only the segments from the recovery point on, and serves a corrupt batch below them.
-//! The cause `disk-damaged` reports a batch that a fault has damaged there, but the stall of its consumers
-//! and followers is not simulated.
 //!
 //! Differs from Kafka (affects results): the leader epoch cache is rebuilt from the batches, so it cannot be
 //! stale. `leader-epoch-checkpoint` is read only for gaps left by compaction.
@@ -84,7 +80,7 @@ impl PartitionLog {
         let stray_generation = if existed { None } else { remove_stray_segments(&dir, disk)? };
         let recorded = if existed { LogStartCheckpoint::read(&dir, disk)? } else { None };
         let extents = Extents::read(&dir, disk)?;
-        let mut loaded = load_segments(&dir, hints.clean_shutdown, recorded, extents.as_ref(), disk)?;
+        let mut loaded = load_segments(&dir, &hints, recorded, extents.as_ref(), disk)?;
         let had_segments = !loaded.segments.is_empty();
         let remote = recorded.map_or(Ok(None), |recorded| recorded.read_remote(&dir, disk))?;
         let remote = remote.filter(|_| !settings.defects.has(Defect::RestartForgetsRemoteLog));
@@ -266,6 +262,23 @@ fn segment_names(dir: &str, disk: &dyn Disk) -> Vec<SegmentName> {
     names
 }
 
+/// Returns the base offset of the first segment whose CRCs are verified. A file that a truncation or a crash has
+/// started continues its predecessor, where Kafka has one segment.
+fn first_verified_offset(names: &[SegmentName], hints: &RecoveryHints) -> Offset {
+    if hints.clean_shutdown {
+        return Offset::MAX;
+    }
+    // A file from before a truncation may have reappeared, and has a higher base offset than a newer one.
+    let mut end = hints.recovery_point;
+    for name in names.iter().rev() {
+        if name.base_offset <= end && name.previous == Some(name.generation) {
+            return name.base_offset;
+        }
+        end = end.min(name.base_offset);
+    }
+    0
+}
+
 struct LoadedSegments {
     /// Paths of segments that a cleaned segment has replaced.
     replaced: Vec<String>,
@@ -288,7 +301,7 @@ struct Candidate {
 
 fn load_segments(
     dir: &str,
-    clean_shutdown: bool,
+    hints: &RecoveryHints,
     recorded: Option<LogStartCheckpoint>,
     extents: Option<&Extents>,
     disk: &mut dyn Disk,
@@ -302,13 +315,15 @@ fn load_segments(
         claimed_end: 0,
         seen_generation: newest.max(recorded.map(|recorded| recorded.generation)),
     };
+    let verified_from = first_verified_offset(&names, hints);
     let mut candidates: Vec<Candidate> = Vec::new();
     for name in names {
         if extents.is_some() && candidates.iter().any(|candidate| candidate.segment.replaces(&name)) {
             loaded.replaced.push(name.path(dir));
             continue;
         }
-        let (mut segment, has_bad_tail) = Segment::open(dir, name, !clean_shutdown, extents.is_some(), disk)?;
+        let check_crc = name.base_offset >= verified_from;
+        let (mut segment, has_bad_tail) = Segment::open(dir, name, check_crc, extents.is_some(), disk)?;
         segment.extent = extents.and_then(|extents| extents.of(&segment));
         if extents
             .is_some_and(|extents| candidates.iter().any(|copy| extents.is_within(&segment, &copy.segment)))
@@ -481,6 +496,18 @@ mod tests {
             Observation::Truncated { from: 2, to: 1, reason: TruncationReason::Recovery, .. }
         ));
         assert!(matches!(events[1], Observation::LogOpened { log_end: 1, .. }));
+    }
+
+    #[test]
+    fn log_4_only_the_segments_from_the_recovery_point_on_are_verified() {
+        for (recovery_point, log_end) in [(1, 1), (2, 4), (4, 4)] {
+            let segment_bytes = batch(1, 1).len() as i32;
+            let mut log = Fixture::new(LogSettings { segment_bytes, ..Default::default() });
+            log.append_epochs(&[0, 0, 0, 0]);
+            log.disk.corrupt_byte("orders-0/00000000000000000001.log", 65);
+            log.reopen(hints(false, recovery_point, 0)).unwrap();
+            assert_eq!(log.log.log_end_offset(), log_end, "recovery point {recovery_point}");
+        }
     }
 
     #[test]

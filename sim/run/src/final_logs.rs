@@ -103,7 +103,9 @@ fn records(
     disk: &mut dyn Disk,
     mut keep: impl FnMut(&Batch),
 ) -> Result<FinalLog, LogError> {
-    let (hints, out) = (RecoveryHints::default(), &mut Outbox::default());
+    // The leader has kept the batches after a corrupt one, so recovery must not truncate there.
+    let (hints, out) =
+        (RecoveryHints { clean_shutdown: true, ..RecoveryHints::default() }, &mut Outbox::default());
     let defects = DefectSet::none().correcting([TieringDefect::DivergentRead]);
     let settings = LogSettings { defects, ..LogSettings::default() };
     let log = PartitionLog::open_at(location, id, settings, hints, Instant::ZERO, disk, out)?;
@@ -123,7 +125,7 @@ fn records(
         };
         for batch in batches(records).map_while(Result::ok) {
             next = batch.header.next_offset();
-            if !batch.header.is_control() {
+            if !batch.header.is_control() && batch.validate().is_ok() {
                 keep(&batch);
                 held.add_batch(&batch);
             }

@@ -107,7 +107,7 @@ detectors! {
     tiered: tiered::Tiered,
     deletions: deleted_by_request::Deletions,
     added_partitions: repartitioned::AddedPartitions,
-    damaged_batch: disk_damaged::DamagedBatch,
+    damaged_batches: disk_damaged::DamagedBatches,
     expired_state: state_expired::ExpiredState,
     stale_responses: stale_authority::StaleResponses,
     replaced_topics: topic_replaced::ReplacedTopics,

@@ -29,6 +29,7 @@ pub mod refused_members;
 mod stale_assignments;
 pub mod stream_timeouts;
 pub mod throttles;
+pub mod unreadable;
 
 /// What keeps a client or a follower from making progress.
 #[derive(Debug, Clone, PartialEq, Eq)]

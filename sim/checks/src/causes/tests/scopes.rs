@@ -348,15 +348,17 @@ fn metadata_lost(case: Case) -> Finding {
     trace.verdict("quorum-commit-durable")
 }
 
-/// A batch is damaged. The taint covers only the damage in a closed segment, not a log that comes back with
-/// the batch.
+/// A batch is damaged. The taint covers only the damage in a closed segment. `After`: the replica has fetched
+/// the batch again, and it is damaged in the active segment.
 fn disk_damaged(case: Case) -> Finding {
     let mut trace = acked(config(), 2);
     let batches = [batch(0, 2, 0, 1), batch(2, 2, 0, 1)];
     let damage =
-        WorldEvent::BatchDamaged { log: log(), batch: batches[1], is_in_open_segment: case == Outside };
-    trace.crash(1, CrashMode::Power).world(1, damage);
-    trace.open(1, 1, if case == Inside { &batches[..1] } else { &batches });
+        |is_in_open_segment| WorldEvent::BatchDamaged { log: log(), batch: batches[1], is_in_open_segment };
+    if case == After {
+        trace.crash(1, CrashMode::Power).world(1, damage(false)).open(1, 1, &batches[..1]);
+    }
+    trace.crash(1, CrashMode::Power).world(1, damage(case != Inside)).open(1, 1, &batches);
     trace.verdict("recovery-finds-damage")
 }
 

@@ -199,11 +199,9 @@ impl Check for OffsetsNeverReused {
     }
 }
 
-/// Checks that recovery removes a batch that was corrupted while its host was down, so that it is never
-/// served. Source: D-1, LOG-4.
+/// Checks that recovery removes a batch that was corrupted while its host was down. Source: D-1, LOG-4.
 ///
-/// Kafka validates only the segments from its recovery point on. It would keep and serve a corrupt batch in
-/// an older segment, and consumers would fail on its checksum. That case is reported as permitted.
+/// Kafka verifies only the segments from its recovery point on, so a cause explains a batch in a closed segment.
 #[derive(Debug, Default)]
 pub struct RecoveryFindsDamage {
     damaged: Vec<(Option<HostId>, LogId, BatchSummary)>,
@@ -214,45 +212,30 @@ impl Check for RecoveryFindsDamage {
         Interest::OTHER_WORLD.and(Interest::LOG_OPENED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        match &event.data {
-            EventData::World(WorldEvent::BatchDamaged { log, batch, is_in_open_segment }) => {
-                self.damaged.push((event.host, log.clone(), *batch));
-                if let Some(index) = model.index_of(log).filter(|_| !is_in_open_segment) {
-                    let offsets = batch.base_offset..batch.last_offset + 1;
-                    let summary = format!(
-                        "the batch at offset {} of {log} is corrupt in a closed segment",
-                        offsets.start
-                    );
-                    let anomaly =
-                        Anomaly::of_offsets(AnomalyKind::Damaged, Subject::Log, index, offsets, summary);
-                    findings.anomaly(
-                        anomaly.with_record_count((batch.last_offset + 1 - batch.base_offset) as u64),
-                    );
-                }
+    fn observe(&mut self, event: &TraceEvent, step: &Step, _model: &Model, findings: &mut Findings) {
+        match (&event.data, step.log.zip(event.host)) {
+            (EventData::World(WorldEvent::BatchDamaged { log, batch, .. }), _) => {
+                self.damaged.push((event.host, log.clone(), *batch))
             }
-            EventData::Node(Observation::LogCreated { log }) => {
+            (EventData::Node(Observation::LogCreated { log }), _) => {
                 self.damaged.retain(|(host, of, _)| (*host, of) != (event.host, log))
             }
-            EventData::Node(Observation::LogOpened { log, batches, .. }) => {
-                for (.., batch) in
-                    self.damaged.extract_if(.., |(host, of, _)| *host == event.host && of == log)
-                {
+            (EventData::Node(Observation::LogOpened { log, batches, .. }), Some((index, host))) => {
+                for (.., batch) in self.damaged.extract_if(.., |(at, of, _)| *at == event.host && of == log) {
                     findings.count_comparison(1);
                     if batches
                         .iter()
                         .any(|kept| (kept.base_offset, kept.crc) == (batch.base_offset, batch.crc))
                     {
+                        let offsets = batch.base_offset..batch.last_offset + 1;
                         let summary = format!(
                             "{log} still has the corrupt batch at offset {} after recovery",
-                            batch.base_offset
+                            offsets.start
                         );
-                        findings.report_offsets(
-                            event,
-                            model,
-                            step.log,
-                            summary,
-                            batch.base_offset..batch.last_offset + 1,
+                        let scope = Subject::Replica(index, host).over(offsets.clone());
+                        let anomaly = Anomaly::new(AnomalyKind::Damaged, [scope], summary);
+                        findings.anomaly(
+                            anomaly.with_record_count(offsets.clone().count() as u64).at(index, offsets),
                         );
                     }
                 }
@@ -274,7 +257,8 @@ mod tests {
             let batches = [batch(0, 1, 0, 1), batch(1, 1, 0, 2)];
             for (kept, is_in_open_segment, result) in [
                 (1, true, CheckResult::Held),
-                (1, false, CheckResult::PermittedLoss),
+                (1, false, CheckResult::Held),
+                (2, false, CheckResult::PermittedLoss),
                 (2, true, CheckResult::Violated),
             ] {
                 let mut trace = TraceBuilder::started(config());

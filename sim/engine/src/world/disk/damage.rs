@@ -1,9 +1,11 @@
 //! Corrupts one batch of a partition on the disk of a powered-off machine.
 
+use std::ops::Range;
+
 use broker::collections::VecMap;
 use broker::disk::MemoryDisk;
 use broker::ids::LogId;
-use broker::log::{Batch, LogDir, batches, directory, find_logs};
+use broker::log::{Batch, HEADER_BYTES, LogDir, batches, directory, find_logs};
 use broker::replica::CLEAN_SHUTDOWN;
 use bytes::BytesMut;
 use plan::seed::ChaCha8Rng;
@@ -22,7 +24,26 @@ struct BatchLocation {
     path: String,
     position: usize,
     batch: Batch,
-    is_in_last_segment: bool,
+    /// Whether the batch is in the active segment of a broker that has not shut down cleanly, which recovery
+    /// always verifies.
+    is_in_open_segment: bool,
+}
+
+impl BatchLocation {
+    /// Returns the bytes of the batch that may be corrupted; `None` if there are none.
+    ///
+    /// Differs from Kafka (affects results): outside the active segment, a disk fault corrupts only the records of
+    /// an application. A corrupt header, transaction marker or internal topic that Kafka does not detect is not simulated.
+    fn corruptible(&self) -> Option<Range<usize>> {
+        let is_internal = self.batch.header.is_control() || self.log.partition.topic.starts_with("__");
+        let from = match self.is_in_open_segment {
+            true => CHECKED_FROM,
+            false if is_internal => return None,
+            false => HEADER_BYTES,
+        };
+        (from < self.batch.bytes.len())
+            .then_some(self.position + from..self.position + self.batch.bytes.len())
+    }
 }
 
 /// Corrupts a random batch of a random partition; returns `None` if there is none.
@@ -39,7 +60,7 @@ pub(super) fn damage(
         logs.flat_map(|(log, location)| batch_locations(disk, &log, location.log_dir)).collect();
     let (place, other) = (batch_locations.choose(rng)?, batch_locations.choose(rng)?);
     let mut file = BytesMut::from(disk.files().find(|(path, _)| *path == place.path)?.1);
-    let bytes = &mut file[place.position..][CHECKED_FROM..place.batch.bytes.len()];
+    let bytes = &mut file[place.corruptible()?];
     let at = rng.gen_range(0..=bytes.iter().rposition(|byte| *byte != 0)?);
     match mode {
         DiskMode::Torn => bytes[at..].fill(0),
@@ -50,12 +71,7 @@ pub(super) fn damage(
     }
     disk.preload(place.path.clone(), file.freeze());
     let (log, batch) = (place.log.clone(), place.batch.header.summary());
-    // After a clean shutdown Kafka validates nothing. Remove the marker, so that recovery truncates the
-    // corruption in this case too.
-    let marker = LogDir::of(&place.path).path(CLEAN_SHUTDOWN);
-    let is_in_open_segment = place.is_in_last_segment && !disk.exists(&marker);
-    disk.wipe(|path| path == marker);
-    Some(WorldEvent::BatchDamaged { log, batch, is_in_open_segment })
+    Some(WorldEvent::BatchDamaged { log, batch, is_in_open_segment: place.is_in_open_segment })
 }
 
 /// Returns the batches that occur only once in a log's directory; with two copies, recovery might use the
@@ -66,12 +82,13 @@ fn batch_locations(disk: &MemoryDisk, log: &LogId, log_dir: LogDir) -> Vec<Batch
         .files()
         .filter(|(path, _)| path.strip_prefix(&dir).is_some_and(|name| name.contains(".log")))
         .collect();
+    let is_unclean = !disk.exists(&log_dir.path(CLEAN_SHUTDOWN));
     let mut by_offset = VecMap::new();
     for (number, (path, bytes)) in files.iter().enumerate() {
-        let (mut position, is_in_last_segment) = (0, number + 1 == files.len());
+        let (mut position, is_in_open_segment) = (0, is_unclean && number + 1 == files.len());
         for batch in batches(bytes.clone()).flatten() {
             let place =
-                BatchLocation { log: log.clone(), path: path.clone(), position, batch, is_in_last_segment };
+                BatchLocation { log: log.clone(), path: path.clone(), position, batch, is_in_open_segment };
             position += place.batch.bytes.len();
             by_offset
                 .entry(place.batch.header.base_offset)
@@ -79,5 +96,5 @@ fn batch_locations(disk: &MemoryDisk, log: &LogId, log_dir: LogDir) -> Vec<Batch
                 .or_insert(Some(place));
         }
     }
-    by_offset.into_values().flatten().collect()
+    by_offset.into_values().flatten().filter(|place| place.corruptible().is_some()).collect()
 }
