@@ -204,6 +204,7 @@ impl Interest {
             | HistoryEvent::LeftPaused { .. }
             | HistoryEvent::ProcessingFailed { .. }
             | HistoryEvent::AutoCommitStarted { .. }
+            | HistoryEvent::CommitFailed { .. }
             | HistoryEvent::OffsetsCommitted { .. }
             | HistoryEvent::OffsetsFetched { .. } => Interest::GROUP_CLIENT,
             HistoryEvent::Derived { .. }

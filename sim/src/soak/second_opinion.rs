@@ -91,11 +91,10 @@ fn disagreement(history: &Recorded, check_results: &CheckResults) -> Option<Prob
             let is_reported = checks.iter().any(has_reported)
                 || key.is_some_and(|key| match anomaly {
                     Anomaly::Duplicate => is_copy_lost(found, key, check_results),
-                    // The record was truncated, and a retry has put it at the same offset again. Or a crash has
-                    // reverted the log start offset while the group was resetting its position to it.
+                    // The record was truncated, and a retry has put it at the same offset again.
                     Anomaly::GroupDoubleDelivery => found.detail["offset"].as_i64().is_some_and(|offset| {
                         is_lost(Some(offset), key, check_results)
-                            || key.undeleted.iter().any(|offsets| offsets.contains(&offset))
+                            || key.reverted.iter().any(|offsets| offsets.contains(&offset))
                     }),
                     // The member has moved to the divergence offset while its earlier commit was in flight.
                     Anomaly::CommitRegression => {

@@ -1,7 +1,7 @@
 //! Collects the client operations of a run from its trace.
 //!
 //! Brokers contribute only what a history cannot show: which topics were deleted, which logs were compacted,
-//! and where logs start.
+//! where logs start, and the order in which commits were accepted.
 //!
 //! The history of a topic ends with its deletion, as it does for the simulator's checks. A broker with stale
 //! metadata may serve the topic for longer, but clients then mix its offsets with those of its successor.
@@ -88,6 +88,8 @@ pub struct Collector {
     /// The offsets to which an operator has asked to reset a group.
     requested_resets: VecSet<(Arc<str>, TopicPartition, Offset)>,
     deleted_groups: VecSet<Arc<str>>,
+    /// The last offset that a coordinator has accepted for each group and partition.
+    stored_offsets: VecMap<(Arc<str>, TopicPartition), Offset>,
     /// The consumers of topics that no client writes, such as dead-letter topics. A history has no sends for those.
     ignored: VecSet<HostId>,
 }
@@ -171,6 +173,14 @@ impl Collector {
                 self.keys.deleted.insert(*topic_id);
             }
             Observation::GroupDeleted { group } => _ = self.deleted_groups.insert(group.clone()),
+            Observation::OffsetCommitAccepted { group, partition, offset, .. } => {
+                let before = self.stored_offsets.insert((group.clone(), partition.clone()), *offset);
+                if let Some(before) = before.filter(|before| before > offset)
+                    && let Some(key) = self.keys.all.iter_mut().rfind(|key| key.log.partition == *partition)
+                {
+                    key.reverted.push(*offset..before);
+                }
+            }
             Observation::CleaningBegan { log, .. } => {
                 let key = self.keys.of(&log.partition, log.topic_id);
                 self.keys.all[key].is_compacted = true;
@@ -184,7 +194,7 @@ impl Collector {
                 if let Some(key) =
                     self.keys.all.iter_mut().find(|key| key.log == *log && key.start > *log_start)
                 {
-                    key.undeleted.push(*log_start..key.start);
+                    key.reverted.push(*log_start..key.start);
                 }
             }
             _ => {}

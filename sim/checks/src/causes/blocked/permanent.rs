@@ -89,6 +89,9 @@ pub fn partition_blocks(model: &Model) -> Vec<Blocking> {
                 all.push(block.derive(Subject::Group(name.as_str().into()).whole()));
             }
         }
+        if model.election_block(log).is_some() {
+            all.push(block.derive(Subject::Isr(index).whole()));
+        }
         all.push(block);
     }
     all

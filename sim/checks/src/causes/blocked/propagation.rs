@@ -149,22 +149,10 @@ impl Causes {
     ) -> Vec<Blocking> {
         let Some(first) = model.first_unstable_offset(log) else { return Vec::new() };
         let scope = || Subject::Reads(index, Reader::ReadCommitted).over(first..Offset::MAX);
-        let batch = log.batch_at(&log.committed, first);
-        let state = self.detectors.coordinators.lost.iter().find(|lost| {
-            let (id, epoch) = lost.producer;
-            batch.is_some_and(|batch| {
-                batch.producer_id == id && batch.producer_epoch <= epoch.saturating_add(1)
-            })
+        let lost = self.taints.at(&Subject::Transactions(index), first).or_else(|| {
+            let batch = log.batch_at(&log.committed, first)?;
+            self.detectors.coordinators.loss_of((batch.producer_id, batch.producer_epoch), &self.taints)
         });
-        let lost = self
-            .taints
-            .at(&Subject::Transactions(index), first)
-            .or(state.map(|lost| self.taints.get(lost.records)))
-            .or_else(|| {
-                self.detectors
-                    .coordinators
-                    .foreign_loss((batch?.producer_id, batch?.producer_epoch), &self.taints)
-            });
         let mut all = Vec::from_iter(
             lost.map(|taint| Blocking::permanent(taint.derive_as(Consequence::OpenTransaction, scope()))),
         );

@@ -73,7 +73,7 @@ pub struct LostState {
     /// The recorded cause that explains anomalies in the offsets that the producer commits.
     commits: Option<TaintId>,
     /// The newest producer id and epoch that is affected.
-    pub producer: Producer,
+    producer: Producer,
     /// The number of transactions that must still commit before the producer has recovered. One may reuse the
     /// last lost epoch, so it starts at 2.
     pub commits_to_recover: u8,
@@ -87,6 +87,8 @@ pub struct Coordinators {
     accepted: Option<(HostId, Arc<str>, Range<u64>)>,
     transactions: VecMap<HostId, Transactions>,
     pub lost: Vec<LostState>,
+    /// The newest epoch of each producer id whose state was lost, and the recorded cause.
+    lost_epochs: Vec<(Producer, TaintId)>,
     /// For each `transactional.id` of MirrorMaker or a moved producer: its newest producer epoch, and the log, offset and
     /// leader epoch of that state. A coordinator that has lost it reports older ones again.
     foreign: VecMap<Arc<str>, (Producer, usize, Offset, LeaderEpoch)>,
@@ -135,11 +137,14 @@ impl Coordinators {
         producers.filter_map(|one| one.transactional_id.as_deref()).chain(foreign.map(|(id, _)| &**id))
     }
 
-    /// Returns the loss of the newest state of a producer of MirrorMaker or a moved one, if it has written with this epoch before.
-    pub fn foreign_loss<'a>(&self, (id, epoch): Producer, taints: &'a Taints) -> Option<&'a Taint> {
-        let mut states = self.foreign.values();
+    /// Returns the loss of a state of a producer that has written with this epoch before.
+    pub fn loss_of<'a>(&self, (id, epoch): Producer, taints: &'a Taints) -> Option<&'a Taint> {
+        let is_affected = |newest: &Producer| newest.0 == id && epoch <= newest.1.saturating_add(1);
+        if let Some((_, records)) = self.lost_epochs.iter().find(|(newest, _)| is_affected(newest)) {
+            return Some(taints.get(*records));
+        }
         let (_, log, offset, leader_epoch) =
-            states.find(|(newest, ..)| newest.0 == id && epoch <= newest.1.saturating_add(1))?;
+            self.foreign.values().find(|(newest, ..)| is_affected(newest))?;
         taints
             .of(&Subject::Branch(*log))
             .rfind(|taint| taint.scope.range.contains(offset) && Some(*leader_epoch) <= taint.scope.epoch)
@@ -302,6 +307,7 @@ impl Coordinators {
             .get(&client)
             .and_then(|known| known.last)
             .map_or(producer, |(last, _)| last.max(producer));
+        self.lost_epochs.push((newest, records));
         self.lost.retain(|lost| lost.records != records);
         self.lost.push(LostState { client, records, commits, producer: newest, commits_to_recover: 2 });
         for pending in

@@ -173,11 +173,13 @@ impl FlowCauses<'_> {
             records.iter().filter(|record| sites.log(record.log).is_deleted && record.first_read.is_some());
         let (old_end, last_log) = (old.map(|record| record.offset + 1).max(), records[records.len() - 1].log);
         let recreated = sites.log(records[0].log).history.deleted_at.filter(|_| records[0].log != last_log);
+        // A replaced task may still read what its successor has skipped.
+        let later = records.iter().filter(|record| record.log == last_log && Some(record.offset) >= old_end);
+        let continued = later.filter_map(|record| record.first_read).min();
         self.add(MirrorCause::SourceRewritten { is_recreated: true }, None, |_, record| {
-            recreated.filter(|_| {
-                Some(record.offset) < old_end
-                    && (sites.log(record.log).is_deleted || record.first_read.is_none())
-            })
+            let is_skipped = record.first_read.is_none_or(|read| continued.is_some_and(|first| first < read));
+            recreated
+                .filter(|_| Some(record.offset) < old_end && (sites.log(record.log).is_deleted || is_skipped))
         });
         self.add(MirrorCause::SourceRewritten { is_recreated: false }, None, |_, record| {
             let (log, offset) = (sites.log(record.log), record.offset);

@@ -7,6 +7,7 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{Observation, PartitionSnapshot};
+use broker::wire::ClientError;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
@@ -106,6 +107,19 @@ impl GroupsConverge {
         }
     }
 
+    /// Forgets the reads of a member that commits manually, if a fault has made its commit fail. Its application
+    /// commits again only after further records.
+    fn on_commit_failed(&mut self, host: HostId, error: ClientError, model: &Model) {
+        let group = model.config().group_of(host).map(|group| &model.config().groups[group]);
+        let read_at = model.client(host).polled_at;
+        if group.is_some_and(|group| group.commit_interval.is_zero())
+            && error.code().is_some_and(|code| model.client(host).was_injected(code, read_at))
+            && let Some((_, assigned)) = self.assignments.get(&host).cloned()
+        {
+            assigned.iter().for_each(|partition| self.reset_progress(host, partition, model));
+        }
+    }
+
     /// Returns the time by which the group must know of a partition. Members fetch metadata when they start,
     /// and periodically after that.
     fn known_at(&self, group: &str, log: usize, model: &Model) -> Instant {
@@ -198,6 +212,9 @@ impl Check for GroupsConverge {
             EventData::Client(HistoryEvent::GroupAssigned { partitions, .. }) => partitions.clone(),
             EventData::Client(HistoryEvent::GroupRevoked { .. }) => Vec::new(),
             EventData::Client(HistoryEvent::Failed { .. }) => return self.on_send_failed(host, step, model),
+            EventData::Client(HistoryEvent::CommitFailed { error }) => {
+                return self.on_commit_failed(host, *error, model);
+            }
             EventData::World(WorldEvent::Started { .. }) => {
                 if let Some(group) = model.config().group_of(host) {
                     self.started_at.entry(group.to_owned()).or_insert(event.at);
@@ -366,6 +383,17 @@ mod tests {
                 }
                 assert_eq!(trace.verdict_after(60_000, "groups-converge").result, wanted);
             }
+        }
+
+        #[test]
+        fn a_commit_that_fails_without_a_fault_is_still_expected() {
+            let mut trace = TraceBuilder::started(group_config());
+            let error = broker::wire::ErrorCode::TopicAuthorizationFailed.into();
+            trace
+                .owns(1, vec![partition()])
+                .poll(0, values(0..3))
+                .client(CONSUMER, HistoryEvent::CommitFailed { error });
+            assert_eq!(trace.verdict_after(60_000, "groups-converge").result, CheckResult::Violated);
         }
 
         #[test]

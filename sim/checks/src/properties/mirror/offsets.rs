@@ -299,9 +299,10 @@ impl GroupOffsets<'_> {
         }
         let first =
             self.source.chunk_by(|last, next| next.at < self.kept_until(last)).next_back()?.first()?;
+        let is_source_broker = |host| sites.plans[flow.planned.from].broker_id(host).is_some();
         let refreshed = flow
             .interruptions
-            .deadline(first.at, config.refresh_groups_interval)
+            .deadline_for_all(is_source_broker, first.at, config.refresh_groups_interval)
             .filter(|_| config.refreshes_groups);
         let is_new = first.at == self.source[0].at;
         let checkpointed = self.checkpoints.first().filter(|_| is_new).map(|first| first.at);

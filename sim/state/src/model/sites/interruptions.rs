@@ -18,8 +18,10 @@ use crate::{CheckerConfig, Step};
 const MARGIN: Duration = Duration::from_secs(5);
 /// The most consecutive round trips that one step of MirrorMaker takes, a restart of its task included. Source: ours.
 const ROUND_TRIPS: u32 = 40;
+/// The time for which an admin call is retried: the default of `default.api.timeout.ms`.
+const ADMIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time in which the timeouts of an admin call, a JoinGroup and a further request pass.
-const TIMEOUTS: Duration = Duration::from_secs(60 + 65 + 30);
+const TIMEOUTS: Duration = ADMIN_TIMEOUT.saturating_add(Duration::from_secs(65 + 30));
 
 /// What interrupts a flow.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -154,6 +156,25 @@ impl Interruptions {
             }
         }
         (self.now.saturating_since(since) > needed).then(|| since + needed)
+    }
+
+    /// Returns the [deadline](Self::deadline) of a periodic admin call to every selected broker. A call to one that
+    /// stops is retried until it times out, also after the broker has left the metadata (`ConstantNodeIdProvider`).
+    pub fn deadline_for_all(
+        &self,
+        is_called: impl Fn(HostId) -> bool,
+        since: Instant,
+        interval: Duration,
+    ) -> Option<Instant> {
+        let mut deadline = self.deadline(since, interval)?;
+        for (interruption, _, period) in &self.all {
+            if matches!(interruption, Interruption::Process(host) if is_called(*host))
+                && period.start < deadline
+            {
+                deadline = deadline.max(self.deadline(period.start + ADMIN_TIMEOUT, interval)?);
+            }
+        }
+        Some(deadline)
     }
 
     /// Returns whether the flow was interrupted at this time by something other than the failure of a task.
