@@ -1,5 +1,5 @@
-//! Embeds the shipped scenarios and the list of differences from Kafka in the binary, and computes the digest of its
-//! sources.
+//! Embeds the shipped scenarios, the list of differences from Kafka and the clock library of `test` in the binary, and
+//! computes the digest of its sources.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
@@ -21,10 +21,24 @@ fn main() -> io::Result<()> {
     // All paths below are relative to the workspace, so the digest does not depend on where it is.
     env::set_current_dir(directory("CARGO_MANIFEST_DIR").join(".."))?;
     fs::write(directory("OUT_DIR").join("scenarios.rs"), scenario_table()?)?;
+    if env::var("CARGO_CFG_TARGET_OS").is_ok_and(|system| system == "linux") {
+        compile_library("sim/src/harness/clock.c", &directory("OUT_DIR").join("clock.so"))?;
+    }
     let sources = source_files()?;
     fs::write(directory("OUT_DIR").join("differences.rs"), difference_table(&sources)?)?;
     println!("cargo::rustc-env=KAFKASIM_SOURCE_DIGEST=b3:{}", source_digest(&sources)?);
     Ok(())
+}
+
+/// Compiles a C file to a shared library for the target.
+fn compile_library(source: &str, library: &Path) -> io::Result<()> {
+    let mut compiler = cc::Build::new().opt_level(2).debug(false).pic(true).get_compiler().to_command();
+    let status = compiler.args(["-shared", "-s", source, "-ldl", "-pthread", "-o"]).arg(library).status()?;
+    if status.success() {
+        Ok(())
+    } else {
+        Err(io::Error::other(format!("failed to compile {source}: {status}")))
+    }
 }
 
 /// Returns a Rust slice expression with the path and the text of every shipped scenario.

@@ -8,7 +8,7 @@
 //! Each module may use only the modules to its left; `tests/suite/repository/architecture.rs` enforces the order.
 //!
 //! ```text
-//! console < language < promises < remedies < soak < explore < report < triage < page < suite < sweep < serve < remote < init < drive < confirm < cli
+//! console < language < promises < remedies < soak < explore < report < triage < page < suite < sweep < serve < harness < remote < init < drive < confirm < cli
 //! ```
 //!
 //! | module | purpose |
@@ -25,6 +25,7 @@
 //! | [`suite`] | runs suites across machines and commits: shards, journal, merge |
 //! | [`sweep`] | compares configurations on the same seeds |
 //! | [`serve`] | runs a cluster in real time for external clients |
+//! | `harness` | runs a user's command against a cluster, on a clock that skips idle time |
 //! | [`remote`] | talks to a real cluster over TCP |
 //! | [`init`] | generates a scenario from a real cluster |
 //! | [`drive`] | runs a scenario's clients against a real cluster |
@@ -77,6 +78,8 @@ pub mod confirm;
 pub mod console;
 pub mod drive;
 pub mod explore;
+#[cfg(target_os = "linux")]
+pub mod harness;
 pub mod init;
 pub mod language;
 pub mod page;

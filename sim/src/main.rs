@@ -1,8 +1,7 @@
 //! The `kafkasim` binary. All logic is in the library.
 
-// These packages are declared only for their features: see `Cargo.toml`.
+// This package is declared only for its features: see `Cargo.toml`.
 use regex_syntax as _;
-use rustix as _;
 
 /// The global allocator. With libc's, allocation took half of the CPU time of a large cluster; mimalloc needs
 /// a quarter of that.

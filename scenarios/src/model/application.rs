@@ -4,7 +4,7 @@ use super::{Distribution, Micros, Value};
 use crate::table::table;
 
 table! {
-    /// Your own Rust code, which a test of kafkasim-application supplies. Instance i of application a is the client a-i.
+    /// Your own application: the command of `kafkasim test`, or Rust code that a test of kafkasim-application supplies. Instance i of application a is the client a-i.
     APPLICATION "[[application]]" => struct Application {
         /// The name under which the test gives the application its function.
         name: String = name() as Text;

@@ -269,7 +269,7 @@ pub(crate) static ROOT: TableSpec = TableSpec {
         ),
         optional("share_group", Kind::Tables(&SHARE_GROUP.spec), "[]", "Share groups."),
         optional("stream", Kind::Tables(&STREAM.spec), "[]", "Kafka Streams applications."),
-        optional("application", Kind::Tables(&APPLICATION.spec), "[]", "Your own Rust applications."),
+        optional("application", Kind::Tables(&APPLICATION.spec), "[]", "Your own applications."),
         optional("phase", Kind::Tables(&PHASE), "start, run, settle", "Phases, in order."),
         optional(
             "fault",

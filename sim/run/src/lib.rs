@@ -7,7 +7,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `simulate.rs` | [`simulate`], [`simulate_and_explain`], [`RunOptions`]: runs a plan |
-//! | `serve.rs` | [`serve`]: runs a plan in real time, for external clients |
+//! | `serve.rs` | [`serve`], [`run_with_processes`]: run a plan for external clients |
 //! | `session.rs` | [`Session`]: the observer of a served run, which a test steers |
 //! | `recorder.rs` | the observer that feeds the fingerprint, view, nemesis and checker |
 //! | `clusters/` | the observer of a run with several clusters |
@@ -73,7 +73,7 @@ pub use network_limits::is_network_steady;
 pub use outcome::{Outcome, run_key};
 pub use programs::node_program;
 pub use recorder::{EventLine, Until};
-pub use serve::{ExternalIo, serve};
+pub use serve::{ExternalIo, run_with_processes, serve};
 pub use session::{FaultResult, Session};
 pub use simulate::{RunOptions, RunSetup, replay, simulate, simulate_and_explain, simulate_with_strategy};
 pub use statistics::RunStats;

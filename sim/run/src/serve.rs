@@ -1,4 +1,4 @@
-//! Runs a plan in real time, for external clients.
+//! Runs a plan for external clients: in real time, or on a clock that it shares with their processes.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -7,20 +7,24 @@ use std::sync::mpsc::Receiver;
 
 use broker::config::SecurityConfig;
 use broker::io::Address;
-use broker::time::START_UNIX_MS;
+use broker::time::{Duration, Instant, START_UNIX_MS};
 use engine::client::SlowRecordsSeen;
-use engine::host::{ExternalInput, Live, PersistentDisk};
+use engine::host::{ExternalInput, Live, PersistentDisk, Processes, RunEnd};
 use engine::world::{Boot, Objects, Observer, Program, StartError};
 use plan::seed::Seed;
 use plan::trace::Fingerprint;
 use plan::{HostId, Plan};
 
+use super::monitor::Monitor;
 use super::outcome::Outcome;
 use super::programs::node_program;
 use super::recorder::{Recorder, RecorderOptions};
 use super::simulate::{SimulationEnd, build_outcome};
 use super::world_spec::world_spec;
 use super::{KafkaChecker, KafkaPrograms, ProgramFactory, RunError, RunOptions, Session};
+
+/// The simulated time between two checks of the progress and the memory of a run with processes.
+const MONITOR_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The links between a served cluster and the outside: addresses, disks, client input and the wall clock.
 pub struct ExternalIo<'a> {
@@ -56,6 +60,45 @@ pub fn serve(
     external: ExternalIo<'_>,
     on_ready: impl FnOnce(bool),
 ) -> Result<Outcome, RunError> {
+    let readiness = |observer: &dyn Observer| {
+        let director = &(observer as &dyn Any).downcast_ref::<Session>()?.recorder.nemesis;
+        director.has_started().then(|| director.phases()[0].is_met)
+    };
+    run_live(plan, external, |mut live| {
+        if let Some(is_ready) = live.start(readiness) {
+            on_ready(is_ready);
+        }
+        live.serve()
+    })
+}
+
+/// Runs a plan to its end, with a real process for each instance of its `[[application]]`s.
+///
+/// # Errors
+///
+/// Fails if a host's program cannot be created.
+pub fn run_with_processes(
+    plan: &Plan,
+    external: ExternalIo<'_>,
+    processes: &mut dyn Processes,
+    shows_progress: bool,
+) -> Result<Outcome, RunError> {
+    let (mut monitor, mut due) = (Monitor::new(plan, shows_progress), Instant::ZERO);
+    let mut check = |now: Instant| {
+        if now < due {
+            return None;
+        }
+        due = now + MONITOR_INTERVAL;
+        monitor.check(now)
+    };
+    run_live(plan, external, |live| live.run_processes(processes, &mut check))
+}
+
+fn run_live(
+    plan: &Plan,
+    external: ExternalIo<'_>,
+    run: impl FnOnce(Live<'_>) -> RunEnd,
+) -> Result<Outcome, RunError> {
     let trace_until = external.has_trace.then_some(u64::MAX);
     let options = RunOptions { trace_until, ..RunOptions::default() };
     let factory = ServedPrograms { advertised: &external.advertised, security: external.security.clone() };
@@ -67,14 +110,14 @@ pub fn serve(
         store.replace_objects(objects);
     }
     for host in &mut spec.hosts {
-        host.starts |= plan.external_hosts.contains(&host.id);
+        host.starts |= plan.served.is_some() && plan.external_hosts.contains(&host.id);
         host.clock.offset_us = (external.unix_ms - START_UNIX_MS) * 1_000;
     }
     let keep = RecorderOptions { trace_until, ..RecorderOptions::default() };
     let mut recorder = Recorder::new(plan.clone(), false, KafkaChecker::boxed(plan), keep);
     *recorder.fingerprint = Fingerprint::counting();
     let (session, hosts) = (Box::new(Session::new(recorder)), plan.external_hosts.clone());
-    let mut live = Live::new(
+    let live = Live::new(
         spec,
         session,
         hosts,
@@ -83,14 +126,7 @@ pub fn serve(
         external.arrivals,
         external.set_port_open,
     );
-    let readiness = |observer: &dyn Observer| {
-        let director = &(observer as &dyn Any).downcast_ref::<Session>()?.recorder.nemesis;
-        director.has_started().then(|| director.phases()[0].is_met)
-    };
-    if let Some(is_ready) = live.start(readiness) {
-        on_ready(is_ready);
-    }
-    let run = live.serve();
+    let mut run = run(live);
     let end = SimulationEnd {
         skipped_us: 0,
         reason: run.reason.clone(),
@@ -98,7 +134,7 @@ pub fn serve(
         inputs: run.inputs,
         frames: run.frames,
         traffic: run.traffic.clone(),
-        disks: Vec::new(),
+        disks: std::mem::take(&mut run.disks),
     };
     let session = run.observer_as::<Session>().ok_or(RunError::NoRecorder)?;
     Ok(build_outcome(session.recorder, end, options).0)

@@ -9,7 +9,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use super::screen::{Colour, Screen};
 use super::{
     Exit, Failure, certify, check, completions, confirm, ctl, diff, drive, explain, explore, init, list,
-    merge, promises, replay, run, schema, serve, show, shrink, sql, suite, sweep,
+    merge, promises, replay, run, schema, serve, show, shrink, sql, suite, sweep, test,
 };
 use crate::report::tool;
 
@@ -32,7 +32,7 @@ pub const GROUPS: [(&str, &[&str]); 5] = [
     ("Run", &["run", "suite", "merge", "sweep"]),
     ("Find failures", &["promises", "certify", "explore"]),
     ("Debug", &["replay", "explain", "shrink", "diff"]),
-    ("Real systems", &["serve", "ctl", "init", "confirm", "drive", "check"]),
+    ("Real systems", &["test", "serve", "ctl", "init", "confirm", "drive", "check"]),
     ("Reference", &["list", "show", "schema", "completions", "sql"]),
 ];
 
@@ -75,6 +75,8 @@ pub enum Command {
     Shrink(shrink::ShrinkArgs),
     /// Compare two runs and show where they diverge.
     Diff(diff::DiffArgs),
+    /// Test your own application under a scenario's faults.
+    Test(test::TestArgs),
     /// Serve a simulated cluster to real Kafka clients.
     Serve(serve::ServeArgs),
     /// Inject faults into a served cluster, and read its verdict.
@@ -123,6 +125,7 @@ impl Command {
             Command::Explain(args) => explain::explain(args, screen),
             Command::Shrink(args) => shrink::shrink(args, screen),
             Command::Diff(args) => diff::diff(args, screen),
+            Command::Test(args) => test::test(args, screen),
             Command::Serve(args) => serve::serve(args, screen),
             Command::Ctl(args) => ctl::ctl(args, screen),
             Command::Init(args) => init::init(args, screen),

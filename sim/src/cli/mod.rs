@@ -82,6 +82,7 @@ mod sql;
 mod stopwatch;
 mod suite;
 mod sweep;
+mod test;
 mod until;
 
 use std::ffi::OsString;

@@ -69,8 +69,20 @@ impl RunSelector {
 
     /// Like [`RunSelector::load`], in the given language.
     pub fn load_in(&self, language: &'static Language) -> Result<(ScenarioSource, u64), Failure> {
+        let (origin, seed) = self.load_source(language)?;
+        require_code(&origin.parsed)?;
+        Ok((origin, seed))
+    }
+
+    /// Like [`RunSelector::load`], for a run in which a command stands for each `[[application]]`.
+    pub fn load_for_command(&self) -> Result<(ScenarioSource, u64), Failure> {
+        self.load_source(&LANGUAGE)
+    }
+
+    fn load_source(&self, language: &'static Language) -> Result<(ScenarioSource, u64), Failure> {
         let overrides = Overrides { variant: self.variant.clone(), set: parse_overrides(&self.set)? };
-        let origin = source_of(parse_in(language, &find(&self.source)?, &overrides)?)?;
+        let origin =
+            ScenarioSource::new(parse_in(language, &find(&self.source)?, &overrides)?, &directory()?);
         let seed = self.seed.unwrap_or_else(|| default_seed(&origin));
         Ok((origin, seed))
     }
@@ -160,10 +172,7 @@ fn parse_in(language: &'static Language, path: &Path, overrides: &Overrides) -> 
 
 /// Parses the scenario at `path` as [`parse`] does, and records where it came from.
 pub fn load(path: &Path, overrides: &Overrides) -> Result<ScenarioSource, Failure> {
-    source_of(parse(path, overrides)?)
-}
-
-fn source_of(parsed: Parsed) -> Result<ScenarioSource, Failure> {
+    let parsed = parse(path, overrides)?;
     require_code(&parsed)?;
     Ok(ScenarioSource::new(parsed, &directory()?))
 }
@@ -176,8 +185,8 @@ pub fn require_code(parsed: &Parsed) -> Result<(), Failure> {
         return Ok(());
     };
     let message = format!(
-        "{file}: the code of the [[application]] `{}` is not in this program. Give the command to the Rust test \
-         that has it: KAFKASIM_COMMAND='ARGUMENTS' cargo sim TEST (see docs/guides/rust-applications.md)",
+        "{file}: the code of the [[application]] `{}` is not in this program. Run `kafkasim test {file} -- \
+         COMMAND`, or give the command to the Rust test that has it: KAFKASIM_COMMAND='ARGUMENTS' cargo sim TEST (see docs/guides/rust-applications.md)",
         table.name
     );
     Err(Failure::new(Exit::ScenarioInvalid, message))

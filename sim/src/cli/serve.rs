@@ -131,7 +131,8 @@ pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
     Ok(Exit::from_code(i32::from(report.exit_code)))
 }
 
-fn served_report(outcome: &Outcome, origin: &ScenarioSource) -> reports::Report {
+/// Builds the report of a run with real clients.
+pub(super) fn served_report(outcome: &Outcome, origin: &ScenarioSource) -> reports::Report {
     let mut report = verify_consistency(report(outcome, origin));
     // Socket limits have an effect here, though not in other runs.
     let limits = broker::config::SocketLimits::ROWS;

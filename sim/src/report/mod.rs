@@ -32,7 +32,7 @@ use scenarios::catalogue::Section;
 use scenarios::model::{Bound, ExpectedVerdict, Micros};
 
 pub(crate) use findings::{node, step};
-pub use origin::ScenarioSource;
+pub use origin::{ScenarioSource, quoted};
 pub use reruns::Reruns;
 pub(crate) use trace::metadata_record;
 pub use trace::{TraceLevel, TracePrinter};

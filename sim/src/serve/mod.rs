@@ -37,9 +37,9 @@ use reports::write::WriteError;
 use scenarios::Parsed;
 use scenarios::model::{Distribution, Micros};
 
-use crate::host::{ExternalInput, PersistentDisk};
+use crate::host::{ExternalInput, PersistentDisk, Processes};
 use crate::plan::{HostId, Plan};
-use crate::run::{ExternalIo, Outcome, serve};
+use crate::run::{ExternalIo, Outcome, RunError, run_with_processes, serve};
 use crate::seed::Seed;
 use control::{Api, ControlOptions, Reporter};
 use data_dir::DataDir;
@@ -89,7 +89,7 @@ pub enum ServeError {
     Write(#[from] WriteError),
     /// The plan has a host whose program cannot be created.
     #[error("{0}")]
-    Plan(crate::run::RunError),
+    Plan(RunError),
     /// A security setting cannot be enforced.
     #[error(transparent)]
     Security(#[from] SecurityError),
@@ -119,7 +119,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Binds the ports and locks the data directory. The plan must be [a served one](Plan::with_external_clients).
+    /// Binds the ports and locks the data directory. The plan must have external hosts.
     pub fn open(plan: Plan, options: ServeOptions<'_>) -> Result<Cluster, ServeError> {
         let security = options.security.cloned();
         if let Some(security) = &security {
@@ -186,8 +186,42 @@ impl Cluster {
         Ok(outcome)
     }
 
+    /// Runs the plan to its end, with a real process for each instance of its applications. The outcome has a trace.
+    pub fn run_with_processes(
+        mut self,
+        processes: &mut dyn Processes,
+        shows_progress: bool,
+    ) -> Result<Outcome, ServeError> {
+        self.with_io(true, |plan, io| {
+            run_with_processes(plan, ExternalIo { entropy: plan.seed, ..io }, processes, shows_progress)
+        })
+    }
+
+    /// Calls a function on the thread that serves the sockets and the control port.
+    pub fn on_socket_thread<T: Send + 'static>(
+        &self,
+        function: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        let runtime = &self.sockets.runtime;
+        runtime.block_on(runtime.spawn(async { function() })).ok()
+    }
+
     fn run_once(&mut self, has_trace: bool, on_ready: impl FnOnce()) -> Result<Outcome, ServeError> {
-        let endpoints = ExternalIo {
+        let announce = |is_ready: bool| {
+            if !is_ready {
+                tracing::warn!("the brokers or the declared topics did not become ready in the start phase");
+            }
+            on_ready();
+        };
+        self.with_io(has_trace, |plan, io| serve(plan, io, announce))
+    }
+
+    fn with_io(
+        &mut self,
+        has_trace: bool,
+        run: impl FnOnce(&Plan, ExternalIo<'_>) -> Result<Outcome, RunError>,
+    ) -> Result<Outcome, ServeError> {
+        let io = ExternalIo {
             advertised: self.advertised.clone(),
             disks: std::mem::take(&mut self.disks),
             objects: self.data.as_ref().map(DataDir::objects),
@@ -198,13 +232,7 @@ impl Cluster {
             entropy: Seed(OsRng.next_u64()),
             has_trace: has_trace || self.api.is_some(),
         };
-        let announce = |is_ready: bool| {
-            if !is_ready {
-                tracing::warn!("the brokers or the declared topics did not become ready in the start phase");
-            }
-            on_ready();
-        };
-        serve(&self.plan, endpoints, announce).map_err(ServeError::Plan)
+        run(&self.plan, io).map_err(ServeError::Plan)
     }
 }
 

@@ -162,7 +162,7 @@ async fn accept(listener: tokio::net::TcpListener, broker: Arc<Broker>) {
         let Ok(own) = own.clone().try_acquire_owned() else { continue };
         let broker = broker.clone();
         tokio::spawn(async move {
-            if let Err(error) = serve_connection(stream, from.ip().to_canonical(), &broker).await {
+            if let Err(error) = serve_connection(stream, from, &broker).await {
                 tracing::info!(%error, %from, "failed to set up a client's connection");
             }
             drop((permit, own));
@@ -171,11 +171,12 @@ async fn accept(listener: tokio::net::TcpListener, broker: Arc<Broker>) {
 }
 
 /// Serves a connection until it ends. Fails if it cannot be set up, as when the TLS handshake fails.
-async fn serve_connection(mut stream: TcpStream, host: IpAddr, broker: &Broker) -> io::Result<()> {
+async fn serve_connection(mut stream: TcpStream, from: SocketAddr, broker: &Broker) -> io::Result<()> {
+    let (host, port) = (from.ip().to_canonical(), from.port());
     stream.set_nodelay(true)?;
     let Some(acceptor) = &broker.tls else {
         let (reader, writer) = stream.split();
-        exchange_frames(reader, writer, Peer { host, certificate_subject: None }, broker).await;
+        exchange_frames(reader, writer, (Peer { host, certificate_subject: None }, port), broker).await;
         return Ok(());
     };
     let stream = with_idle_timeout(broker.limits.idle_max, || false, acceptor.accept(stream)).await?;
@@ -183,20 +184,24 @@ async fn serve_connection(mut stream: TcpStream, host: IpAddr, broker: &Broker) 
     let subject = certificate.map(|der| super::tls::subject(der).ok_or(io::ErrorKind::InvalidData));
     let peer = Peer { host, certificate_subject: subject.transpose()? };
     let (reader, writer) = tokio::io::split(stream);
-    exchange_frames(reader, writer, peer, broker).await;
+    exchange_frames(reader, writer, (peer, port), broker).await;
     Ok(())
 }
 
 async fn exchange_frames(
     reader: impl AsyncRead + Unpin,
     writer: impl AsyncWrite + Unpin,
-    peer: Peer,
+    (peer, port): (Peer, u16),
     broker: &Broker,
 ) {
     let client = broker.clients.fetch_add(1, Ordering::Relaxed);
     let (respond, responses) = unbounded_channel();
     let (to, respond) = (broker.address.clone(), Box::new(move |frame| _ = respond.send(frame)));
-    if broker.arrivals.send(ExternalInput::Connected { client, to, peer: Arc::new(peer), respond }).is_err() {
+    if broker
+        .arrivals
+        .send(ExternalInput::Connected { client, port, to, peer: Arc::new(peer), respond })
+        .is_err()
+    {
         return;
     }
     let (slots, in_flight) = mpsc::channel(1);

@@ -31,8 +31,8 @@ const METADATA_DELAY_US: u64 = 20_000;
 
 /// An input from outside the simulation.
 pub enum ExternalInput {
-    /// A client connected and wants to reach this address. `client` is a new, unique id.
-    Connected { client: u64, to: Address, peer: Arc<Peer>, respond: ResponseCallback },
+    /// A client connected from this TCP port, and wants to reach this address. `client` is a new, unique id.
+    Connected { client: u64, port: u16, to: Address, peer: Arc<Peer>, respond: ResponseCallback },
     /// A complete frame, including its length prefix. `taken` is dropped once the world has received it.
     Frame { client: u64, frame: Bytes, taken: Option<Box<dyn Send>> },
     /// The client has closed its connection.
@@ -56,12 +56,16 @@ pub type ResponseCallback = Box<dyn Fn(Option<Bytes>) + Send>;
 
 /// A simulation that follows the wall clock, with the connections of its external clients.
 ///
-/// The same observer checks the run as in a simulation, but the run is not reproducible. It sees the frames of
-/// all external clients as inputs and effects of the first external host.
+/// The same observer checks the run as in a simulation, but the run is not reproducible.
 pub struct Live<'a> {
-    sim: Sim,
+    pub(super) sim: Sim,
     /// The hosts that stand for external clients. They run no program, and faults on them affect the clients.
-    external: Vec<HostId>,
+    pub(super) external: Vec<HostId>,
+    /// The other hosts.
+    simulated: Vec<u32>,
+    /// The host as whose inputs and effects the observer sees the frames of all external clients; `None` if each
+    /// external host is a process of its own.
+    pub(super) common_host: Option<HostId>,
     /// The brokers whose disks persist.
     persistent: Vec<HostId>,
     /// The advertised address of each broker.
@@ -72,9 +76,9 @@ pub struct Live<'a> {
     /// Connections that clients have opened but the simulated network has not yet. Closing one now would lose
     /// what was sent on it.
     opening: VecSet<ConnectionId>,
-    arrivals: &'a Receiver<ExternalInput>,
+    pub(super) arrivals: &'a Receiver<ExternalInput>,
     /// The inputs that wait until the cluster is ready; `None` once it is.
-    deferred: Option<Vec<ExternalInput>>,
+    pub(super) deferred: Option<Vec<ExternalInput>>,
 }
 
 impl<'a> Live<'a> {
@@ -99,12 +103,16 @@ impl<'a> Live<'a> {
         for (host, backend, files) in disks {
             core.hosts[host.0 as usize].disk.attach_backend(backend, files);
         }
+        let simulated =
+            (0..core.hosts.len() as u32).filter(|host| !external.contains(&HostId(*host))).collect();
         let sim = Sim { core, observer: Some(observer), outputs: Outputs::default() };
         let (clients, opening) = (VecMap::new(), VecSet::new());
         let advertised = advertised.clone();
         Live {
             sim,
+            common_host: external.first().copied(),
             external,
+            simulated,
             persistent,
             advertised,
             set_port_open,
@@ -137,6 +145,11 @@ impl<'a> Live<'a> {
     pub fn serve(mut self) -> RunEnd {
         self.deferred.take().into_iter().flatten().for_each(|arrival| self.handle_external_input(arrival));
         self.run_until(true, |_| false);
+        self.finish()
+    }
+
+    /// Closes the connections of a world that has ended, and returns its result without its disks.
+    pub(super) fn finish(&mut self) -> RunEnd {
         let core = &mut self.sim.core;
         let (at, inputs, frames) = (Instant(core.now), core.inputs, core.frames);
         let reason = core.end.take().unwrap_or(EndReason::Ended);
@@ -165,21 +178,14 @@ impl<'a> Live<'a> {
                 let passed = u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX);
                 self.sim.core.now = began.saturating_add(passed);
             }
-            self.process_due_events();
-            self.step_machines();
+            self.step_cluster();
             self.forward_to_clients();
             // The observer may wait for the clock, or for the effect of a call.
             observe(&mut self.sim, |observer, control| observer.after_step(control));
             self.update_ports();
-            let core = &mut self.sim.core;
+            let (next, core) = (self.next_step_at(), &mut self.sim.core);
             // Real-time mode has no madsim tasks, so drop pending start and stop requests.
             core.lifecycle.clear();
-            let mut simulated = core.hosts.iter().take(core.hosts.len() - self.external.len());
-            let next = if simulated.any(|host| host.is_ready()) {
-                core.now
-            } else {
-                core.event_queue.next_at().unwrap_or(u64::MAX)
-            };
             match is_real_time {
                 true => self.wait_for_input(next),
                 false => core.now = next.clamp(core.now, core.now + METADATA_DELAY_US),
@@ -188,9 +194,18 @@ impl<'a> Live<'a> {
         flush_events(&mut self.sim);
     }
 
+    /// Returns when a simulated host or the network next has something to do, in microseconds.
+    pub(super) fn next_step_at(&mut self) -> u64 {
+        let core = &mut self.sim.core;
+        match self.simulated.iter().any(|host| core.hosts[*host as usize].is_ready()) {
+            true => core.now,
+            false => core.event_queue.next_at().unwrap_or(u64::MAX),
+        }
+    }
+
     /// Closes the ports of the brokers whose process is down, so that they refuse connections, and opens the others.
     /// A machine without power refuses nothing. While the cluster starts, all ports are open.
-    fn update_ports(&self) {
+    pub(super) fn update_ports(&self) {
         for (host, address) in &self.advertised {
             let slot = &self.sim.core.hosts[host.0 as usize];
             let refuses = slot.state == HostState::Down && slot.is_powered && self.deferred.is_none();
@@ -232,15 +247,14 @@ impl<'a> Live<'a> {
         }
     }
 
-    /// Lets the simulated hosts handle their pending inputs, up to a limit.
-    fn step_machines(&mut self) {
-        // The external hosts are the last ones.
-        let simulated = (self.sim.core.hosts.len() - self.external.len()) as u32;
+    /// Processes the events that are due, and lets the simulated hosts handle their pending inputs, up to a limit.
+    pub(super) fn step_cluster(&mut self) {
+        self.process_due_events();
         let mut left = MAX_STEPS_PER_POLL;
         let mut worked = true;
         while worked && left > 0 {
             worked = false;
-            for host in 0..simulated {
+            for &host in &self.simulated {
                 worked |= self.sim.core.hosts[host as usize].is_ready() && step_machine(&mut self.sim, host);
                 left = left.saturating_sub(1);
             }
@@ -257,22 +271,32 @@ impl<'a> Live<'a> {
             match slot.state {
                 HostState::Paused => {}
                 HostState::Down => {
-                    let net = &self.sim.core.net;
-                    let open = self.clients.keys().chain(&self.opening).copied();
-                    for connection in Vec::from_iter(open.filter(|id| net.external_host(*id) == Some(host.0)))
-                    {
-                        self.forward(Input::ConnectionClosed { connection });
-                    }
+                    self.close_connections(host);
                     self.sim.core.start(host);
                 }
-                _ => std::mem::take(&mut slot.mailbox).into_iter().for_each(|input| self.forward(input)),
+                _ => {
+                    std::mem::take(&mut slot.mailbox).into_iter().for_each(|input| self.forward(host, input))
+                }
             }
         }
     }
 
-    fn forward(&mut self, input: Input) {
+    /// Returns the open connections of an external host.
+    pub(super) fn connections(&self, host: HostId) -> Vec<ConnectionId> {
+        let open = self.clients.keys().chain(&self.opening).copied();
+        open.filter(|id| self.sim.core.net.external_host(*id) == Some(host.0)).collect()
+    }
+
+    /// Closes the sockets of an external host that has stopped.
+    pub(super) fn close_connections(&mut self, host: HostId) {
+        for connection in self.connections(host) {
+            self.forward(host, Input::ConnectionClosed { connection });
+        }
+    }
+
+    pub(super) fn forward(&mut self, host: HostId, input: Input) {
         if let Some(observer) = &mut self.sim.observer {
-            observer.input(Instant(self.sim.core.now), self.external[0], &input);
+            observer.input(Instant(self.sim.core.now), self.common_host.unwrap_or(host), &input);
         }
         match input {
             Input::FrameReceived { connection, frame } => {
@@ -326,7 +350,7 @@ impl<'a> Live<'a> {
         }
     }
 
-    fn handle_external_input(&mut self, arrival: ExternalInput) {
+    pub(super) fn handle_external_input(&mut self, arrival: ExternalInput) {
         match arrival {
             ExternalInput::Synced { host, token, result } => {
                 let slot = &mut self.sim.core.hosts[host.0 as usize];
@@ -337,8 +361,8 @@ impl<'a> Live<'a> {
             ExternalInput::Stop => self.sim.core.end(EndReason::Ended),
             early if let Some(deferred) = &mut self.deferred => deferred.push(early),
             ExternalInput::Call(call) => observe(&mut self.sim, call),
-            ExternalInput::Connected { client, to, peer, respond } => {
-                self.connect(ConnectionId::outgoing(client), &to, peer, respond)
+            ExternalInput::Connected { client, to, peer, respond, .. } => {
+                self.connect(self.external[0], client, &to, peer, respond)
             }
             ExternalInput::Frame { client, frame, taken } => {
                 self.send(ConnectionId::outgoing(client), frame);
@@ -346,18 +370,25 @@ impl<'a> Live<'a> {
             }
             ExternalInput::Closed { client } => {
                 let connection = ConnectionId::outgoing(client);
-                self.report(&Effect::Close { connection });
+                self.report(connection, &Effect::Close { connection });
                 self.clients.remove(&connection);
                 self.close_if_disconnected(connection);
             }
         }
     }
 
-    fn connect(&mut self, id: ConnectionId, to: &Address, peer: Arc<Peer>, respond: ResponseCallback) {
-        let (outside, (net, mut ctx)) = (self.external[0].0, self.sim.core.net());
-        match net.connect_for(&mut ctx, outside, id, to, Some(peer)) {
+    pub(super) fn connect(
+        &mut self,
+        from: HostId,
+        client: u64,
+        to: &Address,
+        peer: Arc<Peer>,
+        respond: ResponseCallback,
+    ) {
+        let (id, (net, mut ctx)) = (ConnectionId::outgoing(client), self.sim.core.net());
+        match net.connect_for(&mut ctx, from.0, id, to, Some(peer)) {
             Ok(()) => {
-                net.add_external(id, outside);
+                net.add_external(id, from.0);
                 self.clients.insert(id, respond);
                 self.opening.insert(id);
             }
@@ -371,16 +402,17 @@ impl<'a> Live<'a> {
             return;
         }
         self.sim.core.net.identify_external(connection, &frame);
-        self.report(&Effect::Send { connection, frame: frame.clone() });
+        self.report(connection, &Effect::Send { connection, frame: frame.clone() });
         let (net, mut ctx) = self.sim.core.net();
         if let Some(host) = net.external_host(connection) {
             net.send(&mut ctx, host, connection, frame);
         }
     }
 
-    fn report(&mut self, effect: &Effect) {
-        if let Some(observer) = &mut self.sim.observer {
-            observer.effect(Instant(self.sim.core.now), self.external[0], effect);
+    fn report(&mut self, connection: ConnectionId, effect: &Effect) {
+        let host = self.common_host.or_else(|| self.sim.core.net.external_host(connection).map(HostId));
+        if let Some((observer, host)) = self.sim.observer.as_mut().zip(host) {
+            observer.effect(Instant(self.sim.core.now), host, effect);
         }
     }
 }

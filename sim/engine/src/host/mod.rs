@@ -5,16 +5,19 @@
 //! |---|---|
 //! | `run.rs` | [`run`], [`run_on_current_thread`]: run a world from first boot to end |
 //! | `live.rs` | [`Live`]: a world in real time, with external clients |
+//! | `processes.rs` | [`Processes`]: a world whose external hosts are real processes, on a shared clock |
 //! | `scheduler.rs` | the madsim tasks: one for the event queue and one per machine |
 //! | `step.rs` | one step of a machine: its input, effects and events |
 //! | `bench.rs` | benchmarks of the simulator itself |
 
 pub mod bench;
 mod live;
+mod processes;
 mod run;
 mod scheduler;
 mod step;
 
 pub use crate::world::{Boot, EndReason, Machine, Outputs, Program};
 pub use live::{ExternalInput, Live, ObserverCall, PersistentDisk, ResponseCallback};
+pub use processes::{ProcessChange, Processes};
 pub use run::{RunEnd, run, run_monitored, run_on_current_thread};

@@ -275,11 +275,15 @@ impl Api {
             return Err(Reply::error(StatusCode::CONFLICT, message));
         }
         let api = self.clone();
-        let ready = self.call(move |_, control, responder| {
-            *lock(&api.pending_reset) = Some(responder);
-            control.end_run();
+        let ready = self.call(move |session, control, responder| {
+            if session.plan().served.is_some() {
+                *lock(&api.pending_reset) = Some(responder);
+                control.end_run();
+            }
         });
-        ready.await.map(|()| ok(&json!({})))
+        let refused =
+            |_| Reply::error(StatusCode::CONFLICT, "only a running cluster of `kafkasim serve` can be reset");
+        ready.await.map(|()| ok(&json!({}))).map_err(refused)
     }
 
     async fn state(&self) -> Result<Reply, Reply> {

@@ -1,5 +1,7 @@
 //! What the end of a run waits for from applications whose code a test supplies.
 
+use std::sync::Arc;
+
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use plan::history::{ExternalEvent, HistoryEvent};
@@ -16,13 +18,21 @@ pub(super) struct Instance {
     has_finished: bool,
     /// The error with which its last process has exited.
     error: Option<String>,
+    /// The group that has committed its input, if the scenario names none.
+    committing_group: Option<Arc<str>>,
     /// The end of what it has ever fetched, processed and committed of each partition.
     farthest: VecMap<(u8, TopicPartition), Offset>,
 }
 
 impl Instance {
     pub(super) fn new(planned: &PlannedApplication) -> Instance {
-        Instance { planned: planned.clone(), has_finished: false, error: None, farthest: VecMap::new() }
+        Instance {
+            planned: planned.clone(),
+            has_finished: false,
+            error: None,
+            committing_group: None,
+            farthest: VecMap::new(),
+        }
     }
 
     /// Notes an event, and returns whether the instance gets further with it than ever before.
@@ -45,7 +55,27 @@ impl Instance {
 }
 
 impl ClusterState {
+    /// Takes the first group that commits an input of an application for its group, unless the scenario names one.
+    fn learn_group(&mut self, host: HostId, data: &EventData) {
+        let EventData::Client(HistoryEvent::External(ExternalEvent::Committed { group, offsets, .. })) = data
+        else {
+            return;
+        };
+        let Some(own) = self.applications.iter().find(|instance| instance.planned.host == host) else {
+            return;
+        };
+        let is_input =
+            |partition: &TopicPartition| own.planned.reads.iter().any(|topic| **topic == *partition.topic);
+        if own.planned.group == own.planned.name && offsets.iter().any(|(partition, _)| is_input(partition)) {
+            let name = own.planned.name.clone();
+            for instance in self.applications.iter_mut().filter(|instance| instance.planned.name == name) {
+                instance.committing_group.get_or_insert_with(|| group.clone());
+            }
+        }
+    }
+
     pub(super) fn observe_application(&mut self, host: HostId, data: &EventData) -> Change {
+        self.learn_group(host, data);
         let Some(instance) = self.applications.iter_mut().find(|one| one.planned.host == host) else {
             return Change::NONE;
         };
@@ -82,8 +112,9 @@ impl ClusterState {
             })
         });
         let tables = self.applications.chunk_by(|one, next| one.planned.name == next.planned.name);
-        let reads = tables.map(|instances| &instances[0].planned).flat_map(
-            move |PlannedApplication { group, reads, .. }| {
+        let reads = tables.map(|instances| &instances[0]).flat_map(
+            move |Instance { planned, committing_group, .. }| {
+                let (group, reads) = (committing_group.as_deref().unwrap_or(&planned.group), &planned.reads);
                 let partitions =
                     self.expected.keys().filter(|one| reads.iter().any(|topic| **topic == *one.topic));
                 partitions.filter(|one| !blocked.unreadable.contains(*one)).filter_map(move |one| {

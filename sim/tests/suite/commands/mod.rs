@@ -20,6 +20,8 @@ mod sharding;
 mod suite;
 mod sweep;
 mod tables;
+#[cfg(target_os = "linux")]
+mod test;
 mod triage;
 mod values;
 mod witness;

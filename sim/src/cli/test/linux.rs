@@ -1,0 +1,216 @@
+//! The implementation of `kafkasim test`.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+
+use reports::json::Document;
+use reports::model::{Report, Seed};
+use reports::page::Recording;
+use reports::write::{self, WriteError};
+use reports::{render, time};
+
+use super::TestArgs;
+use crate::cli::args::Format;
+use crate::cli::batch::{self, Item};
+use crate::cli::progress::Progress;
+use crate::cli::publish::Publish;
+use crate::cli::screen::Screen;
+use crate::cli::select::RunSelector;
+use crate::cli::serve::served_report;
+use crate::cli::{Exit, Failure, Stopwatch, interrupt, page};
+use crate::harness::{Instances, StandardScenario, TestCommand, current_thread};
+use crate::plan::Plan;
+use crate::report::{ScenarioSource, quoted, tool};
+use crate::run::Outcome;
+use crate::serve::control::ControlOptions;
+use crate::serve::{Cluster, ServeOptions};
+use crate::suite::{self, Entry, SuiteHeader, keys_digest};
+
+/// The warning of every report.
+const NOT_DETERMINISTIC: &str = "the seed fixes only the faults, so another run of it can differ";
+/// The name of the HTML page beside a report. A run cannot be repeated to get it later.
+const PAGE_FILE: &str = "page.html";
+
+/// The result of one seed.
+struct TestRun {
+    entry: Entry,
+    report: Report,
+    recording: Option<Recording>,
+}
+
+/// Runs the command with each seed, writes the reports, and prints the result of the seed or a summary of the range.
+pub fn test(args: &TestArgs, screen: &Screen) -> Result<Exit, Failure> {
+    let (page, junit) = (args.page.clone(), args.junit.clone());
+    let publish = Publish { out: args.out.clone(), format: args.format, page, junit, github: false };
+    publish.prepare()?;
+    let (origin, seed) = load(args)?;
+    let origin = origin.into();
+    let seeds = args.seeds.map_or(seed..=seed, |range| range.seeds());
+    let items = seeds.map(|seed| Item::new(&origin, seed)).collect::<Result<Vec<_>, _>>()?;
+    if items[0].plan.has_other_clusters() {
+        return Err(Failure::new(
+            Exit::ScenarioInvalid,
+            "`test` offers one cluster: remove the further [[cluster]] tables",
+        ));
+    }
+    // The processes under test end with this one.
+    interrupt::stop_at_once(&AtomicBool::new(false));
+    let keys = Vec::from_iter(items.iter().map(batch::key));
+    let plan_digest = keys_digest(keys.iter().map(String::as_str));
+    let head = SuiteHeader { tool: tool(), plan_digest, ..SuiteHeader::default() };
+    if args.seeds.is_none() {
+        return print_run(run_seed(&items[0], args)?, &head, &origin, args, screen);
+    }
+    let (progress, mut entries) = (Progress::start(items.len()), Vec::new());
+    for (item, key) in items.iter().zip(keys) {
+        let _shown = progress.begin(key);
+        let entry = run_seed(item, args)?.entry;
+        progress.done(entry.item.exit_code == 0);
+        entries.push(entry);
+    }
+    progress.finish();
+    publish.suite(&head, true, entries, screen)
+}
+
+/// Loads the scenario, after writing the standard one if none is named. One without an `[[application]]` gets one.
+fn load(args: &TestArgs) -> Result<(ScenarioSource, u64), Failure> {
+    let standard = StandardScenario { reads: &args.reads, writes: &args.writes, instances: args.instances };
+    let name = match standard.text() {
+        Some(text) => {
+            write::write_atomically(&args.out, "standard.toml", text.as_bytes())?.display().to_string()
+        }
+        None => args.scenario.clone().unwrap_or_default(),
+    };
+    let mut selector = RunSelector::parse(&name, &args.modifiers)?;
+    if args.seeds.is_some() {
+        selector.reject_seed("--seeds")?;
+    }
+    let loaded = selector.load_for_command()?;
+    if !loaded.0.parsed.scenario.applications.is_empty() {
+        return Ok(loaded);
+    }
+    selector.set.insert(0, "application=[{name='app'}]".to_owned());
+    selector.load_for_command()
+}
+
+fn run_seed(item: &Item, args: &TestArgs) -> Result<TestRun, Failure> {
+    let (clock, scenario) = (Stopwatch::start(), &item.origin.parsed.scenario);
+    let named = reports::model::Scenario {
+        name: scenario.name.clone(),
+        variant: scenario.variant.clone(),
+        ..Default::default()
+    };
+    let directory = write::run_dir(&args.out, &named, Seed(item.plan.seed.0))?;
+    clear_output(&directory, &item.plan)?;
+    let (outcome, real_time_program) = run_command(item, args, &directory)?;
+    let mut report = served_report(&outcome, &item.origin);
+    if let Some(program) = real_time_program {
+        let reason = "it is written in Go or linked statically";
+        report.warnings.push(format!(
+            "the run was in real time, because {program} cannot use the shared clock: {reason}"
+        ));
+    }
+    report.warnings.push(NOT_DETERMINISTIC.to_owned());
+    report.reproduce.command = rerun_command(item, args);
+    let (_, digest) = write::write_document(&directory, &report)?;
+    let recording = page::recording(&outcome);
+    if let Some(recording) = recording.as_ref().filter(|_| args.seeds.is_none() || report.exit_code != 0) {
+        page::write(
+            &directory.join(PAGE_FILE),
+            &reports::page::run(&report, recording, &scenario.about, None),
+        )?;
+    }
+    let entry = Entry {
+        item: suite::item(&item.origin.parsed, &outcome, &report, digest),
+        wall_us: Some(clock.wall_us()),
+    };
+    Ok(TestRun { entry, report, recording })
+}
+
+/// Creates the directory of a run, without the files of an earlier one.
+fn clear_output(directory: &Path, plan: &Plan) -> Result<(), WriteError> {
+    std::fs::create_dir_all(directory)
+        .map_err(|source| WriteError::Directory { dir: directory.to_owned(), source })?;
+    let logs = plan.applications.iter().map(|instance| format!("{}.log", plan.host_name(instance.host)));
+    let names = logs.chain([Report::FILE_NAME, PAGE_FILE].map(str::to_owned));
+    for path in names.map(|name| directory.join(name)).filter(|path| path.exists()) {
+        std::fs::remove_file(&path).map_err(|source| WriteError::File { path, source })?;
+    }
+    Ok(())
+}
+
+/// Runs the cluster and the command. Also returns the program that kept the run in real time, if one did.
+fn run_command(item: &Item, args: &TestArgs, directory: &Path) -> Result<(Outcome, Option<String>), Failure> {
+    // The events of real processes cannot be predicted, and the time limit ends the run.
+    let plan = Plan { event_budget: u64::MAX, ..item.plan.clone() };
+    let options = ServeOptions {
+        bind: "127.0.0.1",
+        port: 0,
+        advertise: None,
+        advertise_port: None,
+        data_dir: None,
+        security: None,
+    };
+    let mut cluster = Cluster::open(plan, options)?;
+    let (address, origin) = (SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), item.origin.clone());
+    let reporter = Box::new(move |outcome: &Outcome| served_report(outcome, &origin));
+    let control = cluster.open_control(
+        ControlOptions { address, token: None },
+        item.origin.parsed.clone(),
+        reporter,
+    )?;
+    let environment = vec![
+        ("KAFKA_BOOTSTRAP_SERVERS", cluster.servers().join(",")),
+        ("KAFKASIM_URL", format!("http://{control}")),
+    ];
+    let command = TestCommand { words: &args.command, environment, directory, max_speed: args.speed };
+    let socket_thread = cluster.on_socket_thread(current_thread).flatten().unwrap_or_default();
+    let mut instances = Instances::new(&item.plan, command, socket_thread).map_err(|error| {
+        Failure::new(Exit::Io, format!("failed to set up the shared clock: {error}; /proc must be mounted"))
+    })?;
+    let outcome = cluster.run_with_processes(&mut instances, args.seeds.is_none())?;
+    match &instances.start_error {
+        Some(error) => {
+            let program = PathBuf::from(&args.command[0]);
+            Err(Failure::new(
+                Exit::Usage,
+                format!("failed to start {}: {error}; check the command after --", program.display()),
+            ))
+        }
+        None => Ok((outcome, instances.real_time_program().map(str::to_owned))),
+    }
+}
+
+/// Returns the command line that injects the same faults again.
+fn rerun_command(item: &Item, args: &TestArgs) -> String {
+    let speed = args.speed.map(|speed| format!(" --speed {speed}")).unwrap_or_default();
+    let words = Vec::from_iter(args.command.iter().map(|word| quoted(&word.to_string_lossy())));
+    format!("kafkasim test {}{speed} -- {}", item.origin.cli_args(Seed(item.plan.seed.0)), words.join(" "))
+}
+
+fn print_run(
+    run: TestRun,
+    head: &SuiteHeader,
+    origin: &ScenarioSource,
+    args: &TestArgs,
+    screen: &Screen,
+) -> Result<Exit, Failure> {
+    let TestRun { entry, report, recording } = run;
+    let directory = args.out.join(report.key());
+    let took = time::seconds(entry.wall_us.unwrap_or_default());
+    eprintln!("kafkasim: the run took {took}; the output of the command is in {}", directory.display());
+    page::write_run(&args.page, &report, recording.as_ref(), &origin.parsed.scenario.about)?;
+    if let Some(file) = &args.junit {
+        page::write(file, &render::junit(&suite::report(head, true, vec![entry.item]), &|_| entry.wall_us))?;
+    }
+    let (path, style) = (directory.join(Report::FILE_NAME).display().to_string(), screen.style(args.verbose));
+    match args.format {
+        Format::Json => screen.print_document(&report)?,
+        Format::Human => screen.print(
+            &(render::run_start(&report, Some(&path), &style)
+                + &render::run_rest(&report, Some(&path), &style)),
+        )?,
+    };
+    Ok(Exit::from_code(i32::from(report.exit_code)))
+}

@@ -1,0 +1,176 @@
+//! Runs a user's command as the instances of a scenario's `[[application]]`, on a clock that skips idle time.
+//!
+//! The cluster is that of [`crate::serve`]. Each instance is a host of the run, so faults, restart policies and checks
+//! treat it like any other client. This module needs Linux.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `process.rs` | the process group of one instance |
+//! | `threads.rs` | the threads of all instances: whether they wait, and who owns a socket |
+//! | `clock.rs` | the shared clock |
+//! | `clock.c` | the library that gives a process the shared clock |
+//! | `standard.rs` | the scenario with the standard failures |
+
+mod clock;
+mod process;
+mod standard;
+mod threads;
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::io;
+use std::path::Path;
+
+use broker::time::{Duration, Instant};
+
+use crate::host::{ProcessChange, Processes};
+use crate::plan::{HostId, Plan};
+use clock::SharedClock;
+use process::Process;
+pub use standard::StandardScenario;
+use threads::Threads;
+pub use threads::current_thread;
+
+/// The longest skip. A look at the threads is not atomic, so it can miss one that has just been woken.
+const MAX_SKIP: Duration = Duration::from_millis(200);
+/// The real time for which a limited clock can save up its speed.
+const SPEED_WINDOW: Duration = Duration::from_millis(5);
+
+/// The command under test, and how it is run.
+pub struct TestCommand<'a> {
+    /// The program and its arguments.
+    pub words: &'a [OsString],
+    /// The environment variables that all instances get.
+    pub environment: Vec<(&'static str, String)>,
+    /// The directory for the output of the instances.
+    pub directory: &'a Path,
+    /// The highest ratio of simulated to real time, if it is limited.
+    pub max_speed: Option<u32>,
+}
+
+/// The processes of the instances of one run. They are killed when it is dropped.
+pub struct Instances<'a> {
+    plan: &'a Plan,
+    command: TestCommand<'a>,
+    running: BTreeMap<HostId, Process>,
+    threads: Threads,
+    clock: SharedClock,
+    /// The time that the clock may be ahead of real time within the speed limit, and the real time of that value.
+    allowed_lead: (Duration, Duration),
+    /// The error of a process that could not be started.
+    pub start_error: Option<io::Error>,
+}
+
+impl<'a> Instances<'a> {
+    /// Starts the clock. `socket_thread` is the id of the thread that passes requests to the cluster.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `/proc` or an in-memory file cannot be used.
+    pub fn new(plan: &'a Plan, command: TestCommand<'a>, socket_thread: u32) -> io::Result<Instances<'a>> {
+        let (threads, clock) = (Threads::new(socket_thread)?, SharedClock::start()?);
+        let allowed_lead = Default::default();
+        Ok(Instances {
+            plan,
+            command,
+            running: BTreeMap::new(),
+            threads,
+            clock,
+            allowed_lead,
+            start_error: None,
+        })
+    }
+
+    /// Returns the name of a program that cannot use the shared clock. The run has been in real time since its start.
+    pub fn real_time_program(&self) -> Option<&str> {
+        self.threads.real_time_program.as_deref()
+    }
+
+    fn start(&mut self, host: HostId) -> io::Result<()> {
+        let name = self.plan.host_name(host);
+        let mut environment =
+            Vec::from_iter(self.command.environment.iter().map(|(name, value)| (*name, value.into())));
+        environment.push(("KAFKASIM_INSTANCE", name.into()));
+        if self.command.max_speed != Some(1) {
+            environment.extend(self.clock.environment());
+        }
+        let output = self.command.directory.join(format!("{name}.log"));
+        let process = Process::start(self.command.words, environment, &output)?;
+        self.threads.add(host, process.id());
+        self.running.insert(host, process);
+        Ok(())
+    }
+
+    /// Returns how far the clock may skip now within the speed limit.
+    fn allowed_skip(&mut self) -> Duration {
+        let Some(speed) = self.command.max_speed else { return MAX_SKIP };
+        let ((lead, since), now) = (self.allowed_lead, self.clock.real_time());
+        let lead = (lead + (now - since) * (speed - 1)).min(self.clock.lead() + SPEED_WINDOW * (speed - 1));
+        self.allowed_lead = (lead, now);
+        // Smaller skips would only cost CPU time.
+        let allowed = lead.saturating_sub(self.clock.lead());
+        if allowed < SPEED_WINDOW * (speed - 1) / 4 { Duration::ZERO } else { allowed.min(MAX_SKIP) }
+    }
+}
+
+impl Processes for Instances<'_> {
+    fn apply(&mut self, host: HostId, change: ProcessChange) -> Result<(), String> {
+        match (change, self.running.get(&host)) {
+            (ProcessChange::Start, _) => {
+                return self.start(host).map_err(|error| self.start_error.insert(error).to_string());
+            }
+            (_, None) => {}
+            (ProcessChange::Kill, _) => {
+                self.threads.kill(host);
+                self.running.remove(&host);
+            }
+            (ProcessChange::Terminate, Some(process)) => process.terminate(),
+            (ProcessChange::Pause, Some(process)) => process.set_paused(true),
+            (ProcessChange::Resume, Some(process)) => process.set_paused(false),
+        }
+        Ok(())
+    }
+
+    fn exits(&mut self) -> Vec<(HostId, Option<String>)> {
+        let mut exits = Vec::new();
+        for (host, process) in &mut self.running {
+            if let Some(status) = process.exit_status() {
+                self.threads.kill(*host);
+                exits.push((*host, (!status.success()).then(|| status.to_string())));
+            }
+        }
+        exits
+    }
+
+    fn owner_of(&mut self, port: u16) -> Option<HostId> {
+        if self.running.len() > 1 { self.threads.owner_of(port) } else { None }
+    }
+
+    fn now(&self) -> Instant {
+        Instant::ZERO + self.clock.real_time() + self.clock.lead()
+    }
+
+    fn idle_until(&mut self) -> Option<Instant> {
+        if self.command.max_speed == Some(1) {
+            return None;
+        }
+        // A thread that has been woken is runnable at once, and one that has begun to wait has its timer.
+        self.clock.wake_due_threads(&self.threads);
+        let allowed = self.allowed_skip();
+        if allowed.is_zero() || !self.threads.are_waiting() {
+            return None;
+        }
+        let skip = self.clock.next_timer(&self.threads).map_or(allowed, |timer| timer.min(allowed));
+        (!skip.is_zero()).then(|| self.now() + skip)
+    }
+
+    fn skip_to(&mut self, time: Instant) {
+        self.clock.skip(time.saturating_since(self.now()));
+    }
+}
+
+impl Drop for Instances<'_> {
+    fn drop(&mut self) {
+        self.running.keys().for_each(|host| self.threads.kill(*host));
+    }
+}

@@ -1,0 +1,273 @@
+//! The processes and threads of the instances, as `/proc` shows them (proc(5)).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileExt;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use super::clock::CLOCK_FILE;
+use crate::plan::HostId;
+
+/// The number of looks in a row at which a process must wait without the shared clock to count as a program that
+/// cannot use it. A process that is still being loaded lacks it too.
+const LOOKS_WITHOUT_CLOCK: u32 = 200;
+
+/// A process of an instance.
+struct Member {
+    host: HostId,
+    /// The name of its program when it was last found to have the shared clock. It changes with `exec`.
+    program_with_clock: Option<String>,
+}
+
+struct Thread {
+    id: u32,
+    stat: File,
+}
+
+/// The start of a `stat` file.
+struct Stat {
+    name: String,
+    state: char,
+    parent: u32,
+    group: u32,
+}
+
+/// The threads whose work must not take simulated time at a higher speed.
+pub(super) struct Threads {
+    socket_thread: Thread,
+    /// `/proc/loadavg`, which ends with the id of the newest thread.
+    load: File,
+    newest_id: String,
+    members: BTreeMap<u32, Member>,
+    /// The host of each process group.
+    groups: BTreeMap<u32, HostId>,
+    /// The processes that belong to no instance.
+    others: BTreeSet<u32>,
+    /// The threads of the members. The one that was last found busy is first.
+    threads: Vec<Thread>,
+    /// The threads that were stopped at the last look.
+    stopped: BTreeSet<u32>,
+    looks_without_clock: u32,
+    /// The name of a program that cannot use the shared clock.
+    pub real_time_program: Option<String>,
+}
+
+/// Returns the id of the calling thread.
+pub fn current_thread() -> Option<u32> {
+    fs::read_link("/proc/thread-self").ok()?.file_name()?.to_str()?.parse().ok()
+}
+
+/// Returns the numbered entries of a directory.
+fn ids_in(directory: &str) -> Vec<u32> {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
+}
+
+impl Stat {
+    fn read(file: &File) -> Option<Stat> {
+        let mut bytes = [0; 96];
+        let length = file.read_at(&mut bytes, 0).ok()?;
+        Stat::parse(&String::from_utf8_lossy(&bytes[..length]))
+    }
+
+    fn parse(text: &str) -> Option<Stat> {
+        let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
+        let mut fields = rest.split_whitespace();
+        let state = fields.next()?.chars().next()?;
+        Some(Stat {
+            name: name.to_owned(),
+            state,
+            parent: fields.next()?.parse().ok()?,
+            group: fields.next()?.parse().ok()?,
+        })
+    }
+
+    fn of_process(id: u32) -> Option<Stat> {
+        Stat::read(&File::open(format!("/proc/{id}/stat")).ok()?)
+    }
+
+    /// Returns whether the thread runs, waits for a CPU, or waits for a disk.
+    fn is_busy(&self) -> bool {
+        matches!(self.state, 'R' | 'D')
+    }
+}
+
+impl Thread {
+    fn open(process: u32, id: u32) -> io::Result<Thread> {
+        Ok(Thread { id, stat: File::open(format!("/proc/{process}/task/{id}/stat"))? })
+    }
+}
+
+impl Threads {
+    pub fn new(socket_thread: u32) -> io::Result<Threads> {
+        Ok(Threads {
+            socket_thread: Thread::open(std::process::id(), socket_thread)?,
+            load: File::open("/proc/loadavg")?,
+            newest_id: String::new(),
+            members: BTreeMap::new(),
+            groups: BTreeMap::new(),
+            others: BTreeSet::new(),
+            threads: Vec::new(),
+            stopped: BTreeSet::new(),
+            looks_without_clock: 0,
+            real_time_program: None,
+        })
+    }
+
+    /// Adds the first process of an instance.
+    pub fn add(&mut self, host: HostId, id: u32) {
+        self.members.insert(id, Member { host, program_with_clock: None });
+        self.groups.extend(Stat::of_process(id).map(|stat| (stat.group, host)));
+    }
+
+    /// Kills the processes of an instance, also those that have left its process group.
+    pub fn kill(&mut self, host: HostId) {
+        self.find_members();
+        self.groups.retain(|_, owner| *owner != host);
+        for (id, _) in self.members.extract_if(.., |_, member| member.host == host) {
+            // It may have exited.
+            let _ = kill(Pid::from_raw(id as i32), Signal::SIGKILL);
+        }
+    }
+
+    /// Returns whether this thread exists and was not stopped at the last look.
+    pub fn can_run(&self, id: u32) -> bool {
+        self.threads.iter().any(|thread| thread.id == id) && !self.stopped.contains(&id)
+    }
+
+    /// Returns whether all threads wait, and have the shared clock.
+    pub fn are_waiting(&mut self) -> bool {
+        if self.real_time_program.is_some() || self.is_socket_thread_busy() || !self.refresh() {
+            return false;
+        }
+        let mut without_clock = None;
+        for index in 0..self.threads.len() {
+            let id = self.threads[index].id;
+            let Some(stat) = Stat::read(&self.threads[index].stat) else {
+                self.threads.remove(index);
+                return false;
+            };
+            if stat.is_busy() {
+                self.threads[..=index].rotate_right(1);
+                return false;
+            }
+            match stat.state {
+                'T' => self.stopped.insert(id),
+                _ => self.stopped.remove(&id),
+            };
+            if stat.state == 'S' && !self.has_clock(id, &stat.name) {
+                without_clock = Some(stat.name);
+            }
+        }
+        self.looks_without_clock = if without_clock.is_some() { self.looks_without_clock + 1 } else { 0 };
+        self.real_time_program = without_clock.filter(|_| self.looks_without_clock >= LOOKS_WITHOUT_CLOCK);
+        self.looks_without_clock == 0 && !self.is_socket_thread_busy()
+    }
+
+    fn is_socket_thread_busy(&self) -> bool {
+        Stat::read(&self.socket_thread.stat).is_some_and(|stat| stat.is_busy())
+    }
+
+    /// Returns whether the process with this id, which runs this program, has mapped the shared clock. True for the
+    /// further threads of a process.
+    fn has_clock(&mut self, id: u32, program: &str) -> bool {
+        let Some(member) = self.members.get_mut(&id) else { return true };
+        if member.program_with_clock.as_deref() != Some(program) {
+            let maps = fs::read_to_string(format!("/proc/{id}/maps")).unwrap_or_default();
+            member.program_with_clock = maps.contains(CLOCK_FILE).then(|| program.to_owned());
+        }
+        member.program_with_clock.is_some()
+    }
+
+    /// Finds the new threads, if any was started on this machine. Returns whether all can be looked at.
+    fn refresh(&mut self) -> bool {
+        let mut bytes = [0; 64];
+        let length = self.load.read_at(&mut bytes, 0).unwrap_or(0);
+        let newest_id =
+            String::from_utf8_lossy(&bytes[..length]).split_whitespace().last().unwrap_or("").to_owned();
+        // Some sandboxes always report 0.
+        if newest_id == self.newest_id && newest_id != "0" {
+            return true;
+        }
+        self.find_members();
+        let known = BTreeSet::from_iter(self.threads.iter().map(|thread| thread.id));
+        for process in self.members.keys() {
+            for id in ids_in(&format!("/proc/{process}/task")).into_iter().filter(|id| !known.contains(id)) {
+                let Ok(thread) = Thread::open(*process, id) else { return false };
+                self.threads.push(thread);
+            }
+        }
+        self.newest_id = newest_id;
+        true
+    }
+
+    /// Adds the new processes whose parent or process group belongs to an instance.
+    fn find_members(&mut self) {
+        let all = BTreeSet::from_iter(ids_in("/proc"));
+        self.members.retain(|id, _| all.contains(id));
+        self.others.retain(|id| all.contains(id));
+        for id in all {
+            if self.members.contains_key(&id) || self.others.contains(&id) {
+                continue;
+            }
+            // The leader of a group is its watchdog.
+            let stat = Stat::of_process(id).filter(|_| !self.groups.contains_key(&id));
+            let parent =
+                stat.as_ref().and_then(|stat| self.members.get(&stat.parent)).map(|parent| parent.host);
+            match parent.or_else(|| self.groups.get(&stat?.group).copied()) {
+                Some(host) => _ = self.members.insert(id, Member { host, program_with_clock: None }),
+                None => _ = self.others.insert(id),
+            }
+        }
+    }
+
+    /// Returns the instance that has a TCP connection from this port.
+    pub fn owner_of(&mut self, port: u16) -> Option<HostId> {
+        self.refresh();
+        for table in ["/proc/net/tcp", "/proc/net/tcp6"] {
+            let sockets = sockets_at(&fs::read_to_string(table).unwrap_or_default(), port);
+            for (id, member) in self.members.iter().filter(|_| !sockets.is_empty()) {
+                let files = fs::read_dir(format!("/proc/{id}/fd")).into_iter().flatten().flatten();
+                let mut links = files.filter_map(|file| fs::read_link(file.path()).ok());
+                if links.any(|link| sockets.iter().any(|socket| link.as_os_str() == socket.as_str())) {
+                    return Some(member.host);
+                }
+            }
+        }
+        None
+    }
+}
+
+/// Returns the sockets with this local port in a table of `/proc/net`, as a file descriptor links to them.
+fn sockets_at(table: &str, port: u16) -> Vec<String> {
+    let (suffix, mut sockets) = (format!(":{port:04X}"), Vec::new());
+    for line in table.lines().filter(|line| line.contains(&suffix)) {
+        let fields = Vec::from_iter(line.split_whitespace());
+        if let [_, local, _, _, _, _, _, _, _, inode, ..] = fields[..]
+            && local.ends_with(&suffix)
+        {
+            sockets.push(format!("socket:[{inode}]"));
+        }
+    }
+    sockets
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_name_of_a_thread_may_contain_spaces_and_parentheses() {
+        let stat = Stat::parse("71 (C2 (a) Compiler) R 70 69 69 0 -1").unwrap();
+        assert_eq!((&*stat.name, stat.is_busy(), stat.parent, stat.group), ("C2 (a) Compiler", true, 70, 69));
+    }
+
+    #[test]
+    fn only_the_local_port_selects_a_socket() {
+        let table = "0: 0100007F:9C40 0100007F:2384 01 0:0 0:0 0 1000 0 777 1\n1: 0100007F:2384 0100007F:9C40 01 0:0 0:0 0 1000 0 778 1";
+        assert_eq!(sockets_at(table, 40_000), ["socket:[777]"]);
+    }
+}
