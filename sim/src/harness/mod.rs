@@ -57,6 +57,8 @@ pub struct Instances<'a> {
     clock: SharedClock,
     /// The time that the clock may be ahead of real time within the speed limit, and the real time of that value.
     allowed_lead: (Duration, Duration),
+    /// The time until which an idle machine shows that the threads wait, without a look at each.
+    next_look: Instant,
     /// The error of a process that could not be started.
     pub start_error: Option<io::Error>,
 }
@@ -77,6 +79,7 @@ impl<'a> Instances<'a> {
             threads,
             clock,
             allowed_lead,
+            next_look: Instant::ZERO,
             start_error: None,
         })
     }
@@ -101,6 +104,17 @@ impl<'a> Instances<'a> {
         Ok(())
     }
 
+    fn are_waiting(&mut self) -> bool {
+        if self.now() < self.next_look && self.threads.is_machine_idle() {
+            return true;
+        }
+        let are_waiting = self.threads.are_waiting();
+        if are_waiting {
+            self.next_look = self.now() + MAX_SKIP;
+        }
+        are_waiting
+    }
+
     /// Returns how far the clock may skip now within the speed limit.
     fn allowed_skip(&mut self) -> Duration {
         let Some(speed) = self.command.max_speed else { return MAX_SKIP };
@@ -115,6 +129,7 @@ impl<'a> Instances<'a> {
 
 impl Processes for Instances<'_> {
     fn apply(&mut self, host: HostId, change: ProcessChange) -> Result<(), String> {
+        self.next_look = Instant::ZERO;
         match (change, self.running.get(&host)) {
             (ProcessChange::Start, _) => {
                 return self.start(host).map_err(|error| self.start_error.insert(error).to_string());
@@ -157,7 +172,7 @@ impl Processes for Instances<'_> {
         // A thread that has been woken is runnable at once, and one that has begun to wait has its timer.
         self.clock.wake_due_threads(&self.threads);
         let allowed = self.allowed_skip();
-        if allowed.is_zero() || !self.threads.are_waiting() {
+        if allowed.is_zero() || !self.are_waiting() {
             return None;
         }
         let skip = self.clock.next_timer(&self.threads).map_or(allowed, |timer| timer.min(allowed));

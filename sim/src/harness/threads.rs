@@ -19,7 +19,7 @@ const LOOKS_WITHOUT_CLOCK: u32 = 200;
 struct Member {
     host: HostId,
     /// The name of its program when it was last found to have the shared clock. It changes with `exec`.
-    program_with_clock: Option<String>,
+    program_with_clock: Option<Vec<u8>>,
 }
 
 struct Thread {
@@ -27,20 +27,19 @@ struct Thread {
     stat: File,
 }
 
-/// The start of a `stat` file.
+/// The start of a `stat` file: the id, the name in parentheses, the state, the parent and the process group.
 struct Stat {
-    name: String,
-    state: char,
-    parent: u32,
-    group: u32,
+    bytes: [u8; 64],
+    name_end: usize,
 }
 
 /// The threads whose work must not take simulated time at a higher speed.
 pub(super) struct Threads {
     socket_thread: Thread,
-    /// `/proc/loadavg`, which ends with the id of the newest thread.
+    /// `/proc/loadavg`, which ends with the number of runnable threads and the id of the newest thread.
     load: File,
-    newest_id: String,
+    /// The id of the newest thread when the threads were last listed.
+    newest_id: u32,
     members: BTreeMap<u32, Member>,
     /// The host of each process group.
     groups: BTreeMap<u32, HostId>,
@@ -68,30 +67,37 @@ fn ids_in(directory: &str) -> Vec<u32> {
 
 impl Stat {
     fn read(file: &File) -> Option<Stat> {
-        let mut bytes = [0; 96];
-        let length = file.read_at(&mut bytes, 0).ok()?;
-        Stat::parse(&String::from_utf8_lossy(&bytes[..length]))
+        let mut bytes = [0; 64];
+        file.read_at(&mut bytes, 0).ok()?;
+        Stat::parse(bytes)
     }
 
-    fn parse(text: &str) -> Option<Stat> {
-        let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
-        let mut fields = rest.split_whitespace();
-        let state = fields.next()?.chars().next()?;
-        Some(Stat {
-            name: name.to_owned(),
-            state,
-            parent: fields.next()?.parse().ok()?,
-            group: fields.next()?.parse().ok()?,
-        })
+    fn parse(bytes: [u8; 64]) -> Option<Stat> {
+        // An id has at most 7 digits, and a name at most 15 bytes.
+        Some(Stat { name_end: bytes[..32].iter().rposition(|byte| *byte == b')')?, bytes })
     }
 
     fn of_process(id: u32) -> Option<Stat> {
         Stat::read(&File::open(format!("/proc/{id}/stat")).ok()?)
     }
 
+    fn name(&self) -> &[u8] {
+        let start = self.bytes.iter().position(|byte| *byte == b'(').unwrap_or(0);
+        &self.bytes[start + 1..self.name_end]
+    }
+
+    fn state(&self) -> u8 {
+        self.bytes[self.name_end + 2]
+    }
+
     /// Returns whether the thread runs, waits for a CPU, or waits for a disk.
     fn is_busy(&self) -> bool {
-        matches!(self.state, 'R' | 'D')
+        matches!(self.state(), b'R' | b'D')
+    }
+
+    fn parent_and_group(&self) -> Option<(u32, u32)> {
+        let mut ids = str::from_utf8(&self.bytes[self.name_end + 4..]).ok()?.split(' ');
+        Some((ids.next()?.parse().ok()?, ids.next()?.parse().ok()?))
     }
 }
 
@@ -106,7 +112,7 @@ impl Threads {
         Ok(Threads {
             socket_thread: Thread::open(std::process::id(), socket_thread)?,
             load: File::open("/proc/loadavg")?,
-            newest_id: String::new(),
+            newest_id: 0,
             members: BTreeMap::new(),
             groups: BTreeMap::new(),
             others: BTreeSet::new(),
@@ -120,7 +126,7 @@ impl Threads {
     /// Adds the first process of an instance.
     pub fn add(&mut self, host: HostId, id: u32) {
         self.members.insert(id, Member { host, program_with_clock: None });
-        self.groups.extend(Stat::of_process(id).map(|stat| (stat.group, host)));
+        self.groups.extend(Stat::of_process(id).and_then(|stat| Some((stat.parent_and_group()?.1, host))));
     }
 
     /// Kills the processes of an instance, also those that have left its process group.
@@ -136,6 +142,22 @@ impl Threads {
     /// Returns whether this thread exists and was not stopped at the last look.
     pub fn can_run(&self, id: u32) -> bool {
         self.threads.iter().any(|thread| thread.id == id) && !self.stopped.contains(&id)
+    }
+
+    /// Returns whether the caller is the only runnable thread of the machine, and none was started since the last look.
+    /// That is much cheaper than a look, but misses a thread that waits for a disk.
+    pub fn is_machine_idle(&self) -> bool {
+        self.read_load() == Some((1, self.newest_id))
+    }
+
+    /// Returns the number of runnable threads and the id of the newest one, unless a sandbox hides them.
+    fn read_load(&self) -> Option<(u32, u32)> {
+        let mut bytes = [0; 64];
+        let length = self.load.read_at(&mut bytes, 0).ok()?;
+        let (start, rest) = str::from_utf8(&bytes[..length]).ok()?.trim_end().split_once('/')?;
+        let (runnable, newest) =
+            (start.rsplit_once(' ')?.1.parse().ok()?, rest.split_once(' ')?.1.parse().ok()?);
+        (newest > 0).then_some((runnable, newest))
     }
 
     /// Returns whether all threads wait, and have the shared clock.
@@ -154,12 +176,12 @@ impl Threads {
                 self.threads[..=index].rotate_right(1);
                 return false;
             }
-            match stat.state {
-                'T' => self.stopped.insert(id),
+            match stat.state() {
+                b'T' => self.stopped.insert(id),
                 _ => self.stopped.remove(&id),
             };
-            if stat.state == 'S' && !self.has_clock(id, &stat.name) {
-                without_clock = Some(stat.name);
+            if stat.state() == b'S' && !self.has_clock(id, &stat) {
+                without_clock = Some(String::from_utf8_lossy(stat.name()).into_owned());
             }
         }
         self.looks_without_clock = if without_clock.is_some() { self.looks_without_clock + 1 } else { 0 };
@@ -171,10 +193,10 @@ impl Threads {
         Stat::read(&self.socket_thread.stat).is_some_and(|stat| stat.is_busy())
     }
 
-    /// Returns whether the process with this id, which runs this program, has mapped the shared clock. True for the
-    /// further threads of a process.
-    fn has_clock(&mut self, id: u32, program: &str) -> bool {
+    /// Returns whether the process with this id has mapped the shared clock. True for the further threads of a process.
+    fn has_clock(&mut self, id: u32, stat: &Stat) -> bool {
         let Some(member) = self.members.get_mut(&id) else { return true };
+        let program = stat.name();
         if member.program_with_clock.as_deref() != Some(program) {
             let maps = fs::read_to_string(format!("/proc/{id}/maps")).unwrap_or_default();
             member.program_with_clock = maps.contains(CLOCK_FILE).then(|| program.to_owned());
@@ -184,12 +206,8 @@ impl Threads {
 
     /// Finds the new threads, if any was started on this machine. Returns whether all can be looked at.
     fn refresh(&mut self) -> bool {
-        let mut bytes = [0; 64];
-        let length = self.load.read_at(&mut bytes, 0).unwrap_or(0);
-        let newest_id =
-            String::from_utf8_lossy(&bytes[..length]).split_whitespace().last().unwrap_or("").to_owned();
-        // Some sandboxes always report 0.
-        if newest_id == self.newest_id && newest_id != "0" {
+        let newest_id = self.read_load().map(|(_, id)| id);
+        if newest_id == Some(self.newest_id) {
             return true;
         }
         self.find_members();
@@ -200,7 +218,7 @@ impl Threads {
                 self.threads.push(thread);
             }
         }
-        self.newest_id = newest_id;
+        self.newest_id = newest_id.unwrap_or(0);
         true
     }
 
@@ -214,10 +232,13 @@ impl Threads {
                 continue;
             }
             // The leader of a group is its watchdog.
-            let stat = Stat::of_process(id).filter(|_| !self.groups.contains_key(&id));
-            let parent =
-                stat.as_ref().and_then(|stat| self.members.get(&stat.parent)).map(|parent| parent.host);
-            match parent.or_else(|| self.groups.get(&stat?.group).copied()) {
+            let ids = Stat::of_process(id)
+                .filter(|_| !self.groups.contains_key(&id))
+                .and_then(|stat| stat.parent_and_group());
+            let host_of = |(parent, group)| {
+                self.members.get(&parent).map(|parent| parent.host).or(self.groups.get(&group).copied())
+            };
+            match ids.and_then(host_of) {
                 Some(host) => _ = self.members.insert(id, Member { host, program_with_clock: None }),
                 None => _ = self.others.insert(id),
             }
@@ -261,8 +282,12 @@ mod tests {
 
     #[test]
     fn the_name_of_a_thread_may_contain_spaces_and_parentheses() {
-        let stat = Stat::parse("71 (C2 (a) Compiler) R 70 69 69 0 -1").unwrap();
-        assert_eq!((&*stat.name, stat.is_busy(), stat.parent, stat.group), ("C2 (a) Compiler", true, 70, 69));
+        let line = format!("{:64}", "71 (C2 (a) Compiler) R 70 69 69 0 -1");
+        let stat = Stat::parse(line.as_bytes().try_into().unwrap()).unwrap();
+        assert_eq!(
+            (stat.name(), stat.is_busy(), stat.parent_and_group()),
+            (&b"C2 (a) Compiler"[..], true, Some((70, 69)))
+        );
     }
 
     #[test]

@@ -162,7 +162,7 @@ fn accepted(base: &BaseScenario, faults: &[Fault]) -> BTreeSet<CauseKind> {
     causes.extend([SendFailed, SequenceReset, StaleAuthority]);
     // No configuration avoids these defects of Kafka 3.9.
     let of_zookeeper = [ResentWrite, PartialMetadata];
-    if has.zookeeper {
+    if has.zookeeper || has.zookeeper_target {
         causes.extend(of_zookeeper);
     }
     // A migration can block elections in any configuration, as KAFKA-20488 does.

@@ -41,7 +41,7 @@ fn the_clock_of_a_command_skips_the_time_in_which_it_sleeps() {
 
 #[test]
 fn faults_kill_stop_pause_and_restart_the_processes() {
-    let lines = "fault = [
+    let lines = "application = [{ name = 'app' }]\nfault = [
         { at = '5s', crash = 'client(app-0)', for = '2s' },
         { at = '12s', shutdown = 'client(app-0)', for = '5s' },
         { at = '22s', pause = 'client(app-0)', for = '3s' }]\nphase = [{ name = 'run', for = '30s' }]";
