@@ -165,7 +165,7 @@ impl Processes for Instances<'_> {
         Instant::ZERO + self.clock.real_time() + self.clock.lead()
     }
 
-    fn idle_until(&mut self) -> Option<Instant> {
+    fn idle_until(&mut self, slack: Duration) -> Option<Instant> {
         if self.command.max_speed == Some(1) {
             return None;
         }
@@ -175,8 +175,8 @@ impl Processes for Instances<'_> {
         if allowed.is_zero() || !self.are_waiting() {
             return None;
         }
-        let skip = self.clock.next_timer(&self.threads).map_or(allowed, |timer| timer.min(allowed));
-        (!skip.is_zero()).then(|| self.now() + skip)
+        let timer = self.clock.next_timer(&self.threads).unwrap_or(allowed);
+        (!timer.is_zero()).then(|| self.now() + timer.max(slack).min(allowed))
     }
 
     fn skip_to(&mut self, time: Instant) {

@@ -19,6 +19,10 @@ use crate::world::{Control, HostState};
 /// The shortest and the longest real time between two looks at processes that are busy.
 const BUSY_WAIT: (Duration, Duration) = (Duration::from_micros(40), Duration::from_millis(2));
 
+/// How late a timer of a process may be: this many times as long as the processes have had no request or response, and
+/// at most this long. Some clients check a queue every millisecond, and the clock would hardly skip for them.
+const TIMER_SLACK: (u32, Duration) = (3, Duration::from_millis(50));
+
 /// A change that a fault or a restart makes to a process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProcessChange {
@@ -48,8 +52,9 @@ pub trait Processes {
     /// Returns the time of the shared clock.
     fn now(&self) -> Instant;
 
-    /// Returns the time to which the clock may skip because all processes wait; `None` if it may not.
-    fn idle_until(&mut self) -> Option<Instant>;
+    /// Returns the time to which the clock may skip because all processes wait; `None` if it may not. A timer that is
+    /// due within `slack` counts as due at its end.
+    fn idle_until(&mut self, slack: Duration) -> Option<Instant>;
 
     /// Sets the clock forward to this time, unless it has passed it.
     fn skip_to(&mut self, time: Instant);
@@ -63,6 +68,8 @@ struct ProcessRun<'a, 'b> {
     /// ahead of the shared clock up to it.
     idle_until: Option<Instant>,
     busy_wait: Duration,
+    /// When a process last had an input or sent a request.
+    active_at: Instant,
     /// The hosts whose process was asked to shut down.
     stopping: VecSet<HostId>,
 }
@@ -77,7 +84,8 @@ impl Live<'_> {
     ) -> RunEnd {
         (self.common_host, self.deferred) = (None, None);
         let (idle_until, busy_wait, stopping) = (None, BUSY_WAIT.0, VecSet::new());
-        let mut run = ProcessRun { live: self, processes, idle_until, busy_wait, stopping };
+        let mut run =
+            ProcessRun { live: self, processes, idle_until, busy_wait, active_at: Instant::ZERO, stopping };
         while run.live.sim.core.end.is_none() {
             run.step();
             if run.idle_until.is_none()
@@ -106,7 +114,7 @@ impl ProcessRun<'_, '_> {
     /// Brings the shared clock up to the cluster's time, before the processes get an input.
     fn end_idle_period(&mut self) {
         self.processes.skip_to(self.now());
-        (self.idle_until, self.busy_wait) = (None, BUSY_WAIT.0);
+        (self.idle_until, self.busy_wait, self.active_at) = (None, BUSY_WAIT.0, self.now());
     }
 
     /// Runs the cluster at the present time, and passes its output to the processes.
@@ -169,7 +177,8 @@ impl ProcessRun<'_, '_> {
         let (next, clock) = (Instant(self.live.next_step_at()), self.processes.now());
         let is_behind = next <= clock.max(self.now()) || !self.live.sim.core.lifecycle.is_empty();
         if !is_behind && self.idle_until.is_none() {
-            self.idle_until = self.processes.idle_until();
+            let slack = TIMER_SLACK.1.min((self.now() - self.active_at) * TIMER_SLACK.0);
+            self.idle_until = self.processes.idle_until(slack);
         }
         // A process that is found idle may just have sent a request.
         let wait = if is_behind || self.idle_until.is_some() {
