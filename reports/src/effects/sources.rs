@@ -66,6 +66,13 @@ pub(super) fn all(report: &Report) -> Vec<RunEffect> {
     for (id, group) in &report.external.groups {
         parts.push(part(&EffectSubject::Group(id.clone()), Redelivered, group.processed_again, Records));
     }
+    for eviction in &report.external.evictions {
+        let reason = format!("client {} exceeds session.timeout.ms or max.poll.interval.ms", eviction.client);
+        parts.push(
+            part(&EffectSubject::Group(eviction.group.clone()), EffectKind::Evicted, eviction.count, Times)
+                .because(reason),
+        );
+    }
     for (reader, latency) in &report.clients.delivery_latency_us {
         let subject = reader
             .strip_prefix("group ")

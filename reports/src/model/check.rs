@@ -41,6 +41,9 @@ pub struct Check {
     pub skipped: Vec<Skipped>,
     /// A one-sentence summary of the result; null if there is nothing to report.
     pub summary: Option<String>,
+    /// With the clients of `serve`: the summaries of up to 15 further violations.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub further_violations: Vec<String>,
     /// The evidence for the first violation; null if the check is not violated.
     pub witness: Option<Witness>,
 }

@@ -110,6 +110,8 @@ pub enum EffectKind {
     Recreated,
     /// Running members could not join their group.
     Refused,
+    /// A running member was removed from its group again and again.
+    Evicted,
     /// A partition accepted no writes.
     NoWrites,
     /// Records that had been sent to a partition could not be read.
@@ -163,6 +165,7 @@ impl EffectKind {
             EffectKind::StuckOperation => "stuck",
             EffectKind::Recreated => "re-created",
             EffectKind::Refused => "refused",
+            EffectKind::Evicted => "evicted",
             EffectKind::NoWrites => "no writes",
             EffectKind::NoReads => "no reads",
             EffectKind::NoProgress => "no progress",

@@ -98,7 +98,7 @@ pub use delay::{Delay, DelayKind};
 pub use diff::{Difference, RunDiff};
 pub use effect::{EffectKind, EffectLevel, EffectSubject, EffectUnit, RunEffect};
 pub use explanation::{CriticalEvent, CurvePoint, Effect, Experiment, Explanation, Sample, StopReason};
-pub use external::{ExternalClient, ExternalClients, ExternalGroup};
+pub use external::{ExternalClient, ExternalClients, ExternalGroup, RepeatedEviction};
 pub use failover_summary::{FailoverSummary, RunFailovers, SeedFailovers};
 pub use fault::{Fault, Goal, UnfiredFault, UnfiredReason};
 pub use guarantee::{FailureMode, Guarantee, GuaranteeDetails, GuaranteeSubject, KnownBug};

@@ -1,5 +1,6 @@
 //! Describes what external clients have written, read and processed.
 
+use super::operations::list;
 use super::style::counted;
 use crate::model::{ExternalClient, ExternalClients};
 
@@ -18,11 +19,33 @@ pub(super) fn lines(external: &ExternalClients) -> Vec<String> {
             again => format!("{processed}, and {again} again"),
         }
     }));
+    lines.extend(missing_reports(external).into_iter().map(|(_, sentence)| sentence));
     lines
 }
 
+/// Returns each report that applications have not made, as its path and a sentence on what is unknown without it.
+pub(super) fn missing_reports(external: &ExternalClients) -> Vec<(&'static str, String)> {
+    let reports = [
+        ("/sent", &external.unreported_sends, "sends that fail, or are lost or reordered in the client"),
+        (
+            "/processed",
+            &external.unreported_processing,
+            "records that the application skips, or gets although aborted",
+        ),
+    ];
+    let mut missing = Vec::new();
+    for (path, topics, unknown) in reports {
+        if !topics.is_empty() {
+            let topics = list(&Vec::from_iter(topics.iter().map(String::as_str)));
+            missing.push((path, format!("not seen without POST {path}: {unknown} ({topics})")));
+        }
+    }
+    missing
+}
+
 fn client(id: &str, totals: &ExternalClient) -> String {
-    let sent = format!("sent {} ({} acknowledged)", counted(totals.sent, "record"), totals.acked);
+    let retries = if totals.retries > 0 { format!(", {} sent again", totals.retries) } else { String::new() };
+    let sent = format!("sent {} ({} acknowledged{retries})", counted(totals.sent, "record"), totals.acked);
     let fetched = format!("fetched {}", counted(totals.fetched, "record"));
     let what = match (totals.sent, totals.fetched) {
         (0, _) => fetched,

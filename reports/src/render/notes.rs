@@ -34,6 +34,11 @@ pub(super) fn rows(report: &Report, shown: &str, has_details: bool) -> Vec<Row> 
     if !others.is_empty() {
         add("  x ", Tone::Bad, format!("also violated: {}", operations::list(&others)));
     }
+    for check in violated.iter().take(limit) {
+        for summary in &check.further_violations {
+            add("  x ", Tone::Bad, summary.clone());
+        }
+    }
     let gaps = match (report.verdict, report.outcome) {
         _ if report.is_permitted() => report.inconclusive_reasons(),
         (Verdict::Inconclusive, _) | (_, Outcome::Inconclusive) => report.reasons.clone(),

@@ -1,7 +1,7 @@
 //! The verdict line of a run.
 
 use super::style::{Tone, columns, counted};
-use super::witness;
+use super::{external, witness};
 use crate::effects;
 use crate::model::{
     Anomaly, CauseKind, Check, CheckResult, EffectKind, EffectLevel, EffectSubject, EffectUnit, EndReason,
@@ -58,7 +58,7 @@ impl VerdictLine {
             _ if has_loss => EXPECTED_LOSS,
             (Verdict::PermittedLoss, _) => EXPECTED_ANOMALY,
             _ if report.effects.iter().any(|effect| effect.level <= EffectLevel::Warning) => "WARNING",
-            _ => return line("PASS", Tone::Good, of_effects(report)),
+            _ => return line("PASS", Tone::Good, with_missing_reports(of_effects(report), report)),
         };
         line(word, Tone::Warning, of_effects(report))
     }
@@ -136,6 +136,15 @@ fn of_effects(report: &Report) -> Vec<String> {
         None => None,
     };
     full.into_iter().chain([worst.to_string(), worst.description]).collect()
+}
+
+/// Makes each form of a text name the reports that the applications of `serve` have not made.
+fn with_missing_reports(texts: Vec<String>, report: &Report) -> Vec<String> {
+    let paths = Vec::from_iter(external::missing_reports(&report.external).into_iter().map(|(path, _)| path));
+    if paths.is_empty() {
+        return texts;
+    }
+    texts.iter().map(|text| format!("{text} (without {})", paths.join(", "))).collect()
 }
 
 /// Returns an effect together with the anomalies of its kind that have other topics or reasons. What an operator has

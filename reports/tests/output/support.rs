@@ -70,6 +70,7 @@ fn check(name: &str, result: CheckResult, evaluations: u64, examined: u64) -> Ch
         explained: 0,
         causes: Vec::new(),
         skipped: Vec::new(),
+        further_violations: Vec::new(),
         summary: None,
         witness: None,
     }

@@ -247,6 +247,11 @@ impl Scope {
         [Some(partition.clone()), None].map(|partition| Subject::Records(partition).at(value.0 as i64))
     }
 
+    /// Returns the scope of the entry of `ReportedSends::unwritten` at this index.
+    pub fn of_reported_sends(topic: &str, index: usize) -> Scope {
+        Subject::Records(Some(TopicPartition::new(topic, crate::WHOLE_TOPIC))).at(index as i64)
+    }
+
     /// Returns the scopes of the commit that a coordinator accepted at this event.
     pub fn of_commit((group, partition): &GroupPartition, event: u64) -> [Scope; 2] {
         [Some(partition.clone()), None]

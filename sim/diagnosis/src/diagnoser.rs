@@ -132,7 +132,7 @@ impl Diagnoser {
         measured.streams = self.streams.finish(end, model);
         measured.share_groups = self.shares.finish(model);
         measured.tiered_topics = self.tiered.finish(model);
-        measured.external = model.external().totals();
+        measured.external = model.external().totals(model);
         measured.recreated_topics = recreated::topics(model);
         measured.groups = self.groups.finish(end.at, model);
         self.wait_reasons.finish(&meter.readers, measured, end.at, model);

@@ -79,7 +79,7 @@ pub(super) struct Recorder {
     pub options: RecorderOptions,
     strategy: Option<Box<dyn SearchStrategy>>,
     /// The decoder of the frames of external clients, if the plan has any.
-    decoder: Option<FrameDecoder>,
+    pub(super) decoder: Option<FrameDecoder>,
 }
 
 impl Recorder {
@@ -118,7 +118,7 @@ impl Recorder {
             is_any_blocked: false,
             options,
             strategy: None,
-            decoder: (!plan.external_hosts.is_empty()).then(FrameDecoder::default),
+            decoder: (!plan.external_hosts.is_empty()).then(|| FrameDecoder::new(plan.served.is_some())),
             plan,
         }
     }
@@ -340,7 +340,7 @@ impl Observer for Recorder {
     fn effect(&mut self, at: Instant, host: HostId, effect: &Effect) {
         self.decode(at, host, |decoder| match effect {
             Effect::Send { connection, frame } => decoder.on_request(host, *connection, frame),
-            Effect::Close { connection } => decoder.on_closed(host, *connection),
+            Effect::Close { connection } => decoder.on_closed_by_client(host, *connection),
             _ => Vec::new(),
         });
     }

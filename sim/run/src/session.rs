@@ -2,6 +2,7 @@
 
 use std::any::Any;
 
+use broker::ids::TopicPartition;
 use broker::io::{Effect, Input};
 use broker::time::{Duration, Instant};
 use engine::host::EndReason;
@@ -53,6 +54,11 @@ impl Session {
     /// Returns the state of the cluster.
     pub fn view(&self) -> &ClusterView {
         &self.recorder.view
+    }
+
+    /// Returns whether a partition exists, or did before its topic was deleted.
+    pub fn has_had_partition(&self, partition: &TopicPartition) -> bool {
+        self.recorder.decoder.as_ref().is_some_and(|decoder| decoder.has_seen(partition))
     }
 
     /// Returns the faults that have fired, in order.

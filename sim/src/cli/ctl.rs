@@ -63,6 +63,25 @@ enum Operation {
         #[arg(value_name = "TOPIC/PARTITION@OFFSET", required = true, value_parser = record)]
         records: Vec<Value>,
     },
+    /// Report records that the application has sent, each once, with its final result.
+    Sent {
+        /// A name for the sending process.
+        producer: String,
+        /// The topic.
+        topic: String,
+        /// The value of each record, as text.
+        #[arg(value_name = "VALUE", required = true)]
+        values: Vec<String>,
+        /// The key of the records, as text.
+        #[arg(long)]
+        key: Option<String>,
+        /// The position of the first record among the producer's sends, which checks their order.
+        #[arg(long, value_name = "N")]
+        sequence: Option<u64>,
+        /// The error with which the sends have failed.
+        #[arg(long, value_name = "TEXT")]
+        error: Option<String>,
+    },
     /// Print the verdict so far.
     Verdict,
     /// Print the JSON report so far.
@@ -113,6 +132,13 @@ pub fn ctl(args: &CtlArgs, screen: &Screen) -> Result<Exit, Failure> {
         }
         Operation::Processed { group, records } => {
             post("/processed", json!({ "group": group, "records": records })).map(|_| String::new())?
+        }
+        Operation::Sent { producer, topic, values, key, sequence, error } => {
+            let records = Vec::from_iter((0..).zip(values).map(|(index, value)| {
+                let sequence = sequence.map(|first| first.saturating_add(index));
+                json!({ "topic": topic, "key": key, "value": value, "sequence": sequence, "error": error })
+            }));
+            post("/sent", json!({ "producer": producer, "records": records })).map(|_| String::new())?
         }
         Operation::Reset => post("/reset", json!({})).map(|_| String::new())?,
         Operation::State => client.send("/state", None)?,

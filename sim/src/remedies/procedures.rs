@@ -49,6 +49,7 @@ pub(super) fn of_cause(cause: &Cause, names: ClientNames) -> Option<String> {
         Cause::Mirror(cause) => of_mirror(cause)?,
         Cause::NoEligibleLeader(_) => CHANGE_LATER,
         Cause::QuerySemantics(rule) => of_query(rule)?,
+        Cause::ReportedFailure(_) => "retries and a timeout of the producer that outlast the outage",
         Cause::ResentWrite(write) if write.is_first_state => {
             "electing a new controller, by deleting /controller"
         }

@@ -4,7 +4,7 @@ use broker::ids::{Offset, TopicPartition};
 use reports::render::counted;
 
 use super::TraceLevel::{self, Debug, Info};
-use crate::history::{ExternalEvent, SentBatch};
+use crate::history::{AdminRequest, ExternalEvent, SentBatch};
 
 /// Describes an event, and returns the lowest level that shows it.
 pub(super) fn describe(event: &ExternalEvent) -> (TraceLevel, String) {
@@ -44,7 +44,35 @@ pub(super) fn describe(event: &ExternalEvent) -> (TraceLevel, String) {
         ExternalEvent::SendCompleted { record, error: Some(error) } => {
             (Info, format!("a send to {} fails: {error}", record.topic))
         }
+        ExternalEvent::SendReported(send) => match &send.error {
+            None => (Debug, format!("{} reports a send to {}", send.producer, send.topic)),
+            Some(error) => {
+                (Info, format!("{} reports a failed send to {}: {error}", send.producer, send.topic))
+            }
+        },
+        ExternalEvent::TopicIdRefused { client, partition } => {
+            (Info, format!("{client} fails to fetch {partition}: UNKNOWN_TOPIC_ID"))
+        }
+        ExternalEvent::Evicted { client, group } => {
+            (Info, format!("{client} was evicted from group {group}"))
+        }
+        ExternalEvent::AdminRequested { client, request } => {
+            (Info, format!("{client} requests {}", action(request)))
+        }
+        ExternalEvent::ElectionAnswered(request) => (Debug, format!("{} is answered", action(request))),
         ExternalEvent::Finished => (Info, "the application has finished".to_owned()),
+    }
+}
+
+fn action(request: &AdminRequest) -> String {
+    match request {
+        AdminRequest::ElectUnclean(None) => "an unclean election in all topics".to_owned(),
+        AdminRequest::ElectUnclean(Some(topics)) => format!("an unclean election in {}", topics.join(", ")),
+        AdminRequest::DeleteTopics(topics) => format!("the deletion of topic {}", topics.join(", ")),
+        AdminRequest::DeleteGroups(groups) => format!("the deletion of group {}", groups.join(", ")),
+        AdminRequest::ResetOffsets { group, .. } => {
+            format!("a commit for group {group} without being a member")
+        }
     }
 }
 

@@ -38,8 +38,18 @@ fn check(outcome: &Outcome, finding: &Finding) -> m::Check {
             .map(|(reason, count)| m::Skipped { count: *count, reason: (*reason).to_owned() })
             .collect(),
         summary: finding.summary(),
+        further_violations: further_violations(outcome, finding),
         witness: finding.violations.first().map(|violation| witness(outcome, finding.check, violation)),
     }
+}
+
+/// Returns the summaries of a check's later violations, if the clients are real. Each of them may have its own bug.
+fn further_violations(outcome: &Outcome, finding: &Finding) -> Vec<String> {
+    let is_of_clients = checks::CHECKS.iter().any(|row| row.name == finding.check && row.external.is_some());
+    if outcome.plan.served.is_none() || !is_of_clients {
+        return Vec::new();
+    }
+    finding.violations.iter().skip(1).map(|violation| violation.summary.clone()).collect()
 }
 
 /// Builds the witness of a violation. Only a check's first violation gets one, since later ones usually

@@ -36,6 +36,21 @@ impl RangeSet {
         self.ranges.insert(from, to);
     }
 
+    /// Removes every number of `from..to`.
+    pub fn remove_range(&mut self, from: i64, to: i64) {
+        while from < to
+            && let Some((&start, &end)) = self.ranges.range(..to).next_back().filter(|(_, end)| **end > from)
+        {
+            self.ranges.remove(&start);
+            if end > to {
+                self.ranges.insert(to, end);
+            }
+            if start < from {
+                self.ranges.insert(start, from);
+            }
+        }
+    }
+
     /// Adds the offsets of the records that one poll returned, which are in ascending order.
     pub fn insert_polled<T>(&mut self, records: &[(i64, T)]) {
         for run in records.chunk_by(|one, next| one.0 + 1 == next.0) {

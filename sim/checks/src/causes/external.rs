@@ -1,19 +1,77 @@
 //! The causes that follow from what external clients have sent, in place of their unknown settings.
 
-use plan::history::{Acks, ExternalEvent, ExternalProducer, HistoryEvent, SentBatch};
+use plan::history::{Acks, ExternalEvent, ExternalProducer, HistoryEvent};
 use plan::trace::EventData;
-use state::{EndOfRun, Model, NotIdempotent};
+use reports::model::CauseKind;
+use state::{ContributingEvent, EndOfRun, Model, NotIdempotent};
 
-use crate::anomaly::{Reader, Scope, Subject};
+use crate::anomaly::{AnomalyKind, Reader, Scope, Subject};
+use crate::causes::behaviour::{Explains, FAILED};
 use crate::causes::client_setting::ClientSetting;
 use crate::causes::sequence_reset::ResetTrigger;
-use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
+use crate::causes::topic_replaced::{Carryover, ReplacedTopic};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 fn scope(producer: &ExternalProducer, records: &std::ops::Range<i64>) -> Scope {
     Subject::Records(Some(producer.partition.clone())).over(producer.values(records))
 }
 
-/// Records retries, weak acknowledgements, seeks and uncommitted reads.
+/// Returns the cause of a duplicate or a reordering by a retry that no sequence number identifies.
+fn retry_cause(producer: &ExternalProducer) -> Cause {
+    let reason = match producer.acks {
+        _ if producer.is_idempotent => return Cause::SequenceReset(ResetTrigger::External),
+        Acks::All => NotIdempotent::Disabled,
+        weak => NotIdempotent::Acks(weak),
+    };
+    Cause::ClientSetting(ClientSetting::NotIdempotent { reason, may_duplicate: true, may_reorder: true })
+}
+
+/// The error of the first send that an application has reported as failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReportedFailure(pub String);
+
+impl Behaviour for ReportedFailure {
+    const SITUATIONS: &[CauseRow] = &[CauseRow {
+        kind: CauseKind::SendFailed,
+        recorded_when: "An application reports a failed send with `POST /sent`. Its client's limits are unknown.",
+        scope: "That send.",
+        closes: "Never.",
+        explains: "The failed send",
+        source: "",
+    }];
+
+    fn explains(&self) -> Explains {
+        &[&[(AnomalyKind::Failed, FAILED)]]
+    }
+
+    fn text(&self) -> String {
+        format!("the client gave up: {}", self.0)
+    }
+}
+
+/// Records the causes of the anomalies that only the reports of applications show.
+fn add_reported(model: &Model, taints: &mut Taints) {
+    let writes = &model.external().writes;
+    for (index, sends) in writes.reported.unwritten.iter().enumerate() {
+        let cause = match (&sends.first.error, sends.acks) {
+            (Some(error), _) => Cause::ReportedFailure(ReportedFailure(error.clone())),
+            (None, Some(Acks::None)) => Cause::WeakAck(Acks::None),
+            (None, _) => continue,
+        };
+        taints.add(Taint::new(cause, Scope::of_reported_sends(&sends.first.topic, index), sends.seen.0));
+    }
+    // An idempotent producer promises to send its records in order.
+    let reordered = writes.reordered.iter().filter(|affected| !affected.producer.is_idempotent);
+    for affected in writes.duplicated.iter().chain(reordered).filter(|affected| affected.is_from_reports) {
+        taints.add(Taint::new(
+            retry_cause(&affected.producer),
+            scope(&affected.producer, &affected.records),
+            affected.seen.0,
+        ));
+    }
+}
+
+/// Records retries, weak acknowledgements, failed sends, seeks, re-created topics and uncommitted reads.
 #[derive(Debug, Default)]
 pub struct ExternalClients;
 
@@ -21,27 +79,23 @@ impl Detector for ExternalClients {
     fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
         let Observed { event, .. } = observed;
         let EventData::Client(HistoryEvent::External(data)) = &event.data else { return };
-        let (batch, cause): (&SentBatch, _) = match data {
-            ExternalEvent::Failed { batch, .. } if !batch.producer.is_idempotent => {
-                let reason = match batch.producer.acks {
-                    Acks::All => NotIdempotent::Disabled,
-                    weak => NotIdempotent::Acks(weak),
-                };
-                let setting = ClientSetting::NotIdempotent { reason, may_duplicate: true, may_reorder: true };
-                (batch, Cause::ClientSetting(setting))
-            }
-            ExternalEvent::Sent(batch) if batch.is_renumbered => {
-                (batch, Cause::SequenceReset(ResetTrigger::External))
-            }
+        let batch = match data {
+            ExternalEvent::Failed { batch, .. } if !batch.producer.is_idempotent => batch,
+            ExternalEvent::Sent(batch) if batch.is_renumbered => batch,
             _ => return,
         };
         for records in &batch.records {
-            taints.add(Taint::new(cause.clone(), scope(&batch.producer, records), event.event));
+            taints.add(Taint::new(
+                retry_cause(&batch.producer),
+                scope(&batch.producer, records),
+                event.event,
+            ));
         }
     }
 
     fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
         let external = model.external();
+        add_reported(model, taints);
         for lost in &external.writes.lost {
             let acks = lost.producer.acks;
             if acks == Acks::None || acks == Acks::Leader && lost.former_leader.is_some() {
@@ -52,8 +106,17 @@ impl Detector for ExternalClients {
             }
         }
         for ((log, id), progress) in &external.reads.groups {
+            let (reads, topic) =
+                (Subject::Reads(*log, Reader::Group(id.clone())), &model.log(*log).id.partition.topic);
+            if let Some(end) = progress.former_position.max(progress.refused_to)
+                && let Some((event, at)) = model.last_deletion(topic)
+            {
+                let cause = ReplacedTopic(topic.clone(), Carryover::Offset);
+                let deletion = ContributingEvent::at(event, at, format!("topic {topic} is deleted"));
+                taints.add(Taint::caused_by(cause, reads.clone().over(0..end), deletion));
+            }
             for (offsets, jump) in &progress.jumps {
-                let scope = Subject::Reads(*log, Reader::Group(id.clone())).over(offsets.clone());
+                let scope = reads.clone().over(offsets.clone());
                 taints.add(Taint::caused_by(ClientSetting::PositionMoved, scope, jump.clone()));
             }
         }

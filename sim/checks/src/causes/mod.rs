@@ -77,6 +77,7 @@ causes! {
     ClientSetting(client_setting::ClientSetting),
     SendFailed(send_failed::SendFailure),
     FalseDuplicate(false_duplicate::FalseDuplicate),
+    ReportedFailure(external::ReportedFailure),
     StateExpired(state_expired::Expiry),
     Repartitioned(repartitioned::GrownTopic),
     NoEligibleLeader(no_eligible_leader::ClearedElr),

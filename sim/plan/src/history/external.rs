@@ -7,14 +7,14 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use broker::ids::{Offset, TopicPartition};
+use broker::ids::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 
 use super::{Acks, Value};
 
 /// The producer number of the first external producer. Those of a plan are lower.
 const FIRST_PRODUCER_NUMBER: u32 = 1 << 22;
 
-/// The writes of one `client.id` to one partition, with one producer id and one value of `acks`.
+/// The writes of one `client.id` to one partition, with one value of `acks`, and with or without idempotence.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ExternalProducer {
     /// The number of the producer in the run, from 0.
@@ -37,6 +37,23 @@ impl ExternalProducer {
     }
 }
 
+/// A digest of the topic, key and value of a record. A null key or value counts as an empty one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ContentDigest(u64);
+
+impl ContentDigest {
+    /// Returns the digest of a record.
+    pub fn of(topic: &str, key: &[u8], value: &[u8]) -> ContentDigest {
+        let mut hasher = blake3::Hasher::new();
+        for part in [topic.as_bytes(), key, value] {
+            hasher.update(&(part.len() as u64).to_be_bytes()).update(part);
+        }
+        let mut digest = [0; 8];
+        digest.copy_from_slice(&hasher.finalize().as_bytes()[..8]);
+        ContentDigest(u64::from_be_bytes(digest))
+    }
+}
+
 /// One batch of a Produce request.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct SentBatch {
@@ -46,8 +63,20 @@ pub struct SentBatch {
     pub crc: u32,
     /// The numbers of its records, in the order of the batch. A retried record keeps its number.
     pub records: Vec<Range<i64>>,
+    /// The content of each record; empty if the batch is malformed.
+    pub contents: Vec<ContentDigest>,
+    /// How many of the records were sent before.
+    pub retries: u64,
+    /// The numbers of the new records that equal a failed one, and so may be its retry, in ascending order.
+    pub possible_retries: Vec<i64>,
+    /// The producer id, or -1 if there is none.
+    pub producer_id: ProducerId,
+    /// Whether the batch is part of a transaction.
+    pub is_transactional: bool,
     /// Whether an idempotent producer sends some of the records again under other sequence numbers.
     pub is_renumbered: bool,
+    /// The base sequence, if the producer has used it for another record before.
+    pub reused_sequence: Option<i32>,
     /// The number of the connection in the run.
     pub connection: u64,
 }
@@ -56,6 +85,11 @@ impl SentBatch {
     /// Returns the number of records.
     pub fn record_count(&self) -> u64 {
         self.records.iter().map(|run| (run.end - run.start) as u64).sum()
+    }
+
+    /// Returns the number and the content of each record.
+    pub fn numbered_contents(&self) -> impl Iterator<Item = (i64, ContentDigest)> {
+        self.records.iter().cloned().flatten().zip(self.contents.iter().copied())
     }
 }
 
@@ -68,6 +102,8 @@ pub struct FetchedRecords {
     pub offsets: Range<Offset>,
     /// The parts of `offsets` that the response contains and does not list as aborted.
     pub delivered: Vec<Range<Offset>>,
+    /// The parts of `offsets`, each with the leader epoch of its batches.
+    pub epochs: Vec<(Range<Offset>, LeaderEpoch)>,
     /// The number of records in `delivered`, without transaction markers.
     pub records: u64,
     /// Whether the request had `isolation.level=read_committed`.
@@ -83,6 +119,34 @@ pub struct RecordContent {
     pub key: Option<Vec<u8>>,
     /// The value.
     pub value: Option<Vec<u8>>,
+}
+
+/// A record that an application reports to have sent, with the final result.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct ReportedSend {
+    /// The name that the application gives its producer.
+    pub producer: Arc<str>,
+    /// The topic.
+    pub topic: Arc<str>,
+    /// The content.
+    pub content: ContentDigest,
+    /// A number that is higher for the later sends of this producer, if their order matters.
+    pub sequence: Option<u64>,
+    /// The error; `None` if the send succeeded.
+    pub error: Option<String>,
+}
+
+/// A request of an admin client that can explain anomalies, like the same operation of a scenario.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum AdminRequest {
+    /// ElectLeaders of type UNCLEAN, for these topics or (`None`) for all.
+    ElectUnclean(Option<Vec<Arc<str>>>),
+    /// DeleteTopics.
+    DeleteTopics(Vec<Arc<str>>),
+    /// DeleteGroups.
+    DeleteGroups(Vec<Arc<str>>),
+    /// OffsetCommit from outside the group.
+    ResetOffsets { group: Arc<str>, offsets: Vec<(TopicPartition, Offset)> },
 }
 
 /// One event of an external client. `client` is its `client.id`.
@@ -102,8 +166,17 @@ pub enum ExternalEvent {
     Positioned { client: Arc<str>, partition: TopicPartition, offset: Offset },
     /// The client received records.
     Fetched { client: Arc<str>, fetched: Box<FetchedRecords> },
+    /// A fetch of the client got UNKNOWN_TOPIC_ID.
+    TopicIdRefused { client: Arc<str>, partition: TopicPartition },
     /// The client requests to join a group. `is_static`: it has a `group.instance.id`.
     Joining { client: Arc<str>, group: Arc<str>, is_static: bool },
+    /// A running member has lost its place in a group: the coordinator no longer knows it, or it has left and
+    /// joined again, as it does after `max.poll.interval.ms`.
+    Evicted { client: Arc<str>, group: Arc<str> },
+    /// The client sends an admin request.
+    AdminRequested { client: Arc<str>, request: Arc<AdminRequest> },
+    /// The cluster has carried out or refused an unclean election. A timeout is neither.
+    ElectionAnswered(Arc<AdminRequest>),
     /// The client received a group's committed offsets; `None`: no committed offset.
     OffsetsFetched { client: Arc<str>, group: Arc<str>, offsets: Vec<(TopicPartition, Option<Offset>)> },
     /// The client received confirmation that these offsets, or their transaction, are committed. `is_member`:
@@ -111,6 +184,8 @@ pub enum ExternalEvent {
     Committed { client: Arc<str>, group: Arc<str>, offsets: Vec<(TopicPartition, Offset)>, is_member: bool },
     /// The application reports that it has finished processing a record.
     Processed { group: Arc<str>, partition: TopicPartition, offset: Offset },
+    /// The application reports a send.
+    SendReported(Arc<ReportedSend>),
     /// The producer of an `[[application]]` has completed a send outside of a transaction, with this error or
     /// successfully. Frames do not show that, because a record can fail before it is sent.
     SendCompleted { record: Arc<RecordContent>, error: Option<String> },

@@ -64,7 +64,10 @@ use scenarios::model::OnFailure;
 
 pub use crate::config::Acks;
 pub use broker::wire::error_name;
-pub use external::{ExternalEvent, ExternalProducer, FetchedRecords, RecordContent, SentBatch};
+pub use external::{
+    AdminRequest, ContentDigest, ExternalEvent, ExternalProducer, FetchedRecords, RecordContent,
+    ReportedSend, SentBatch,
+};
 pub use frames::FrameDecoder;
 pub use in_flight::InFlightRecords;
 pub use mirror::{CopiedRecord, MirrorEvent};

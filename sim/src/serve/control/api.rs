@@ -15,6 +15,7 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
+use super::sent::SentRequest;
 use super::{Reply, state};
 use crate::history::ExternalEvent;
 use crate::host::ExternalInput;
@@ -145,6 +146,7 @@ impl Api {
             }
             ("POST", "/wait") => self.wait(parse(&body)?).await,
             ("POST", "/processed") => self.processed(parse(&body)?).await,
+            ("POST", "/sent") => self.sent(parse(&body)?).await,
             ("POST", "/reset") => self.reset().await,
             ("GET", "/state") => self.state().await,
             ("GET", "/verdict") => Ok(ok(&verdict(&(self.reporter)(&self.outcome().await?)))),
@@ -250,8 +252,7 @@ impl Api {
             )
         }));
         let unknown = self.call(move |session, control, responder| {
-            let unknown =
-                records.iter().map(|(name, _)| name).find(|name| session.view().partition(name).is_none());
+            let unknown = records.iter().map(|(name, _)| name).find(|name| !session.has_had_partition(name));
             if responder.send(unknown.cloned()).is_ok() && unknown.is_none() {
                 for (partition, offset) in records {
                     session.report(
@@ -267,6 +268,17 @@ impl Api {
                 Err(Reply::error(StatusCode::CONFLICT, format!("there is no partition {partition}")))
             }
         }
+    }
+
+    async fn sent(&self, request: SentRequest) -> Result<Reply, Reply> {
+        let sends = request.sends().map_err(|message| Reply::error(StatusCode::BAD_REQUEST, message))?;
+        let recorded = self.call(move |session, control, responder| {
+            for send in sends {
+                session.report(ExternalEvent::SendReported(Arc::new(send)), control.now());
+            }
+            _ = responder.send(());
+        });
+        recorded.await.map(|()| ok(&json!({})))
     }
 
     async fn reset(self: &Arc<Self>) -> Result<Reply, Reply> {

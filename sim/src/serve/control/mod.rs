@@ -5,12 +5,14 @@
 //! | `openapi.json` | the description of the API, which the port also serves |
 //! | `access.rs` | which requests are admitted |
 //! | `api.rs` | the operations |
+//! | `sent.rs` | the body of `POST /sent` |
 //! | `state.rs` | the body of `GET /state` |
 //! | `client.rs` | the client that `kafkasim ctl` uses |
 
 mod access;
 mod api;
 mod client;
+mod sent;
 mod state;
 
 use std::convert::Infallible;

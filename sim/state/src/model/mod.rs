@@ -77,7 +77,7 @@ pub use config_changes::is_throttle_config;
 pub use data_work::ThrottledFollower;
 pub use dead_letters::DeadLetter;
 pub use evidence::{ContributingEvent, EvidenceStep, StepState};
-pub use external::{Affected, GroupProgress};
+pub use external::{Affected, GroupProgress, UnwrittenSends};
 pub use migration::ElectionBlock;
 pub use offset_expiry::OffsetExpiryTracker;
 pub use offset_resets::{GroupRequest, OffsetMove};

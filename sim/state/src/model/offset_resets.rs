@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use broker::ids::{Offset, TopicPartition};
 use broker::trace::Observation;
-use plan::history::HistoryEvent;
+use plan::history::{AdminRequest, ExternalEvent, HistoryEvent};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use scenarios::model::{Operation, ResetTo};
 
@@ -18,10 +18,39 @@ pub struct GroupRequest {
     pub group: Arc<str>,
     /// Where the offsets move; `None` for a deletion.
     pub to: Option<ResetTo>,
-    /// The firing of the fault.
+    /// The firing of the fault, or the request of an external client.
     pub responsible: ContributingEvent,
     /// The offsets that the operator has asked the coordinator to commit.
     offsets: Vec<(TopicPartition, Offset)>,
+}
+
+impl GroupRequest {
+    /// Returns what the request of an external client asks of each group.
+    fn of_external(client: &str, request: &AdminRequest, event: &TraceEvent) -> Vec<GroupRequest> {
+        let of_group = |group: &Arc<str>, action: &str| GroupRequest {
+            group: group.clone(),
+            to: None,
+            responsible: ContributingEvent::event(
+                event,
+                format!("{client} requests to {action} group {group}"),
+            ),
+            offsets: Vec::new(),
+        };
+        match request {
+            AdminRequest::DeleteGroups(groups) => {
+                groups.iter().map(|group| of_group(group, "delete")).collect()
+            }
+            AdminRequest::ResetOffsets { group, offsets } => {
+                let of_offset = |entry: &(TopicPartition, Offset)| GroupRequest {
+                    to: Some(ResetTo::Offset(entry.1)),
+                    offsets: vec![entry.clone()],
+                    ..of_group(group, "reset the offsets of")
+                };
+                offsets.iter().map(of_offset).collect()
+            }
+            AdminRequest::ElectUnclean(_) | AdminRequest::DeleteTopics(_) => Vec::new(),
+        }
+    }
 }
 
 /// A change of one committed offset that a coordinator accepted from the operator.
@@ -78,6 +107,12 @@ impl Model {
                 let to = if let Operation::ResetOffsets { to, .. } = operation { Some(*to) } else { None };
                 let (group, responsible) = (group.into(), ContributingEvent::fault(event, id, *n, what));
                 resets.requests.push(Arc::new(GroupRequest { group, to, responsible, offsets: Vec::new() }));
+            }
+            EventData::Client(HistoryEvent::External(ExternalEvent::AdminRequested { client, request })) => {
+                // The model of external clients covers the groups that the scenario lacks.
+                let mut requests = GroupRequest::of_external(client, request, event);
+                requests.retain(|request| self.config.groups.contains_key(&*request.group));
+                resets.requests.extend(requests.into_iter().map(Arc::new));
             }
             EventData::Client(HistoryEvent::ResetRequested { fault, n, offsets, .. }) => {
                 let firing = Some(format!("{fault}#{n}"));

@@ -223,6 +223,7 @@ impl Model {
     pub fn may_elect_unclean(&self, topic: &str) -> bool {
         let mut pending = self.firings.requests().filter(|(firing, _)| firing.end.is_none());
         self.enables_unclean(topic)
+            || self.external.is_electing_unclean(topic)
             || pending.any(|(_, operation)| operation.unclean_election_topic() == Some(topic))
     }
 

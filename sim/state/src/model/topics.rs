@@ -7,7 +7,7 @@ use broker::ids::{TopicId, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::{MetadataEvent, Observation};
 use broker::wire::ClientError;
-use plan::history::HistoryEvent;
+use plan::history::{AdminRequest, ExternalEvent, HistoryEvent};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use plan::{HostId, Plan};
 use scenarios::model::Operation;
@@ -52,6 +52,8 @@ pub struct Topics {
     known: VecMap<(HostId, String), TopicId>,
     /// The event and the time of the last deletion of each name.
     deleted: VecMap<String, (u64, Instant)>,
+    /// The requests of external clients to delete topics that still exist.
+    requested_deletions: VecMap<String, ContributingEvent>,
     /// The topics that a client has re-created, each with the time and the new id.
     auto_created: VecMap<String, (Instant, TopicId)>,
     /// Whether the last created topic has no partition yet. The configs of its CreateTopics request come first.
@@ -121,6 +123,18 @@ impl Topics {
             (EventData::Node(Observation::MetadataCommitted { record: data, .. }), _) if is_first => {
                 self.on_metadata_record(data, event, firings, plan)
             }
+            (
+                EventData::Client(HistoryEvent::External(ExternalEvent::AdminRequested { client, request })),
+                _,
+            ) => {
+                let AdminRequest::DeleteTopics(topics) = &**request else { return None };
+                for topic in topics {
+                    let request =
+                        ContributingEvent::event(event, format!("{client} requests to delete topic {topic}"));
+                    self.requested_deletions.insert(topic.to_string(), request);
+                }
+                None
+            }
             (EventData::Client(HistoryEvent::Polled { partition, topic_id, .. }), Some(host))
                 if !self.deleted.is_empty() =>
             {
@@ -186,9 +200,10 @@ impl Topics {
                 self.first.entry(topic.clone()).or_insert(*topic_id);
                 self.newest.retain(|_, id| id != topic_id);
                 self.deleted.insert(topic.clone(), (event, at));
+                let planned = request(topic).map(|(firing, _)| firing.start.clone());
                 Some(TopicDeletion {
                     topic: topic.clone(),
-                    request: request(topic).map(|(firing, _)| firing.start.clone()),
+                    request: self.requested_deletions.remove(topic).or(planned),
                 })
             }
             _ => None,

@@ -71,19 +71,21 @@ pub fn unread_by_groups(end: &EndOfRun, model: &Model, findings: &mut Findings) 
     findings.unverified.extend(applications_without_input(model));
     let reads = &model.external().reads;
     for (&(log, ref id), progress) in &reads.groups {
-        let (passed, is_read_committed) = reads.passed_by(log, progress);
+        let (mut passed, is_read_committed) = reads.passed_by(log, progress);
         findings.unverified.extend(unfetched_report(id, model.log(log), progress, &passed, model));
         let topic = &model.log(log).id.partition.topic;
         if model.is_mixed_group(id) && model.config().groups[&**id].subscribes_to(topic) {
             continue;
         }
-        let Some((start, committed)) = progress.start.zip(progress.committed_offset()) else { continue };
-        findings.count_comparison((committed - start).max(0) as u64);
+        let due = progress.committed_offset().max(progress.refused_to);
+        let Some((start, due)) = progress.start.zip(due) else { continue };
+        let committed = progress.committed_offset().unwrap_or(start);
+        findings.count_comparison((due - start).max(0) as u64);
+        progress.remove_truncated(&mut passed, model.log(log));
         let group = GroupInLog { id, log, progress, committed, is_read_committed, model };
-        passed
-            .gaps(start, committed)
-            .into_iter()
-            .for_each(|(from, to)| group.report_unfetched(from..to, findings));
+        for (from, to) in passed.gaps(start, due) {
+            group.report_unfetched(from..to, findings);
+        }
         if reads.reporting.contains(&(id.clone(), topic.clone())) {
             for (from, to) in passed.overlaps(start, committed) {
                 for (from, to) in progress.processed.gaps(from, to) {
@@ -161,7 +163,12 @@ impl GroupInLog<'_> {
             );
         }
         if !kept.is_empty() {
-            findings.anomaly(anomaly(AnomalyKind::Unread, &kept).counting_readable(self.is_read_committed));
+            // The later deletion of the topic does not explain that the group has passed these records.
+            let mut unread = anomaly(AnomalyKind::Unread, &kept).counting_readable(self.is_read_committed);
+            unread.scopes.retain(|scope| {
+                scope.subject != Subject::Log(self.log) || !self.model.log(self.log).is_deleted
+            });
+            findings.anomaly(unread);
         }
     }
 

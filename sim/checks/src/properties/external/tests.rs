@@ -4,7 +4,8 @@ use std::sync::Arc;
 use broker::ids::{Offset, TopicId};
 use broker::trace::{BatchSummary, Observation};
 use plan::history::{
-    Acks, ExternalEvent, ExternalProducer, FetchedRecords, HistoryEvent, RecordContent, SentBatch,
+    Acks, AdminRequest, ContentDigest, ExternalEvent, ExternalProducer, FetchedRecords, HistoryEvent,
+    RecordContent, ReportedSend, SentBatch,
 };
 use state::CheckerConfig;
 
@@ -22,13 +23,31 @@ fn external(trace: &mut TraceBuilder, event: ExternalEvent) {
 
 /// Sends the records with these numbers, in a batch whose CRC is its first number.
 fn send(trace: &mut TraceBuilder, acks: Acks, is_idempotent: bool, records: Range<i64>) -> Arc<SentBatch> {
-    let producer =
-        ExternalProducer { number: 0, client: "app".into(), partition: partition(), acks, is_idempotent };
-    let (producer, crc) = (Arc::new(producer), records.start as u32);
-    let sent =
-        Arc::new(SentBatch { producer, crc, records: vec![records], is_renumbered: false, connection: 1 });
+    let sent = Arc::new(unsent(acks, is_idempotent, records));
     trace.client(PRODUCER, HistoryEvent::External(ExternalEvent::Sent(sent.clone())));
     sent
+}
+
+fn content(number: i64) -> ContentDigest {
+    ContentDigest::of("orders", b"", &number.to_be_bytes())
+}
+
+fn unsent(acks: Acks, is_idempotent: bool, records: Range<i64>) -> SentBatch {
+    let producer =
+        ExternalProducer { number: 0, client: "app".into(), partition: partition(), acks, is_idempotent };
+    SentBatch {
+        producer: Arc::new(producer),
+        crc: records.start as u32,
+        contents: records.clone().map(content).collect(),
+        records: vec![records],
+        retries: 0,
+        possible_retries: Vec::new(),
+        producer_id: if is_idempotent { 1 } else { -1 },
+        is_transactional: false,
+        is_renumbered: false,
+        reused_sequence: None,
+        connection: 1,
+    }
 }
 
 /// Appends a sent batch on broker 0 and these followers.
@@ -116,8 +135,8 @@ fn fetch(
             offset: offsets.start,
         },
     );
-    let fetched =
-        FetchedRecords { partition, offsets, delivered: vec![delivered], records: 1, is_read_committed };
+    let (delivered, epochs) = (vec![delivered], vec![(offsets.clone(), trace.registration().leader_epoch)]);
+    let fetched = FetchedRecords { partition, offsets, delivered, epochs, records: 1, is_read_committed };
     external(trace, ExternalEvent::Fetched { client, fetched: Box::new(fetched) });
 }
 
@@ -306,4 +325,195 @@ fn one_successful_send_of_a_record_is_enough() {
         }
         assert_eq!(result(trace, "writes-succeed"), expected, "{sends:?}");
     }
+}
+
+/// Sends a batch, appends it at `base`, and acknowledges it or closes its connection.
+fn write(trace: &mut TraceBuilder, batch: SentBatch, base: Offset, is_acknowledged: bool) {
+    let batch = Arc::new(batch);
+    external(trace, ExternalEvent::Sent(batch.clone()));
+    append(trace, &batch, base, &[1, 2]);
+    match is_acknowledged {
+        true => external(trace, ExternalEvent::Acked { batch, base_offset: base }),
+        false => external(trace, ExternalEvent::Failed { batch, error: None }),
+    }
+}
+
+fn report_send(trace: &mut TraceBuilder, number: i64, sequence: Option<u64>, error: Option<&str>) {
+    let (producer, topic, error) = ("app".into(), "orders".into(), error.map(str::to_owned));
+    let send = ReportedSend { producer, topic, content: content(number), sequence, error };
+    external(trace, ExternalEvent::SendReported(Arc::new(send)));
+}
+
+#[test]
+fn a_record_is_overtaken_across_producer_ids_only_if_it_was_renumbered() {
+    for (producer_id, is_renumbered, expected) in
+        [(2, true, PermittedLoss), (2, false, Held), (1, false, Violated)]
+    {
+        let mut trace = started();
+        write(&mut trace, unsent(Acks::All, true, 1..2), 0, true);
+        write(&mut trace, SentBatch { producer_id, is_renumbered, ..unsent(Acks::All, true, 0..1) }, 1, true);
+        assert_eq!(result(trace, "producer-order").0, expected);
+    }
+}
+
+#[test]
+fn the_number_of_reports_decides_whether_equal_records_are_duplicates() {
+    let retry = || SentBatch { retries: 1, connection: 2, ..unsent(Acks::All, false, 0..1) };
+    let equal = || SentBatch { contents: vec![content(0)], connection: 2, ..unsent(Acks::All, false, 1..2) };
+    let possible_retry = || SentBatch { possible_retries: vec![1], ..equal() };
+    for (second, reports, expected) in [
+        (retry(), 0, 1),
+        (retry(), 1, 1),
+        (retry(), 2, 0),
+        (possible_retry(), 0, 0),
+        (possible_retry(), 1, 1),
+        (possible_retry(), 2, 0),
+        (equal(), 1, 0),
+        (SentBatch { connection: 1, ..equal() }, 1, 1),
+    ] {
+        let (mut trace, case) = (started(), format!("{reports} reports of {second:?}"));
+        write(&mut trace, unsent(Acks::All, false, 0..1), 0, false);
+        write(&mut trace, second, 1, true);
+        (0..reports).for_each(|_| report_send(&mut trace, 0, None, None));
+        assert_eq!(
+            result(trace, "no-duplicates"),
+            ([Held, PermittedLoss][expected], expected as u64),
+            "{case}"
+        );
+    }
+}
+
+#[test]
+fn only_acks_0_explains_a_reported_send_that_no_broker_received() {
+    for (acks, expected) in [(Acks::None, PermittedLoss), (Acks::Leader, Violated), (Acks::All, Violated)] {
+        let mut trace = started();
+        let sent = send(&mut trace, acks, false, 0..1);
+        append(&mut trace, &sent, 0, &[1, 2]);
+        (0..3).for_each(|number| report_send(&mut trace, number, None, None));
+        report_send(&mut trace, 3, None, Some("timed out"));
+        assert_eq!(result(trace, "acked-writes-durable"), (expected, 2));
+    }
+}
+
+#[test]
+fn reports_that_match_no_request_prove_nothing() {
+    let mut trace = unreplicated(Acks::Leader);
+    report_send(&mut trace, 7, None, None);
+    let finding = trace.verdict("acked-writes-durable");
+    assert_eq!((finding.result, finding.unverified.len()), (Held, 1));
+}
+
+#[test]
+fn a_reordering_inside_the_client_is_permitted_only_without_idempotence() {
+    for (is_idempotent, sequences, expected) in [
+        (false, [2, 0, 1], (PermittedLoss, 2)),
+        (true, [2, 0, 1], (Violated, 2)),
+        (true, [0, 0, 1], (Held, 0)),
+    ] {
+        let mut trace = started();
+        write(&mut trace, unsent(Acks::All, is_idempotent, 0..3), 0, true);
+        for (number, sequence) in (0..).zip(sequences) {
+            report_send(&mut trace, number, Some(sequence), None);
+        }
+        assert_eq!(result(trace, "producer-order"), expected);
+    }
+}
+
+fn process(trace: &mut TraceBuilder, offsets: Range<Offset>) {
+    for offset in offsets {
+        external(trace, ExternalEvent::Processed { group: "g".into(), partition: partition(), offset });
+    }
+}
+
+/// A group processes four records that only broker 0 has. An admin client requests an unclean election in a
+/// topic, and broker 1 then writes six other records.
+fn truncated(topic: &str, is_answered_before: bool) -> TraceBuilder {
+    let mut trace = started();
+    trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 4, 0, 1)).commit(0, 0, 0, 4);
+    commit(&mut trace, 0);
+    fetch(&mut trace, 0..4, 0..4, false);
+    process(&mut trace, 0..4);
+    commit(&mut trace, 4);
+    let request = Arc::new(AdminRequest::ElectUnclean(Some(vec![topic.into()])));
+    external(&mut trace, ExternalEvent::AdminRequested { client: "admin".into(), request: request.clone() });
+    if is_answered_before {
+        external(&mut trace, ExternalEvent::ElectionAnswered(request));
+    }
+    trace.crash(0, plan::trace::CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
+    trace.write(1, &[], batch(0, 6, 1, 2)).commit(1, 1, 0, 6);
+    trace
+}
+
+#[test]
+fn only_a_pending_request_for_its_topic_permits_an_unclean_election() {
+    for (topic, is_answered, expected) in
+        [("orders", false, PermittedLoss), ("orders", true, Violated), ("other", false, Violated)]
+    {
+        assert_eq!(result(truncated(topic, is_answered), "leader-complete").0, expected);
+    }
+}
+
+#[test]
+fn the_records_that_replace_truncated_ones_must_be_fetched_and_processed() {
+    for (fetched, processed, expected) in
+        [(4..6, 4..6, (PermittedLoss, 4)), (0..6, 4..6, (Violated, 4)), (0..2, 0..2, (Held, 0))]
+    {
+        let mut trace = truncated("orders", false);
+        fetch(&mut trace, fetched.clone(), fetched.clone(), false);
+        process(&mut trace, processed);
+        commit(&mut trace, fetched.end);
+        assert_eq!(result(trace, "group-reads-all"), expected);
+    }
+}
+
+/// The topic of [`reading`] is deleted, and has ten new records.
+fn recreated() -> TraceBuilder {
+    let mut trace = reading();
+    trace.delete_topic().create("orders", TopicId::from_u128(9), 10);
+    trace
+}
+
+#[test]
+fn a_re_created_topic_explains_unread_records_only_below_the_former_position() {
+    for (fetched, committed, expected) in
+        [(3..10, 10, (PermittedLoss, 3)), (3..8, 10, (Violated, 2)), (0..2, 2, (Held, 0))]
+    {
+        let mut trace = recreated();
+        fetch(&mut trace, fetched.clone(), fetched, false);
+        commit(&mut trace, committed);
+        assert_eq!(result(trace, "group-reads-all"), expected);
+    }
+}
+
+#[test]
+fn a_group_that_keeps_asking_for_the_deleted_topic_leaves_the_new_one_unread() {
+    for (has_recovered, expected) in [(false, (PermittedLoss, 10)), (true, (Held, 0))] {
+        let mut trace = recreated();
+        external(&mut trace, ExternalEvent::TopicIdRefused { client: "app".into(), partition: partition() });
+        if has_recovered {
+            fetch(&mut trace, 0..2, 0..2, false);
+            commit(&mut trace, 2);
+        }
+        assert_eq!(result(trace, "group-reads-all"), expected);
+    }
+}
+
+#[test]
+fn a_late_report_counts_for_the_deleted_topic() {
+    let mut trace = reading();
+    process(&mut trace, 0..1);
+    commit(&mut trace, 3);
+    trace.delete_topic().create("orders", TopicId::from_u128(9), 10);
+    process(&mut trace, 1..3);
+    assert_eq!(result(trace, "group-reads-all"), (Held, 0));
+}
+
+#[test]
+fn a_requested_deletion_does_not_explain_records_that_were_skipped_before() {
+    let mut trace = reading();
+    commit(&mut trace, 8);
+    let request = Arc::new(AdminRequest::DeleteTopics(vec!["orders".into()]));
+    external(&mut trace, ExternalEvent::AdminRequested { client: "admin".into(), request });
+    trace.delete_topic();
+    assert_eq!(result(trace, "group-reads-all"), (Violated, 5));
 }

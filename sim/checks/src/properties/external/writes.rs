@@ -3,7 +3,7 @@
 use broker::collections::VecMap;
 use plan::history::Acks;
 use reports::render::counted;
-use state::{Affected, ContributingEvent, EndOfRun, Model};
+use state::{Affected, ContributingEvent, EndOfRun, Model, UnwrittenSends};
 
 use super::describe;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
@@ -22,6 +22,17 @@ fn anomaly(kind: AnomalyKind, affected: &Affected, problem: &str) -> Anomaly {
     Anomaly { log, offsets, ..anomaly.with_record_count(affected.count()) }
 }
 
+/// Returns an anomaly of the entry of `ReportedSends::unwritten` at this index.
+fn of_reports(kind: AnomalyKind, (index, sends): (usize, &UnwrittenSends), problem: &str) -> Anomaly {
+    let (producer, topic, count) =
+        (&sends.first.producer, &sends.first.topic, counted(sends.count, "record"));
+    let summary = format!("topic {topic}: producer {producer} reports {count} as {problem}");
+    let first =
+        ContributingEvent::at(sends.seen.0, sends.seen.1, format!("{producer} reports the first of them"));
+    let anomaly = Anomaly::new(kind, [Scope::of_reported_sends(topic, index)], summary);
+    anomaly.in_topic(topic).with_record_count(sends.count).with_evidence([first])
+}
+
 /// Returns the scopes of committed offsets that a leader lacks.
 fn scopes_in_log(affected: &Affected, model: &Model) -> Vec<Scope> {
     let Some(((log, _), offsets)) = affected.location.zip(affected.offsets()) else { return Vec::new() };
@@ -38,8 +49,13 @@ pub fn lost(_: &EndOfRun, model: &Model, findings: &mut Findings) {
     findings.skip(writes.undecided, "records with acks=0 may still be in flight");
     for lost in &writes.lost {
         let (event, at) = lost.seen;
-        let mut anomaly =
-            anomaly(AnomalyKind::Lost, lost, "acknowledged, but not in the leader's log").since(event);
+        let mut problem = "acknowledged, but not in the leader's log".to_owned();
+        if let Some(sequence) = lost.reused_sequence {
+            problem += &format!(
+                ": the client reused sequence number {sequence} of another record, so the broker took the batch for a retry"
+            );
+        }
+        let mut anomaly = anomaly(AnomalyKind::Lost, lost, &problem).since(event);
         if lost.producer.acks == Acks::All {
             anomaly.scopes = scopes_in_log(lost, model);
         }
@@ -47,6 +63,19 @@ pub fn lost(_: &EndOfRun, model: &Model, findings: &mut Findings) {
         let (client, partition) = (&lost.producer.client, &lost.producer.partition);
         let description = format!("the first lost record of {client} in {partition} is {what}");
         findings.anomaly(anomaly.with_evidence([ContributingEvent::at(event, at, description)]));
+    }
+    findings.evaluations += writes.reported.count();
+    findings.skip(writes.reported.undecided, "records were deleted before the first report of a send");
+    let unwritten = writes.reported.unwritten.iter().enumerate();
+    for (index, sends) in unwritten.filter(|(_, sends)| sends.first.error.is_none()) {
+        let anomaly =
+            of_reports(AnomalyKind::Lost, (index, sends), "sent, but no broker has acknowledged them");
+        match sends.acks {
+            Some(_) => findings.anomaly(anomaly),
+            None => findings
+                .unverified
+                .push(anomaly.summary + " or any other; check the keys and values in the reports"),
+        }
     }
 }
 
@@ -67,12 +96,16 @@ pub fn reordered(_: &EndOfRun, model: &Model, findings: &mut Findings) {
     report(AnomalyKind::Reordered, &model.external().writes.reordered, problem, model, findings);
 }
 
-/// Reports, for each topic, the records that an application has failed to send and has not retried
-/// successfully. No cause explains that, because the application decides whether to retry. Source: ours.
+/// Reports the sends that an application reports as failed. Also reports, for each topic, the records that an
+/// `[[application]]` has failed to send and has not retried successfully. No cause explains those, because the
+/// application decides whether to retry. Source: ours.
 pub fn failed_sends(end: &EndOfRun, model: &Model, findings: &mut Findings) {
-    let sends = &model.external().sends;
-    findings.evaluations += sends.count();
-    findings.examined += sends.count();
+    let (sends, reported) = (&model.external().sends, &model.external().writes.reported);
+    findings.evaluations += sends.count() + reported.count();
+    findings.examined += sends.count() + reported.count();
+    for failed in reported.unwritten.iter().enumerate().filter(|(_, sends)| sends.first.error.is_some()) {
+        findings.anomaly(of_reports(AnomalyKind::Failed, failed, "failed"));
+    }
     let mut by_topic = VecMap::new();
     for (record, failure) in sends.failed() {
         let (count, first) = by_topic.entry(&*record.topic).or_insert((0, failure));
@@ -97,5 +130,12 @@ pub fn failed_sends(end: &EndOfRun, model: &Model, findings: &mut Findings) {
 fn report(kind: AnomalyKind, all: &[Affected], problem: &str, model: &Model, findings: &mut Findings) {
     findings.evaluations += model.external().writes.appended;
     findings.examined += model.external().writes.appended;
-    all.iter().for_each(|affected| findings.anomaly(anomaly(kind, affected, problem).since(0)));
+    for affected in all {
+        let origin = if affected.is_from_reports {
+            ", as the application reports; the brokers received them in this order"
+        } else {
+            ""
+        };
+        findings.anomaly(anomaly(kind, affected, &format!("{problem}{origin}")).since(0));
+    }
 }

@@ -4,8 +4,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::ids::{Offset, TopicPartition};
+use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::log::batches;
+use broker::wire::ErrorCode;
 use broker::wire::messages::fetch_response::PartitionData;
 use broker::wire::messages::{FetchRequest, FetchResponse};
 
@@ -74,6 +75,25 @@ pub(super) fn records(
     all.collect()
 }
 
+/// Returns an event for each partition of a response whose topic id the broker does not know.
+pub(super) fn refusals(
+    client: &Arc<str>,
+    response: &FetchResponse,
+    topics: &TopicNames,
+) -> Vec<ExternalEvent> {
+    let mut events = Vec::new();
+    for topic in &response.responses {
+        for data in &topic.partitions {
+            if data.error_code == ErrorCode::UnknownTopicId.code()
+                && let Some(partition) = topics.partition(&topic.topic, topic.topic_id, data.partition_index)
+            {
+                events.push(ExternalEvent::TopicIdRefused { client: client.clone(), partition });
+            }
+        }
+    }
+    events
+}
+
 fn of_partition(
     data: &PartitionData,
     fetch_offset: Option<Offset>,
@@ -85,9 +105,15 @@ fn of_partition(
     let aborted = aborted_in(data);
     let mut filter = AbortedFilter::new(&aborted);
     let (mut end, mut records, mut delivered) = (from, 0, Vec::<Range<Offset>>::new());
+    let mut epochs = Vec::<(Range<Offset>, LeaderEpoch)>::new();
     for batch in batches {
         let offsets = batch.header.base_offset.max(from)..batch.header.next_offset();
+        let previous_end = end;
         end = end.max(offsets.end);
+        match epochs.last_mut().filter(|(_, epoch)| *epoch == batch.header.leader_epoch) {
+            Some((last, _)) => last.end = end,
+            None => epochs.push((previous_end..end, batch.header.leader_epoch)),
+        }
         if filter.is_aborted(&batch) || offsets.is_empty() {
             continue;
         }
@@ -99,5 +125,5 @@ fn of_partition(
             None => delivered.push(offsets),
         }
     }
-    Some(FetchedRecords { partition, offsets: from..end, delivered, records, is_read_committed })
+    Some(FetchedRecords { partition, offsets: from..end, delivered, epochs, records, is_read_committed })
 }

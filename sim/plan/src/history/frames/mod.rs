@@ -5,9 +5,13 @@
 //! | `produce.rs` | Produce, and recognises retries |
 //! | `fetch.rs` | Fetch |
 //! | `groups.rs` | requests to join a group, offset commits and OffsetFetch |
+//! | `members.rs` | the evictions of members |
+//! | `admin.rs` | the requests of admin clients |
 
+mod admin;
 mod fetch;
 mod groups;
+mod members;
 mod produce;
 #[cfg(test)]
 mod tests;
@@ -22,7 +26,7 @@ use broker::wire::messages::TopicName;
 use broker::wire::{self, ApiKey, Request, Response, StrBytes, decode_request, decode_response};
 use bytes::Bytes;
 
-use super::ExternalEvent;
+use super::{AdminRequest, ExternalEvent};
 use crate::HostId;
 
 /// The names of topics by id, for requests that have only ids (KIP-516).
@@ -47,7 +51,8 @@ impl TopicNames {
 enum Awaited {
     Produce(Vec<produce::InFlightBatch>),
     Fetch { is_read_committed: bool },
-    Offsets(Request),
+    Group(Request),
+    Election(Arc<AdminRequest>),
 }
 
 #[derive(Debug)]
@@ -61,6 +66,8 @@ struct PendingRequest {
 #[derive(Debug, Default)]
 struct Connection {
     number: u64,
+    /// The `client.id` of its first request.
+    client: Arc<str>,
     pending: VecDeque<PendingRequest>,
     /// The last fetch offset of each partition. The requests of a fetch session omit unchanged ones (KIP-227).
     fetch_offsets: VecMap<TopicPartition, Offset>,
@@ -72,18 +79,33 @@ struct Connection {
 #[derive(Debug, Default)]
 pub struct FrameDecoder {
     topics: TopicNames,
+    partitions: VecSet<TopicPartition>,
     connections: VecMap<(HostId, ConnectionId), Connection>,
     opened: u64,
     clients: VecSet<Arc<str>>,
     producers: produce::Producers,
     positions: fetch::Positions,
     groups: groups::Groups,
+    members: members::Members,
 }
 
 impl FrameDecoder {
-    /// Records the name of a log's topic id.
+    /// Creates a decoder. `has_real_clients`: the clients are those of `serve`, whose libraries are unknown.
+    pub fn new(has_real_clients: bool) -> FrameDecoder {
+        let mut decoder = FrameDecoder::default();
+        decoder.producers.are_real = has_real_clients;
+        decoder
+    }
+
+    /// Returns whether a partition exists, or did before its topic was deleted.
+    pub fn has_seen(&self, partition: &TopicPartition) -> bool {
+        self.partitions.contains(partition)
+    }
+
+    /// Records a log's partition, and the name of its topic id.
     pub fn learn_topic(&mut self, log: &LogId) {
         self.topics.0.entry(log.topic_id).or_insert_with(|| log.partition.topic.clone());
+        self.partitions.insert(log.partition.clone());
     }
 
     /// Returns the events of a request that a client on `host` sends.
@@ -92,13 +114,18 @@ impl FrameDecoder {
         let client: Arc<str> = head.client_id.as_ref().map_or("", |id| id.as_str()).into();
         let connection = self.connections.entry((host, id)).or_insert_with(|| {
             self.opened += 1;
-            Connection { number: self.opened, ..Connection::default() }
+            Connection { number: self.opened, client: client.clone(), ..Connection::default() }
         });
         let mut events = Vec::new();
         if self.clients.insert(client.clone()) {
             events.push(ExternalEvent::Identified { client: client.clone() });
         }
+        let admin_request = admin::request(&request, &self.topics).map(Arc::new);
+        if let Some(request) = admin_request.clone() {
+            events.push(ExternalEvent::AdminRequested { client: client.clone(), request });
+        }
         let awaited = match request {
+            Request::ElectLeaders(_) => admin_request.map(Awaited::Election),
             Request::Produce(request) => {
                 let sent = self.producers.on_request(&client, connection.number, &request, &self.topics);
                 events.extend(sent.iter().map(|one| ExternalEvent::Sent(one.sent.clone())));
@@ -114,7 +141,8 @@ impl FrameDecoder {
             }
             other => {
                 events.extend(groups::joining(&client, &other));
-                groups::concerns_offsets(&other).then_some(Awaited::Offsets(other))
+                (groups::concerns_offsets(&other) || members::concerns_membership(&other))
+                    .then_some(Awaited::Group(other))
             }
         };
         let (correlation_id, api) = (head.correlation_id, (head.api_key, head.api_version));
@@ -144,16 +172,26 @@ impl FrameDecoder {
             (Awaited::Fetch { is_read_committed }, Ok((_, Response::Fetch(response)))) => {
                 let all =
                     fetch::records(&response, is_read_committed, &connection.fetch_offsets, &self.topics);
-                all.into_iter().map(|fetched| self.positions.on_records(&client, fetched)).collect()
+                let mut events = fetch::refusals(&client, &response, &self.topics);
+                events.extend(all.into_iter().map(|fetched| self.positions.on_records(&client, fetched)));
+                events
             }
-            (Awaited::Offsets(mut request), Ok((_, mut response))) => {
+            (Awaited::Group(mut request), Ok((_, mut response))) => {
                 if wire::has_topic_ids(api.0, api.1) {
                     wire::rename_request_topics(&mut request, &mut |field| self.topics.name_in(field));
                     wire::rename_response_topics(&mut response, &mut |field| self.topics.name_in(field));
                 }
-                let events = self.groups.on_response(&client, &request, &response, &self.topics);
+                let mut events = self.groups.on_response(&client, &request, &response, &self.topics);
                 events.iter().for_each(|event| self.positions.forget_if_assigned(event));
+                if let Some(group) = self.members.on_response(connection.number, &request, &response) {
+                    events.push(ExternalEvent::Evicted { client, group });
+                }
                 events
+            }
+            (Awaited::Election(request), Ok((_, Response::ElectLeaders(response))))
+                if !admin::has_timed_out(&response) =>
+            {
+                vec![ExternalEvent::ElectionAnswered(request)]
             }
             _ => Vec::new(),
         }
@@ -170,6 +208,18 @@ impl FrameDecoder {
         }
         let disconnected = ExternalEvent::Disconnected { connection: connection.number };
         events.extend(connection.has_unacknowledged_writes.then_some(disconnected));
+        events
+    }
+
+    /// Returns the events of a connection that the client has closed.
+    pub fn on_closed_by_client(&mut self, host: HostId, id: ConnectionId) -> Vec<ExternalEvent> {
+        let client = self.connections.get(&(host, id)).map(|connection| connection.client.clone());
+        let events = self.on_closed(host, id);
+        if let Some(client) = client
+            && self.connections.values().all(|other| other.client != client)
+        {
+            self.producers.on_client_gone(&client);
+        }
         events
     }
 

@@ -1,24 +1,27 @@
 //! Numbers the records of Produce requests, and matches responses with them.
 //!
-//! A record is a retry if an earlier one with the same timestamp, key and value has failed or got no response.
-//! Most clients keep the timestamp when they retry, but may put the record into another batch. KafkaJS sets new
-//! timestamps, so its retries are recognised only if they have a sequence number.
+//! A record is a retry if an earlier one of its client with the same key and value has failed or got no response.
+//! It may be in another batch, and have another timestamp (KafkaJS, kafka-go) or producer id (platformatic).
+//! Where equal content proves nothing, the timestamp and the producer id must be the same too: see [`RetryMatch`].
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::ids::{ProducerEpoch, ProducerId, TopicPartition};
-use broker::log::{Batch, Record};
+use broker::log::Batch;
 use broker::wire::ErrorCode;
 use broker::wire::messages::{ProduceRequest, ProduceResponse};
 
 use super::TopicNames;
-use crate::history::{Acks, ExternalEvent, ExternalProducer, SentBatch, error_name};
+use crate::history::{Acks, ContentDigest, ExternalEvent, ExternalProducer, SentBatch, error_name};
 
-/// How many batches of an idempotent producer are remembered: more than the five that can be in flight.
-const RECENT_BATCHES: usize = 16;
+/// How many batches of a producer are remembered: several times the five that can be in flight.
+const RECENT_BATCHES: usize = 32;
+
+/// A producer id, its epoch and a sequence number.
+type Sequence = (ProducerId, ProducerEpoch, i32);
 
 /// A batch without a response.
 #[derive(Debug)]
@@ -27,111 +30,177 @@ pub(super) struct InFlightBatch {
     batch: Batch,
 }
 
+/// What a record is that equals a failed one, but has another timestamp or producer id.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum RetryMatch {
+    /// Its retry.
+    Retry,
+    /// A new record unless the application's reports show otherwise, because the client sends equal records.
+    Possible,
+    /// A new record, because the failed one is of an earlier process, or the library is known to keep both.
+    New,
+}
+
+#[derive(Debug)]
+struct FailedRecord {
+    sequence: Sequence,
+    equal_record: RetryMatch,
+}
+
 #[derive(Debug)]
 struct Producer {
     identity: Arc<ExternalProducer>,
     next_record: i64,
-    /// The numbers of the records that have failed and were not sent again, by digest.
-    failed: BTreeMap<[u8; 16], VecDeque<i64>>,
-    /// The last batches of an idempotent producer.
+    /// The records that have failed and were not sent again, by content, timestamp and number.
+    failed: BTreeMap<(ContentDigest, i64, i64), FailedRecord>,
     recent: VecDeque<RecentBatch>,
 }
 
 #[derive(Debug)]
 struct RecentBatch {
-    /// The producer epoch and the base sequence.
-    sequence: (ProducerEpoch, i32),
+    sequence: Sequence,
     sent: Arc<SentBatch>,
-    /// The records, until they are acknowledged.
-    unacknowledged: Option<Batch>,
-}
-
-impl RecentBatch {
-    /// Returns whether a batch has the same keys and values.
-    fn has_records_of(&self, batch: &Batch) -> bool {
-        let contents = |batch: &Batch| batch.map_records(|record| digest(0, record));
-        self.sent.crc == batch.header.crc
-            || self.unacknowledged.as_ref().is_some_and(|own| contents(own) == contents(batch))
-    }
+    is_acknowledged: bool,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Producers {
-    numbers: VecMap<(Arc<str>, TopicPartition, ProducerId, i16), usize>,
+    /// Whether the clients are real libraries. The simulated ones keep the timestamp and the producer id.
+    pub are_real: bool,
+    numbers: VecMap<(Arc<str>, TopicPartition, bool, i16), usize>,
     all: Vec<Producer>,
 }
 
-fn digest(timestamp: i64, record: &Record<'_>) -> [u8; 16] {
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(&timestamp.to_be_bytes());
-    for part in [record.key, record.value] {
-        hasher.update(&part.map_or(-1, |bytes| bytes.len() as i64).to_be_bytes());
-        hasher.update(part.unwrap_or_default());
-    }
-    let mut digest = [0; 16];
-    hasher.finalize_xof().fill(&mut digest);
-    digest
+/// Returns the sequence of the record at this index of a batch.
+fn sequence_at(batch: &Batch, index: usize) -> Sequence {
+    let header = &batch.header;
+    (header.producer_id, header.producer_epoch, header.base_sequence.wrapping_add(index as i32))
 }
 
-fn digests(batch: &Batch) -> Option<Vec<[u8; 16]>> {
-    batch.map_records(|record| digest(record.timestamp, record))
+fn push_number(runs: &mut Vec<Range<i64>>, number: i64) {
+    match runs.last_mut().filter(|run| run.end == number) {
+        Some(run) => run.end += 1,
+        None => runs.push(number..number + 1),
+    }
 }
 
 impl Producer {
-    /// Returns the numbers of a batch's records, and whether any of them had failed before.
-    fn number_records(&mut self, batch: &Batch) -> (Vec<Range<i64>>, bool) {
-        let (first_new, count) = (self.next_record, i64::from(batch.header.record_count));
-        let digests = if self.failed.is_empty() { None } else { digests(batch) };
-        let Some(digests) = digests else {
-            self.next_record += count;
-            return (Vec::from_iter(std::iter::once(first_new..self.next_record)), false);
-        };
-        let mut runs: Vec<Range<i64>> = Vec::new();
-        for digest in digests {
-            let number = self.take_failed(digest).unwrap_or_else(|| {
-                self.next_record += 1;
-                self.next_record - 1
-            });
-            match runs.last_mut().filter(|run| run.end == number) {
-                Some(run) => run.end += 1,
-                None => runs.push(number..number + 1),
-            }
+    /// Returns the key of the failed record that a record repeats, or may repeat.
+    fn find_failed(
+        &self,
+        (content, timestamp): (ContentDigest, i64),
+        producer_id: ProducerId,
+    ) -> Option<((ContentDigest, i64, i64), RetryMatch)> {
+        let mut same_time = self.failed.range((content, timestamp, 0)..=(content, timestamp, i64::MAX));
+        if let Some((key, _)) = same_time.find(|(_, failed)| failed.sequence.0 == producer_id) {
+            return Some((*key, RetryMatch::Retry));
         }
-        (runs, self.next_record - first_new < count)
+        let mut equal = self.failed.range((content, i64::MIN, 0)..=(content, i64::MAX, i64::MAX));
+        equal.next_back().map(|(key, failed)| (*key, failed.equal_record))
     }
 
-    fn take_failed(&mut self, digest: [u8; 16]) -> Option<i64> {
-        let numbers = self.failed.get_mut(&digest)?;
-        let number = numbers.pop_front();
-        if numbers.is_empty() {
-            self.failed.remove(&digest);
+    /// Gives each record of a batch the number of the failed record that it repeats, or else a new one.
+    fn number_records(&mut self, batch: &Batch, records: &[(ContentDigest, i64)], sent: &mut SentBatch) {
+        for (index, record) in records.iter().enumerate() {
+            let found = self.find_failed(*record, sent.producer_id);
+            if let Some((key @ (_, _, number), RetryMatch::Retry)) = found
+                && let Some(failed) = self.failed.remove(&key)
+            {
+                sent.retries += 1;
+                sent.is_renumbered |=
+                    self.identity.is_idempotent && failed.sequence != sequence_at(batch, index);
+                push_number(&mut sent.records, number);
+                continue;
+            }
+            if let Some((_, RetryMatch::Possible)) = found {
+                sent.possible_retries.push(self.next_record);
+            }
+            push_number(&mut sent.records, self.next_record);
+            self.next_record += 1;
         }
-        number
+        if records.is_empty() {
+            let first = self.next_record;
+            self.next_record += i64::from(batch.header.record_count);
+            sent.records.push(first..self.next_record);
+        }
     }
 
     fn send(&mut self, batch: &Batch, connection: u64) -> Arc<SentBatch> {
-        let (sequence, crc) = ((batch.header.producer_epoch, batch.header.base_sequence), batch.header.crc);
-        let earlier = self.recent.iter().rfind(|other| other.sequence == sequence);
-        let is_new_sequence = earlier.is_none();
-        if let Some(RecentBatch { sent: same, .. }) = earlier.filter(|other| other.has_records_of(batch)) {
-            let is_retried = |number: &i64| same.records.iter().any(|run| run.contains(number));
-            self.failed.values_mut().for_each(|numbers| numbers.retain(|number| !is_retried(number)));
-            self.failed.retain(|_, numbers| !numbers.is_empty());
-            return Arc::new(SentBatch { connection, crc, ..SentBatch::clone(same) });
-        }
-        let (records, is_retry) = self.number_records(batch);
-        let is_renumbered = is_retry && self.identity.is_idempotent && is_new_sequence;
-        let producer = self.identity.clone();
-        let sent = Arc::new(SentBatch { producer, crc, records, is_renumbered, connection });
-        if self.identity.is_idempotent {
-            self.recent.drain(..self.recent.len().saturating_sub(RECENT_BATCHES - 1));
-            self.recent.push_back(RecentBatch {
-                sequence,
-                sent: sent.clone(),
-                unacknowledged: Some(batch.clone()),
+        let records = self.contents_and_timestamps(batch);
+        let contents = Vec::from_iter(records.iter().map(|(content, _)| *content));
+        let (sequence, crc) = (sequence_at(batch, 0), batch.header.crc);
+        let earlier =
+            self.recent.iter().rfind(|other| self.identity.is_idempotent && other.sequence == sequence);
+        if let Some(RecentBatch { sent: same, is_acknowledged, .. }) = earlier
+            && (same.crc == crc || !is_acknowledged && same.contents == contents)
+        {
+            self.failed.retain(|(_, _, number), _| !same.records.iter().any(|run| run.contains(number)));
+            return Arc::new(SentBatch {
+                connection,
+                crc,
+                retries: same.record_count(),
+                ..SentBatch::clone(same)
             });
         }
+        let earlier_first = earlier.map(|other| other.sent.records[0].start);
+        let mut sent = SentBatch {
+            producer: self.identity.clone(),
+            crc,
+            records: Vec::new(),
+            contents,
+            retries: 0,
+            possible_retries: Vec::new(),
+            producer_id: batch.header.producer_id,
+            is_transactional: batch.header.is_transactional(),
+            is_renumbered: false,
+            reused_sequence: None,
+            connection,
+        };
+        self.number_records(batch, &records, &mut sent);
+        if earlier_first.is_some_and(|first| first != sent.records[0].start) {
+            sent.reused_sequence = Some(batch.header.base_sequence);
+        }
+        let sent = Arc::new(sent);
+        if self.recent.len() == RECENT_BATCHES {
+            self.recent.pop_front();
+        }
+        self.recent.push_back(RecentBatch { sequence, sent: sent.clone(), is_acknowledged: false });
         sent
+    }
+
+    /// Returns the content and the timestamp of each record; nothing if the batch is malformed.
+    fn contents_and_timestamps(&self, batch: &Batch) -> Vec<(ContentDigest, i64)> {
+        let topic = &self.identity.partition.topic;
+        let records = batch.map_records(|record| {
+            let (key, value) = (record.key.unwrap_or_default(), record.value.unwrap_or_default());
+            (ContentDigest::of(topic, key, value), record.timestamp)
+        });
+        records.unwrap_or_default()
+    }
+
+    /// Returns the contents that several records of the recent batches have.
+    fn repeated_contents(&self) -> BTreeSet<ContentDigest> {
+        let (mut numbers, mut repeated) = (BTreeMap::new(), BTreeSet::new());
+        for (number, content) in self.recent.iter().flat_map(|batch| batch.sent.numbered_contents()) {
+            if *numbers.entry(content).or_insert(number) != number {
+                repeated.insert(content);
+            }
+        }
+        repeated
+    }
+
+    fn remember_failed(&mut self, InFlightBatch { sent, batch }: &InFlightBatch, is_real: bool) {
+        let repeated = self.repeated_contents();
+        let records = self.contents_and_timestamps(batch).into_iter().zip(sent.numbered_contents());
+        for (index, ((content, timestamp), (number, _))) in records.enumerate() {
+            let equal_record = match (is_real, repeated.contains(&content)) {
+                (false, _) => RetryMatch::New,
+                (true, true) => RetryMatch::Possible,
+                (true, false) => RetryMatch::Retry,
+            };
+            let failed = FailedRecord { sequence: sequence_at(batch, index), equal_record };
+            self.failed.insert((content, timestamp, number), failed);
+        }
     }
 }
 
@@ -165,7 +234,7 @@ impl Producers {
         batch: &Batch,
         acks: i16,
     ) -> &mut Producer {
-        let key = (client.clone(), partition.clone(), batch.header.producer_id, acks);
+        let key = (client.clone(), partition.clone(), batch.header.has_producer(), acks);
         let number = *self.numbers.entry(key).or_insert(self.all.len());
         if number == self.all.len() {
             let acks = match acks {
@@ -197,10 +266,9 @@ impl Producers {
         let mut results: VecMap<_, _> = results.collect();
         let result_of = |batch: InFlightBatch| match results.remove(&batch.sent.producer.partition) {
             Some(one) if one.error_code == 0 => {
-                let recent = self.all[batch.sent.producer.number as usize].recent.iter_mut();
-                recent
-                    .filter(|one| one.sent.records == batch.sent.records)
-                    .for_each(|one| one.unacknowledged = None);
+                for recent in &mut self.all[batch.sent.producer.number as usize].recent {
+                    recent.is_acknowledged |= recent.sent.records == batch.sent.records;
+                }
                 ExternalEvent::Acked { batch: batch.sent, base_offset: one.base_offset }
             }
             other => self.fail(batch, other.and_then(|one| ErrorCode::try_from_code(one.error_code))),
@@ -210,15 +278,19 @@ impl Producers {
 
     /// Records that a batch got an error, or no response, so that its records may be sent again.
     pub(super) fn fail(&mut self, failed: InFlightBatch, error: Option<ErrorCode>) -> ExternalEvent {
-        let InFlightBatch { sent, batch } = failed;
         // A transaction that is repeated after its abort writes new records.
-        if !batch.header.is_transactional() {
-            let producer = &mut self.all[sent.producer.number as usize];
-            let numbers = sent.records.iter().cloned().flatten();
-            for (digest, number) in digests(&batch).into_iter().flatten().zip(numbers) {
-                producer.failed.entry(digest).or_default().push_back(number);
+        if !failed.sent.is_transactional {
+            self.all[failed.sent.producer.number as usize].remember_failed(&failed, self.are_real);
+        }
+        ExternalEvent::Failed { batch: failed.sent, error: error.map(error_name) }
+    }
+
+    /// Records that a client has closed its last connection, as it does when its process ends.
+    pub(super) fn on_client_gone(&mut self, client: &str) {
+        for producer in self.all.iter_mut().filter(|producer| *producer.identity.client == *client) {
+            for failed in producer.failed.values_mut() {
+                failed.equal_record = RetryMatch::New;
             }
         }
-        ExternalEvent::Failed { batch: sent, error: error.map(error_name) }
     }
 }

@@ -3,21 +3,27 @@
 //! | file | contents |
 //! |---|---|
 //! | `writes.rs` | which of the records that they sent are in the logs, how often and in which order |
+//! | `reported_sends.rs` | what applications report to have sent, compared with that |
+//! | `evictions.rs` | how often their members were evicted from groups |
 //! | `reads.rs` | which offsets they fetched, committed and processed |
 //! | `sends.rs` | which sends of applications under test have failed |
 
+mod evictions;
 mod reads;
+mod reported_sends;
 mod sends;
 mod writes;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use broker::trace::{AppendRole, Observation};
-use plan::history::{ExternalEvent, HistoryEvent};
+use plan::history::{AdminRequest, ExternalEvent, HistoryEvent};
 use plan::trace::{EventData, TraceEvent};
 use reports::model::{ExternalClient, ExternalClients};
 
 pub use reads::{ExternalReads, GroupProgress};
+pub use reported_sends::UnwrittenSends;
 pub use sends::ApplicationSends;
 pub use writes::{Affected, ExternalWrites};
 
@@ -33,25 +39,66 @@ pub struct ExternalModel {
     /// The results of the sends of applications under test.
     pub sends: ApplicationSends,
     totals: BTreeMap<String, ExternalClient>,
+    evictions: evictions::Evictions,
+    /// The requests for unclean elections that the cluster may still carry out.
+    elections: Vec<Arc<AdminRequest>>,
 }
 
 impl ExternalModel {
     /// Returns the totals for the report.
-    pub fn totals(&self) -> ExternalClients {
-        ExternalClients { clients: self.totals.clone(), groups: self.reads.processing_totals() }
+    pub fn totals(&self, model: &Model) -> ExternalClients {
+        let mut totals = ExternalClients {
+            clients: self.totals.clone(),
+            groups: self.reads.processing_totals(),
+            evictions: self.evictions.repeated(),
+            ..ExternalClients::default()
+        };
+        if model.config().plan.served.is_some() {
+            totals.unreported_sends = self.writes.reported.unreported_topics();
+            totals.unreported_processing = self.reads.unreported_topics(model);
+        }
+        totals
+    }
+
+    /// Returns whether an admin client waits for an unclean election in this topic.
+    pub(super) fn is_electing_unclean(&self, topic: &str) -> bool {
+        self.elections.iter().any(|request| match &**request {
+            AdminRequest::ElectUnclean(Some(topics)) => topics.iter().any(|name| **name == *topic),
+            _ => true,
+        })
+    }
+
+    fn track_elections(&mut self, event: &ExternalEvent) {
+        match event {
+            ExternalEvent::AdminRequested { request, .. }
+                if matches!(**request, AdminRequest::ElectUnclean(_)) =>
+            {
+                self.elections.push(request.clone());
+            }
+            ExternalEvent::ElectionAnswered(request) => {
+                self.elections.retain(|other| !Arc::ptr_eq(other, request))
+            }
+            _ => {}
+        }
     }
 
     fn count(&mut self, event: &ExternalEvent) {
-        let (client, sent, acked, fetched) = match event {
-            ExternalEvent::Sent(batch) => (&batch.producer.client, batch.record_count(), 0, 0),
-            ExternalEvent::Acked { batch, .. } => (&batch.producer.client, 0, batch.record_count(), 0),
-            ExternalEvent::Fetched { client, fetched } => (client, 0, 0, fetched.records),
-            _ => return,
-        };
-        let totals = self.totals.entry(client.to_string()).or_default();
-        totals.sent += sent;
-        totals.acked += acked;
-        totals.fetched += fetched;
+        match event {
+            ExternalEvent::Sent(batch) => {
+                let totals = self.totals_of(&batch.producer.client);
+                totals.sent += batch.record_count() - batch.retries;
+                totals.retries += batch.retries;
+            }
+            ExternalEvent::Acked { batch, .. } => {
+                self.totals_of(&batch.producer.client).acked += batch.record_count()
+            }
+            ExternalEvent::Fetched { client, fetched } => self.totals_of(client).fetched += fetched.records,
+            _ => {}
+        }
+    }
+
+    fn totals_of(&mut self, client: &str) -> &mut ExternalClient {
+        self.totals.entry(client.to_owned()).or_default()
     }
 }
 
@@ -77,6 +124,8 @@ impl Model {
         match (&event.data, step.log) {
             (EventData::Client(HistoryEvent::External(data)), _) => self.with_external(|external, model| {
                 external.count(data);
+                external.track_elections(data);
+                external.evictions.observe(data, model);
                 external.writes.observe(event, data, model);
                 external.reads.observe(event, data, model);
                 external.sends.observe(event, data);
@@ -90,12 +139,17 @@ impl Model {
             ) => self.external.writes.on_append(event, (log, &self.logs[log]), batch),
             _ => {}
         }
+        if let Some(change) = &step.partition
+            && self.was_deleted(&self.logs[change.log].id.partition)
+        {
+            self.with_external(|external, model| external.reads.on_recreated(change.log, model));
+        }
     }
 
     /// Discards what is known about the records that every replica of a log has deleted.
     pub(super) fn prune_deleted(&mut self, log: usize) {
         let Some(start) = self.logs[log].replicas.values().map(|replica| replica.start).min() else { return };
-        self.with_external(|external, model| external.writes.resolve_below(log, start, model));
+        self.with_external(|external, model| external.writes.on_deleted(log, start, model));
         self.logs[log].prune_deleted();
     }
 

@@ -7,13 +7,14 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::{VecMap, sort_by_key};
-use broker::ids::{LeaderEpoch, Offset, TopicPartition};
+use broker::ids::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::BatchSummary;
 use plan::HostId;
 use plan::history::{Acks, ExternalEvent, ExternalProducer, SentBatch};
 use plan::trace::TraceEvent;
 
+use super::reported_sends::ReportedSends;
 use crate::model::{HashChain, LogModel, Model};
 use crate::ranges::RangeSet;
 
@@ -33,6 +34,10 @@ pub struct Affected {
     pub seen: (u64, Instant),
     /// For lost records: the broker that appended them, if it has stopped leading or restarted since.
     pub former_leader: Option<HostId>,
+    /// The base sequence of their batch, if the producer had used it for another record.
+    pub reused_sequence: Option<i32>,
+    /// Whether only the application's reports show the anomaly.
+    pub is_from_reports: bool,
 }
 
 impl Affected {
@@ -46,13 +51,21 @@ impl Affected {
         self.location.map(|(_, first)| first..first + self.count() as Offset)
     }
 
+    /// Returns the record at this index alone.
+    pub(super) fn record(&self, index: i64) -> Affected {
+        let number = self.records.start + index;
+        let location = self.location.map(|(log, first)| (log, first + index));
+        Affected { records: number..number + 1, location, ..self.clone() }
+    }
+
     /// Adds records to a list, joined with the last entry if they continue it.
-    fn add_to(self, list: &mut Vec<Affected>, model: &Model) {
+    pub(super) fn add_to(self, list: &mut Vec<Affected>, model: &Model) {
         let is_forked = |one: &Affected| one.location.map(|(log, at)| (log, model.log(log).is_forked_at(at)));
         let continues = |last: &&mut Affected| {
             (last.producer.number, last.records.end) == (self.producer.number, self.records.start)
                 && last.offsets().map(|offsets| offsets.end) == self.location.map(|(_, first)| first)
                 && (last.former_leader, is_forked(last)) == (self.former_leader, is_forked(&self))
+                && last.is_from_reports == self.is_from_reports
         };
         match list.last_mut().filter(continues) {
             Some(last) => last.records.end = self.records.end,
@@ -63,8 +76,8 @@ impl Affected {
 
 /// A batch at an offset of a log, as it was appended or acknowledged.
 #[derive(Debug, Clone)]
-struct Placed {
-    batch: Arc<SentBatch>,
+pub(super) struct Placed {
+    pub batch: Arc<SentBatch>,
     base: Offset,
     seen: (u64, Instant),
 }
@@ -72,6 +85,11 @@ struct Placed {
 impl Placed {
     fn end(&self) -> Offset {
         self.base + self.batch.record_count() as Offset
+    }
+
+    /// Returns the runs of consecutive record numbers in the batch.
+    pub(super) fn runs(&self, log: usize) -> Vec<Affected> {
+        self.parts(log, |run| vec![(run.start, run.end)])
     }
 
     /// Returns the parts of the batch that `select` finds in each of its runs of record numbers.
@@ -84,6 +102,8 @@ impl Placed {
                 location: Some((log, base + from - run.start)),
                 seen: self.seen,
                 former_leader: None,
+                reused_sequence: self.batch.reused_sequence,
+                is_from_reports: false,
             }));
             base += run.end - run.start;
         }
@@ -141,8 +161,10 @@ struct InFlight {
 struct ProducerRecords {
     /// The records whose appends have lasted.
     in_log: RangeSet,
-    /// The records that have failed at least once.
-    failed: RangeSet,
+    /// The number after the highest of them, by producer id.
+    ends: VecMap<ProducerId, i64>,
+    /// The records whose order no sequence number keeps: they have failed without one, or got another.
+    unprotected: RangeSet,
 }
 
 /// The records of external producers.
@@ -160,6 +182,8 @@ pub struct ExternalWrites {
     pub appended: u64,
     /// The number of records with `acks=0` that may still be in flight at the end of the run.
     pub undecided: u64,
+    /// The sends that applications have reported.
+    pub reported: ReportedSends,
     in_flight: VecMap<TopicPartition, Vec<InFlight>>,
     /// The CRC with which the last restamped batch was received, and its new one.
     restamped: Option<(u32, u32)>,
@@ -173,8 +197,12 @@ pub struct ExternalWrites {
 impl ExternalWrites {
     pub(super) fn observe(&mut self, event: &TraceEvent, data: &ExternalEvent, model: &Model) {
         let seen = (event.event, event.at);
+        self.reported.observe(data, seen);
         match data {
             ExternalEvent::Sent(batch) => {
+                if batch.is_renumbered {
+                    self.mark_unprotected(batch);
+                }
                 let sent = InFlight { batch: batch.clone(), sent: seen, closed_at: None };
                 self.in_flight.entry(batch.producer.partition.clone()).or_default().push(sent);
             }
@@ -194,8 +222,9 @@ impl ExternalWrites {
             ExternalEvent::Failed { batch, error } => {
                 // Without a response, the request may still arrive.
                 error.iter().for_each(|_| self.forget(batch));
-                let failed = &mut self.producers.entry(batch.producer.number).or_default().failed;
-                batch.records.iter().for_each(|run| failed.insert_range(run.start, run.end));
+                if !batch.producer.is_idempotent {
+                    self.mark_unprotected(batch);
+                }
             }
             ExternalEvent::Disconnected { connection } => {
                 let own =
@@ -203,6 +232,13 @@ impl ExternalWrites {
                 own.for_each(|one| one.closed_at = Some(event.at));
             }
             _ => {}
+        }
+    }
+
+    fn mark_unprotected(&mut self, batch: &SentBatch) {
+        let known = self.producers.entry(batch.producer.number).or_default();
+        for run in &batch.records {
+            known.unprotected.insert_range(run.start, run.end);
         }
     }
 
@@ -240,8 +276,17 @@ impl ExternalWrites {
         });
     }
 
+    /// Concludes on the batches of a log that every replica has deleted.
+    pub(super) fn on_deleted(&mut self, log: usize, start: Offset, model: &Model) {
+        let before = self.appended;
+        self.resolve_below(log, start, model);
+        if self.appended > before {
+            self.reported.forget_if_unused();
+        }
+    }
+
     /// Decides for the batches of a log that end at or below an offset whether they have lasted.
-    pub(super) fn resolve_below(&mut self, log: usize, offset: Offset, model: &Model) {
+    fn resolve_below(&mut self, log: usize, offset: Offset, model: &Model) {
         let appends = self.appends.entry(log).or_default();
         let mut appends = Vec::from_iter(appends.extract_if(.., |append| append.placed.end() <= offset));
         sort_by_key(&mut appends, |append| append.placed.base);
@@ -268,17 +313,28 @@ impl ExternalWrites {
 
     fn keep(&mut self, log: usize, placed: &Placed, model: &Model) {
         let producer = &placed.batch.producer;
-        let ProducerRecords { in_log, failed } = self.producers.entry(producer.number).or_default();
+        let ProducerRecords { in_log, ends, unprotected } =
+            self.producers.entry(producer.number).or_default();
+        let own_end = ends.entry(placed.batch.producer_id).or_default();
         let duplicated = placed.parts(log, |run| in_log.overlaps(run.start, run.end));
         let reordered = placed.parts(log, |run| {
             let late = in_log.gaps(run.start, run.end.min(in_log.end()));
             in_log.insert_range(run.start, run.end);
-            // Without a producer id, two producers with one `client.id` cannot be told apart.
-            let own = |(from, to)| {
-                if producer.is_idempotent { vec![(from, to)] } else { failed.overlaps(from, to) }
-            };
-            late.into_iter().flat_map(own).collect()
+            // Two producers may share a `client.id`, so other records count only within their producer id.
+            let mut overtaken = Vec::new();
+            for (from, to) in late {
+                let split = if producer.is_idempotent { (*own_end).clamp(from, to) } else { from };
+                if from < split {
+                    overtaken.push((from, split));
+                }
+                if split < to {
+                    overtaken.extend(unprotected.overlaps(split, to));
+                }
+            }
+            *own_end = run.end.max(*own_end);
+            overtaken
         });
+        self.reported.on_kept(log, placed);
         duplicated.into_iter().for_each(|part| part.add_to(&mut self.duplicated, model));
         reordered.into_iter().for_each(|part| part.add_to(&mut self.reordered, model));
         self.appended += placed.batch.record_count();
@@ -291,7 +347,7 @@ impl ExternalWrites {
         self.discarded.extend(former_leader.map(|leader| ((batch.producer.number, *base), leader)));
         if batch.producer.acks == Acks::None {
             self.expected += batch.record_count();
-            for part in append.placed.parts(log, |run| vec![(run.start, run.end)]) {
+            for part in append.placed.runs(log) {
                 Affected { former_leader, ..part }.add_to(&mut self.lost, model);
             }
         }
@@ -313,10 +369,19 @@ impl ExternalWrites {
             self.expected += batch.record_count();
             for records in batch.records.iter().cloned() {
                 let producer = batch.producer.clone();
-                Affected { producer, records, location: None, seen: sent, former_leader: None }
-                    .add_to(&mut self.lost, model);
+                Affected {
+                    producer,
+                    records,
+                    location: None,
+                    seen: sent,
+                    former_leader: None,
+                    reused_sequence: None,
+                    is_from_reports: false,
+                }
+                .add_to(&mut self.lost, model);
             }
         }
+        self.reported.finish(&mut self.duplicated, &mut self.reordered, model);
     }
 
     /// Adds the records of an acknowledged batch that are not in the log, and were not reported before.

@@ -4,13 +4,14 @@ use std::net::TcpStream;
 
 use broker::log::BatchBuilder;
 use broker::wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
+use broker::wire::messages::elect_leaders_request::TopicPartitions;
 use broker::wire::messages::join_group_request::JoinGroupRequestProtocol;
 use broker::wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use broker::wire::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use broker::wire::messages::*;
 use broker::wire::{ErrorCode, NO_ERROR, Request, Response, StrBytes};
 
-use super::client::{Served, attempts, connect, name, produce, read, send_request, write};
+use super::client::{SHORT_SESSIONS, Served, attempts, connect, name, produce, read, send_request, write};
 
 const GROUP: GroupId = GroupId(StrBytes::from_static_str("billing"));
 
@@ -50,7 +51,10 @@ struct Member {
 
 impl Member {
     fn join(served: &Served) -> Member {
-        let mut stream = coordinator(served, "billing", 0);
+        Member::join_on(coordinator(served, "billing", 0))
+    }
+
+    fn join_on(mut stream: TcpStream) -> Member {
         let instance = Some(StrBytes::from("one"));
         let join = JoinGroupRequest::default().with_group_id(GROUP).with_group_instance_id(instance.clone());
         let join = join
@@ -72,6 +76,12 @@ impl Member {
             5,
         );
         Member { stream, id, generation }
+    }
+
+    /// Leaves the group.
+    fn leave(&mut self) {
+        let leave = LeaveGroupRequest::default().with_group_id(GROUP).with_member_id(self.id.clone());
+        send_request(&mut self.stream, leave, 2);
     }
 
     /// Commits an offset of `orders/0` by topic id, and returns the error code.
@@ -183,4 +193,113 @@ fn a_transaction_is_expired_and_its_read_is_reported() {
     served.ctl(&["wait", "lso(orders/0) == 2"]);
     let verdict = served.verdict();
     assert!(verdict.starts_with("PERMITTED topic orders: 1 record read but aborted"), "{verdict}");
+}
+
+/// Returns a request for one record with acks=all.
+fn produce_at(timestamp: i64, value: &str) -> ProduceRequest {
+    let mut batch = BatchBuilder::new();
+    batch.push(timestamp, None, Some(value.as_bytes()), &[]);
+    let mut request = produce(&name("orders"), b"", -1);
+    request.topic_data[0].partition_data[0].records = Some(batch.build());
+    request
+}
+
+fn assert_verdict(served: &Served, parts: &[&str]) {
+    let verdict = served.verdict();
+    assert!(parts.iter().all(|part| verdict.contains(part)), "expected {parts:?} in: {verdict}");
+}
+
+#[test]
+fn retries_with_new_timestamps_and_reported_sends_are_checked() {
+    let served = Served::controlled(&[]);
+    let mut leader = served.connect();
+    for (value, is_applied) in [("a", true), ("b", false)] {
+        let fault = format!(
+            "error={{ request = 'Produce', code = 'REQUEST_TIMED_OUT', nth = 1, applied = {is_applied} }}"
+        );
+        served.ctl(&["fault", &fault]);
+        assert_ne!(produce_error(&mut leader, produce_at(1, value)), NO_ERROR);
+    }
+    assert_verdict(&served, &["PASS no records duplicated or reordered (without /sent)"]);
+    for value in ["a", "c", "b"] {
+        assert_eq!(produce_error(&mut leader, produce_at(2, value)), NO_ERROR);
+    }
+    assert_verdict(
+        &served,
+        &["1 record duplicated", "1 record reordered", "sent 3 records (3 acknowledged, 2 sent again)"],
+    );
+
+    served.ctl(&["sent", "shop", "orders", "a", "a", "b", "c"]);
+    served.ctl(&["sent", "shop", "orders", "d", "e", "--error", "out of retries"]);
+    assert_verdict(&served, &["PERMITTED", "2 records failed to send", "out of retries"]);
+    assert!(!served.verdict().contains("duplicated"), "{}", served.verdict());
+    served.ctl(&["sent", "shop", "orders", "f"]);
+    assert_verdict(
+        &served,
+        &["FAIL", "producer shop reports 1 record as sent, but no broker has acknowledged"],
+    );
+}
+
+#[test]
+fn an_unclean_election_of_an_admin_client_permits_the_loss_and_the_skip() {
+    let topic = "topic=[{ name = 'orders', assignment = [[1, 2]] }]";
+    let (served, orders) =
+        (Served::with(&[&["--control", "0", "--set", topic], &SHORT_SESSIONS[..]].concat()), name("orders"));
+    let stop = |broker: &str| {
+        let fault = served.ctl(&["fault", &format!("shutdown={broker}")]);
+        served.ctl(&["wait", &format!("state({broker}) == down")]);
+        fault.split(':').next().unwrap().to_owned()
+    };
+    let first_fault = stop("broker(2)");
+    let (mut old_leader, mut member) = (connect(served.ports[1]), Member::join(&served));
+    (0..2).for_each(|_| write(&mut old_leader, &orders, b"old"));
+    read(&mut old_leader, &orders, 2);
+    assert_eq!(member.commit(2), NO_ERROR);
+    assert_verdict(&served, &["PASS", "(without /sent, /processed)", "gets although aborted (orders)"]);
+
+    stop("broker(1)");
+    served.ctl(&["heal", &first_fault]);
+    served.ctl(&["wait", "state(broker(2)) == running"]);
+    let partitions = TopicPartitions::default().with_topic(orders.clone()).with_partitions(vec![0]);
+    let elect =
+        ElectLeadersRequest::default().with_election_type(1).with_topic_partitions(Some(vec![partitions]));
+    send_request(&mut served.connect(), elect, 1);
+    let mut leader = connect(served.ports[2]);
+    attempts()
+        .find(|_| produce_error(&mut leader, produce_at(0, "first")) == NO_ERROR)
+        .expect("broker 2 leads");
+    (0..2).for_each(|_| write(&mut leader, &orders, b"new"));
+    assert_verdict(
+        &served,
+        &["PERMITTED topic orders: 2 records lost", "2 records never consumed", "requested"],
+    );
+}
+
+#[test]
+fn a_member_that_is_evicted_again_and_again_is_a_warning() {
+    let served = Served::controlled(&["--set", "broker.config.group.initial.rebalance.delay.ms=0"]);
+    let mut member = Member::join(&served);
+    for expected in ["PASS", "PASS", "WARNING group billing: evicted 3 times"] {
+        member.leave();
+        member = Member::join_on(member.stream);
+        assert_verdict(&served, &[expected]);
+    }
+}
+
+#[test]
+fn records_of_a_deleted_topic_can_be_reported_and_each_violation_is_named() {
+    let (served, orders) = (Served::controlled(&[]), name("orders"));
+    (0..4).for_each(|_| write(&mut served.connect(), &orders, b"order"));
+    let mut member = Member::join(&served);
+    read(&mut served.connect(), &orders, 4);
+    assert_eq!(member.commit(4), NO_ERROR);
+    served.ctl(&["processed", "billing", "orders/0@0", "orders/0@2"]);
+    assert_verdict(&served, &["1 record: orders/0@1", "1 record: orders/0@3"]);
+    send_request(
+        &mut served.connect(),
+        DeleteTopicsRequest::default().with_topic_names(vec![orders]).with_timeout_ms(30_000),
+        4,
+    );
+    served.ctl(&["processed", "billing", "orders/0@1", "orders/0@3"]);
+    assert_verdict(&served, &["PASS"]);
 }

@@ -104,6 +104,7 @@ pub const ALONE: &[Prelude] = &[
 const WITHOUT_PRELUDE: &[Row] = &[
     // Only `serve` has external clients.
     (ClientSetting, 1),
+    (SendFailed, 2),
     // The pruning of `__share_group_state` explains nothing but itself.
     (Retention, 1),
     // No check runs after a migration has broken down.
