@@ -49,8 +49,8 @@ impl Behaviour for ReportedFailure {
     }
 }
 
-/// Records the causes of the anomalies that only the reports of applications show.
-fn add_reported(model: &Model, taints: &mut Taints) {
+/// Records the causes of the anomalies that happen inside a client.
+fn add_client_causes(model: &Model, taints: &mut Taints) {
     let writes = &model.external().writes;
     for (index, sends) in writes.reported.unwritten.iter().enumerate() {
         let cause = match (&sends.first.error, sends.acks) {
@@ -62,7 +62,7 @@ fn add_reported(model: &Model, taints: &mut Taints) {
     }
     // An idempotent producer promises to send its records in order.
     let reordered = writes.reordered.iter().filter(|affected| !affected.producer.is_idempotent);
-    for affected in writes.duplicated.iter().chain(reordered).filter(|affected| affected.is_from_reports) {
+    for affected in writes.duplicated.iter().chain(reordered).filter(|affected| affected.is_by_client) {
         taints.add(Taint::new(
             retry_cause(&affected.producer),
             scope(&affected.producer, &affected.records),
@@ -95,7 +95,7 @@ impl Detector for ExternalClients {
 
     fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
         let external = model.external();
-        add_reported(model, taints);
+        add_client_causes(model, taints);
         for lost in &external.writes.lost {
             let acks = lost.producer.acks;
             if acks == Acks::None || acks == Acks::Leader && lost.former_leader.is_some() {

@@ -54,6 +54,9 @@ impl ContentDigest {
     }
 }
 
+/// The number of an [`ExternalProducer`], and that of one of its records.
+pub type RecordId = (u32, i64);
+
 /// One batch of a Produce request.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct SentBatch {
@@ -69,6 +72,8 @@ pub struct SentBatch {
     pub retries: u64,
     /// The numbers of the new records that equal a failed one, and so may be its retry, in ascending order.
     pub possible_retries: Vec<i64>,
+    /// The numbers of the records that first failed in another partition, each with its identity there.
+    pub moved: Vec<(i64, RecordId)>,
     /// The producer id, or -1 if there is none.
     pub producer_id: ProducerId,
     /// Whether the batch is part of a transaction.

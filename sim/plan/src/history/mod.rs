@@ -65,7 +65,7 @@ use scenarios::model::OnFailure;
 pub use crate::config::Acks;
 pub use broker::wire::error_name;
 pub use external::{
-    AdminRequest, ContentDigest, ExternalEvent, ExternalProducer, FetchedRecords, RecordContent,
+    AdminRequest, ContentDigest, ExternalEvent, ExternalProducer, FetchedRecords, RecordContent, RecordId,
     ReportedSend, SentBatch,
 };
 pub use frames::FrameDecoder;

@@ -42,6 +42,7 @@ fn unsent(acks: Acks, is_idempotent: bool, records: Range<i64>) -> SentBatch {
         records: vec![records],
         retries: 0,
         possible_retries: Vec::new(),
+        moved: Vec::new(),
         producer_id: if is_idempotent { 1 } else { -1 },
         is_transactional: false,
         is_renumbered: false,

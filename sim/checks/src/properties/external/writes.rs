@@ -131,7 +131,7 @@ fn report(kind: AnomalyKind, all: &[Affected], problem: &str, model: &Model, fin
     findings.evaluations += model.external().writes.appended;
     findings.examined += model.external().writes.appended;
     for affected in all {
-        let origin = if affected.is_from_reports {
+        let origin = if affected.is_by_client {
             ", as the application reports; the brokers received them in this order"
         } else {
             ""

@@ -2,6 +2,7 @@
 //!
 //! A record is a retry if an earlier one of its client with the same key and value has failed or got no response.
 //! It may be in another batch, and have another timestamp (KafkaJS, kafka-go) or producer id (platformatic).
+//! KafkaJS may also choose another partition for it.
 //! Where equal content proves nothing, the timestamp and the producer id must be the same too: see [`RetryMatch`].
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -15,7 +16,7 @@ use broker::wire::ErrorCode;
 use broker::wire::messages::{ProduceRequest, ProduceResponse};
 
 use super::TopicNames;
-use crate::history::{Acks, ContentDigest, ExternalEvent, ExternalProducer, SentBatch, error_name};
+use crate::history::{Acks, ContentDigest, ExternalEvent, ExternalProducer, RecordId, SentBatch, error_name};
 
 /// How many batches of a producer are remembered: several times the five that can be in flight.
 const RECENT_BATCHES: usize = 32;
@@ -47,6 +48,9 @@ struct FailedRecord {
     equal_record: RetryMatch,
 }
 
+/// The first failed record with each content, by `client.id`, in whichever partition.
+type FirstFailures = BTreeMap<(Arc<str>, ContentDigest), (RecordId, RetryMatch)>;
+
 #[derive(Debug)]
 struct Producer {
     identity: Arc<ExternalProducer>,
@@ -69,6 +73,7 @@ pub(super) struct Producers {
     pub are_real: bool,
     numbers: VecMap<(Arc<str>, TopicPartition, bool, i16), usize>,
     all: Vec<Producer>,
+    first_failures: FirstFailures,
 }
 
 /// Returns the sequence of the record at this index of a batch.
@@ -125,7 +130,23 @@ impl Producer {
         }
     }
 
-    fn send(&mut self, batch: &Batch, connection: u64) -> Arc<SentBatch> {
+    /// Marks the records of a batch that repeat, or may repeat, one that has failed in another partition.
+    fn mark_moved(&self, sent: &mut SentBatch, first_failures: &FirstFailures, first_new: i64) {
+        for (number, content) in Vec::from_iter(sent.numbered_contents()) {
+            let first = first_failures.get(&(self.identity.client.clone(), content));
+            match first.filter(|((producer, _), _)| *producer != self.identity.number) {
+                Some((origin, RetryMatch::Retry)) => {
+                    sent.moved.push((number, *origin));
+                    sent.retries += u64::from(number >= first_new);
+                }
+                Some(_) => sent.possible_retries.push(number),
+                None => {}
+            }
+        }
+        sent.possible_retries.sort_unstable();
+    }
+
+    fn send(&mut self, batch: &Batch, connection: u64, first_failures: &FirstFailures) -> Arc<SentBatch> {
         let records = self.contents_and_timestamps(batch);
         let contents = Vec::from_iter(records.iter().map(|(content, _)| *content));
         let (sequence, crc) = (sequence_at(batch, 0), batch.header.crc);
@@ -150,13 +171,18 @@ impl Producer {
             contents,
             retries: 0,
             possible_retries: Vec::new(),
+            moved: Vec::new(),
             producer_id: batch.header.producer_id,
             is_transactional: batch.header.is_transactional(),
             is_renumbered: false,
             reused_sequence: None,
             connection,
         };
+        let first_new = self.next_record;
         self.number_records(batch, &records, &mut sent);
+        if !first_failures.is_empty() {
+            self.mark_moved(&mut sent, first_failures, first_new);
+        }
         if earlier_first.is_some_and(|first| first != sent.records[0].start) {
             sent.reused_sequence = Some(batch.header.base_sequence);
         }
@@ -189,7 +215,12 @@ impl Producer {
         repeated
     }
 
-    fn remember_failed(&mut self, InFlightBatch { sent, batch }: &InFlightBatch, is_real: bool) {
+    fn remember_failed(
+        &mut self,
+        InFlightBatch { sent, batch }: &InFlightBatch,
+        is_real: bool,
+        first_failures: &mut FirstFailures,
+    ) {
         let repeated = self.repeated_contents();
         let records = self.contents_and_timestamps(batch).into_iter().zip(sent.numbered_contents());
         for (index, ((content, timestamp), (number, _))) in records.enumerate() {
@@ -200,6 +231,10 @@ impl Producer {
             };
             let failed = FailedRecord { sequence: sequence_at(batch, index), equal_record };
             self.failed.insert((content, timestamp, number), failed);
+            if is_real {
+                let first = ((self.identity.number, number), equal_record);
+                first_failures.entry((self.identity.client.clone(), content)).or_insert(first);
+            }
         }
     }
 }
@@ -222,18 +257,13 @@ impl Producers {
         let data = data.filter(|(_, batch)| batch.header.record_count > 0);
         data.map(|(partition, batch)| {
             let producer = self.producer(client, partition, &batch, request.acks);
-            InFlightBatch { sent: producer.send(&batch, connection), batch }
+            InFlightBatch { sent: self.all[producer].send(&batch, connection, &self.first_failures), batch }
         })
         .collect()
     }
 
-    fn producer(
-        &mut self,
-        client: &Arc<str>,
-        partition: TopicPartition,
-        batch: &Batch,
-        acks: i16,
-    ) -> &mut Producer {
+    /// Returns the index of the producer of a batch.
+    fn producer(&mut self, client: &Arc<str>, partition: TopicPartition, batch: &Batch, acks: i16) -> usize {
         let key = (client.clone(), partition.clone(), batch.header.has_producer(), acks);
         let number = *self.numbers.entry(key).or_insert(self.all.len());
         if number == self.all.len() {
@@ -247,7 +277,7 @@ impl Producers {
             let (failed, recent) = Default::default();
             self.all.push(Producer { identity: Arc::new(identity), next_record: 0, failed, recent });
         }
-        &mut self.all[number]
+        number
     }
 
     /// Returns the result of each batch of a request.
@@ -266,9 +296,7 @@ impl Producers {
         let mut results: VecMap<_, _> = results.collect();
         let result_of = |batch: InFlightBatch| match results.remove(&batch.sent.producer.partition) {
             Some(one) if one.error_code == 0 => {
-                for recent in &mut self.all[batch.sent.producer.number as usize].recent {
-                    recent.is_acknowledged |= recent.sent.records == batch.sent.records;
-                }
+                self.acknowledge(&batch.sent);
                 ExternalEvent::Acked { batch: batch.sent, base_offset: one.base_offset }
             }
             other => self.fail(batch, other.and_then(|one| ErrorCode::try_from_code(one.error_code))),
@@ -276,17 +304,34 @@ impl Producers {
         sent.into_iter().map(result_of).collect()
     }
 
+    fn acknowledge(&mut self, sent: &SentBatch) {
+        for recent in &mut self.all[sent.producer.number as usize].recent {
+            recent.is_acknowledged |= recent.sent.records == sent.records;
+        }
+        for content in sent.contents.iter().filter(|_| sent.retries > 0) {
+            let key = (sent.producer.client.clone(), *content);
+            if let Some((_, RetryMatch::Retry)) = self.first_failures.get(&key) {
+                self.first_failures.remove(&key);
+            }
+        }
+    }
+
     /// Records that a batch got an error, or no response, so that its records may be sent again.
     pub(super) fn fail(&mut self, failed: InFlightBatch, error: Option<ErrorCode>) -> ExternalEvent {
         // A transaction that is repeated after its abort writes new records.
         if !failed.sent.is_transactional {
-            self.all[failed.sent.producer.number as usize].remember_failed(&failed, self.are_real);
+            self.all[failed.sent.producer.number as usize].remember_failed(
+                &failed,
+                self.are_real,
+                &mut self.first_failures,
+            );
         }
         ExternalEvent::Failed { batch: failed.sent, error: error.map(error_name) }
     }
 
     /// Records that a client has closed its last connection, as it does when its process ends.
     pub(super) fn on_client_gone(&mut self, client: &str) {
+        self.first_failures.retain(|(of, _), _| **of != *client);
         for producer in self.all.iter_mut().filter(|producer| *producer.identity.client == *client) {
             for failed in producer.failed.values_mut() {
                 failed.equal_record = RetryMatch::New;

@@ -182,13 +182,14 @@ impl EqualRecords<'_> {
     /// have left open what is a retry.
     fn correct(&self, duplicates: &mut ByLocation, reordered: &mut ByLocation) {
         let mut originals = self.originals(duplicates).max(1);
-        for copy in self.copies.iter().skip(1) {
+        for (index, copy) in self.copies.iter().enumerate() {
             let is_duplicate = duplicates.contains_key(&copy.location);
             if is_duplicate && originals < self.reports.len() {
                 duplicates.remove(&copy.location);
                 originals += 1;
-            } else if !is_duplicate && originals > self.reports.len() && self.may_be_retry(copy) {
-                duplicates.insert(copy.location, Affected { is_from_reports: true, ..copy.record.clone() });
+            } else if !is_duplicate && index > 0 && originals > self.reports.len() && self.may_be_retry(copy)
+            {
+                duplicates.insert(copy.location, Affected { is_by_client: true, ..copy.record.clone() });
                 originals -= 1;
             }
         }
@@ -224,8 +225,9 @@ fn add_overtaken(
     for equal in contents.values().filter(|equal| equal.originals(duplicates) == 1) {
         if let [send] = equal.reports[..]
             && let Some(sequence) = send.sequence
+            && let Some(original) = equal.copies.iter().find(|copy| !duplicates.contains_key(&copy.location))
         {
-            ordered.push((&equal.copies[0], &send.producer, sequence));
+            ordered.push((original, &send.producer, sequence));
         }
     }
     sort_by_key(&mut ordered, |(copy, ..)| copy.location);
@@ -233,9 +235,7 @@ fn add_overtaken(
     for (copy, producer, sequence) in ordered {
         let highest = highest.entry((producer, copy.location.0)).or_insert(sequence);
         if sequence < *highest {
-            reordered
-                .entry(copy.location)
-                .or_insert(Affected { is_from_reports: true, ..copy.record.clone() });
+            reordered.entry(copy.location).or_insert(Affected { is_by_client: true, ..copy.record.clone() });
         }
         *highest = sequence.max(*highest);
     }

@@ -6,12 +6,12 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use broker::collections::{VecMap, sort_by_key};
+use broker::collections::{VecMap, VecSet, sort_by_key};
 use broker::ids::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::BatchSummary;
 use plan::HostId;
-use plan::history::{Acks, ExternalEvent, ExternalProducer, SentBatch};
+use plan::history::{Acks, ExternalEvent, ExternalProducer, RecordId, SentBatch};
 use plan::trace::TraceEvent;
 
 use super::reported_sends::ReportedSends;
@@ -36,8 +36,9 @@ pub struct Affected {
     pub former_leader: Option<HostId>,
     /// The base sequence of their batch, if the producer had used it for another record.
     pub reused_sequence: Option<i32>,
-    /// Whether only the application's reports show the anomaly.
-    pub is_from_reports: bool,
+    /// Whether the numbers of the records do not show the anomaly, but the application's reports or a retry in
+    /// another partition. The brokers then have no part in it.
+    pub is_by_client: bool,
 }
 
 impl Affected {
@@ -65,7 +66,7 @@ impl Affected {
             (last.producer.number, last.records.end) == (self.producer.number, self.records.start)
                 && last.offsets().map(|offsets| offsets.end) == self.location.map(|(_, first)| first)
                 && (last.former_leader, is_forked(last)) == (self.former_leader, is_forked(&self))
-                && last.is_from_reports == self.is_from_reports
+                && last.is_by_client == self.is_by_client
         };
         match list.last_mut().filter(continues) {
             Some(last) => last.records.end = self.records.end,
@@ -103,7 +104,7 @@ impl Placed {
                 seen: self.seen,
                 former_leader: None,
                 reused_sequence: self.batch.reused_sequence,
-                is_from_reports: false,
+                is_by_client: false,
             }));
             base += run.end - run.start;
         }
@@ -192,6 +193,8 @@ pub struct ExternalWrites {
     /// By producer number and base offset: the leaders whose appends were discarded after a leader change.
     discarded: VecMap<(u32, Offset), HostId>,
     producers: VecMap<u32, ProducerRecords>,
+    /// The records in the logs that first failed in another partition, each with its identity there.
+    moved: Vec<(Affected, RecordId)>,
 }
 
 impl ExternalWrites {
@@ -312,6 +315,7 @@ impl ExternalWrites {
     }
 
     fn keep(&mut self, log: usize, placed: &Placed, model: &Model) {
+        self.keep_moved(log, placed);
         let producer = &placed.batch.producer;
         let ProducerRecords { in_log, ends, unprotected } =
             self.producers.entry(producer.number).or_default();
@@ -341,6 +345,27 @@ impl ExternalWrites {
         self.expected += if producer.acks == Acks::None { placed.batch.record_count() } else { 0 };
     }
 
+    fn keep_moved(&mut self, log: usize, placed: &Placed) {
+        let in_log = &self.producers.entry(placed.batch.producer.number).or_default().in_log;
+        for &(number, origin) in placed.batch.moved.iter().filter(|(number, _)| !in_log.contains(*number)) {
+            let parts = placed
+                .parts(log, |run| Vec::from_iter(run.contains(&number).then_some((number, number + 1))));
+            self.moved
+                .extend(parts.into_iter().map(|part| (Affected { is_by_client: true, ..part }, origin)));
+        }
+    }
+
+    /// Adds the retries in another partition of which an earlier attempt has lasted too.
+    fn add_moved_duplicates(&mut self, model: &Model) {
+        let mut origins = VecSet::new();
+        for (record, origin @ (producer, number)) in std::mem::take(&mut self.moved) {
+            let has_origin = self.producers.get(&producer).is_some_and(|known| known.in_log.contains(number));
+            if !origins.insert(origin) || has_origin {
+                record.add_to(&mut self.duplicated, model);
+            }
+        }
+    }
+
     fn discard(&mut self, log: usize, append: &Append, model: &Model) {
         let Placed { batch, base, .. } = &append.placed;
         let former_leader = append.has_leader_changed(model.log(log), model).then_some(append.leader);
@@ -355,6 +380,7 @@ impl ExternalWrites {
 
     pub(super) fn finish(&mut self, model: &Model) {
         model.all_logs().for_each(|(log, _)| self.resolve_below(log, Offset::MAX, model));
+        self.add_moved_duplicates(model);
         for (log, acknowledged) in std::mem::take(&mut self.acknowledged) {
             acknowledged.iter().for_each(|ack| self.add_missing(log, ack, model));
         }
@@ -376,7 +402,7 @@ impl ExternalWrites {
                     seen: sent,
                     former_leader: None,
                     reused_sequence: None,
-                    is_from_reports: false,
+                    is_by_client: false,
                 }
                 .add_to(&mut self.lost, model);
             }

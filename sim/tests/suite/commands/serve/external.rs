@@ -303,3 +303,21 @@ fn records_of_a_deleted_topic_can_be_reported_and_each_violation_is_named() {
     served.ctl(&["processed", "billing", "orders/0@1", "orders/0@3"]);
     assert_verdict(&served, &["PASS"]);
 }
+
+#[test]
+fn a_retry_in_another_partition_is_a_duplicate_if_both_attempts_were_written() {
+    let topic = "topic=[{ name = 'orders', assignment = [[0, 1], [0, 1]] }]";
+    let served = Served::with(&["--control", "0", "--set", topic]);
+    let mut leader = served.connect();
+    for (value, is_applied, expected) in [("a", false, "PASS"), ("b", true, "1 record duplicated")] {
+        let fault = format!(
+            "error={{ request = 'Produce', code = 'REQUEST_TIMED_OUT', nth = 1, applied = {is_applied} }}"
+        );
+        served.ctl(&["fault", &fault]);
+        assert_ne!(produce_error(&mut leader, produce_at(1, value)), NO_ERROR);
+        let mut retry = produce_at(2, value);
+        retry.topic_data[0].partition_data[0].index = 1;
+        assert_eq!(produce_error(&mut leader, retry), NO_ERROR);
+        assert_verdict(&served, &[expected]);
+    }
+}
