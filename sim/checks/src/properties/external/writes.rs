@@ -27,8 +27,12 @@ fn of_reports(kind: AnomalyKind, (index, sends): (usize, &UnwrittenSends), probl
     let (producer, topic, count) =
         (&sends.first.producer, &sends.first.topic, counted(sends.count, "record"));
     let summary = format!("topic {topic}: producer {producer} reports {count} as {problem}");
-    let first =
-        ContributingEvent::at(sends.seen.0, sends.seen.1, format!("{producer} reports the first of them"));
+    let result = if kind == AnomalyKind::Lost { "lost" } else { "failed" };
+    let first = ContributingEvent::at(
+        sends.seen.0,
+        sends.seen.1,
+        format!("{producer} reports the first {result} record"),
+    );
     let anomaly = Anomaly::new(kind, [Scope::of_reported_sends(topic, index)], summary);
     anomaly.in_topic(topic).with_record_count(sends.count).with_evidence([first])
 }
