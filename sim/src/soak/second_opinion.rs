@@ -100,7 +100,11 @@ fn disagreement(history: &Recorded, check_results: &CheckResults) -> Option<Prob
                     Anomaly::CommitRegression => {
                         is_lost(found.detail["offsets"][1].as_i64(), key, check_results)
                     }
-                    Anomaly::LostWrite | Anomaly::Unseen | Anomaly::TornTransaction
+                    // The order of records that are never committed is not checked.
+                    Anomaly::LostWrite
+                    | Anomaly::Unseen
+                    | Anomaly::TornTransaction
+                    | Anomaly::NonmonotonicSend
                         if is_left_unread(missing_offset(found, history), key, check_results) =>
                     {
                         true
@@ -146,9 +150,10 @@ fn is_truncated_below_start(key: &Key, check_results: &CheckResults) -> bool {
     losses(TRUNCATED, key, check_results).iter().any(|(first, _)| *first < key.start)
 }
 
-/// Returns the offset of the record that an anomaly reports as missing, if its producer was told one.
+/// Returns the offset of the record that an anomaly reports as missing or overtaken, if its producer was told one.
 fn missing_offset(found: &HistoryAnomaly, history: &Recorded) -> Option<Offset> {
-    let value = found.detail.get("missing").or(found.detail.get("value"))?.as_u64()?;
+    let detail = &found.detail;
+    let value = detail.get("missing").or(detail.get("value")).or(detail["values"].get(0))?.as_u64()?;
     history.sends.iter().find(|send| send.value.0 == value)?.offset
 }
 

@@ -65,7 +65,8 @@ pub struct Sequences {
     lost: VecMap<(usize, ProducerId), (ProducerEpoch, TaintId)>,
     /// The re-created topics for whose deleted predecessor a client has stale metadata.
     stale_metadata: Vec<(HostId, String)>,
-    /// The first and last record in flight when a fault held a Produce request. It can arrive after its retry.
+    /// The first and last record in flight when a fault held a Produce request, or after one may have timed out. It can
+    /// arrive after its retry.
     held: BTreeSet<(TopicPartition, Value, Value)>,
 }
 
@@ -218,6 +219,17 @@ impl Sequences {
             for (_, first, last) in self.held.iter().filter(|(own, ..)| is_late && own == partition) {
                 let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
                 taints.add(Taint::new(producer_expired(model), scope, observed.event.event));
+            }
+        }
+        for owner in owners.iter() {
+            let (partition, now) = (&model.log(log).id.partition, model.now());
+            if let Some([(first, sent_at), (last, _)]) = model.client(*owner).pending(partition)
+                && model
+                    .config()
+                    .producer_of(first)
+                    .is_some_and(|spec| now - sent_at >= spec.limits.request_timeout)
+            {
+                self.held.insert((partition.clone(), first, last));
             }
         }
         // A leader that does not continue a sequence does not have it.

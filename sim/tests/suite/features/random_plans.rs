@@ -86,10 +86,11 @@ fn the_summaries_of_many_random_plans_fit_on_a_screen() {
 
 /// A delayed commit lowers an offset; a replaced mirror task reads what its successor has skipped in a re-created
 /// topic; a transaction's state is lost twice; a migration copies an ISR with a fenced member; MirrorMaker lists the
-/// groups of a broker that is down.
+/// groups of a broker that is down; a request that has timed out arrives after its producer has expired; records are
+/// reordered but never committed.
 #[test]
 fn random_plans_that_combine_features_and_raised_false_alarms_pass() {
-    for seed in [52_377, 53_065, 53_257, 53_883, 54_229] {
+    for seed in [52_377, 53_065, 53_257, 53_883, 54_229, 60_782, 61_384] {
         assert_eq!(saved_trial(Kind::Mixed, seed).problem, None, "{seed}");
     }
 }
