@@ -160,7 +160,7 @@ table! {
         /// Kafka configs of the members.
         config: ConfigMap = member_config(&client, &classic_members) as Config(Section::Consumer), "{}", ConfigMap::new();
         also ON_CLUSTER;
-        rule group_rules(&config, &in_background);
+        rule group_rules(&config, &in_background, &client);
         ..span
     }
 }
@@ -277,7 +277,7 @@ table! {
         /// One record whose processing takes long.
         slow_record: Option<SlowRecord> = table(&SLOW_RECORD) as Table(&SLOW_RECORD.spec), "none";
         /// The client library whose behaviour and defaults the members have.
-        client: ClientLibrary = one_of(LIBRARIES) as Word(LIBRARIES), "java", ClientLibrary::Java;
+        client: ClientLibrary = transactional_library(LIBRARIES) as Word(&["java", "librdkafka"]), "java", ClientLibrary::Java;
         /// Kafka configs of the members' consumers and producers.
         config: ConfigMap = transform_config(&client) as Config(Section::Transform), "{}", ConfigMap::new();
         also ON_CLUSTER;

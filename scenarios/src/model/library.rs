@@ -3,9 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::ConfigMap;
+use super::library_rows::{self, ClientBehaviour, CommitPoint, ConfigList, LibraryRow};
 use crate::catalogue::librdkafka;
 
-pub(super) const LIBRARIES: &[&str] = &["java", "librdkafka"];
+pub(super) const LIBRARIES: &[&str] =
+    &["java", "librdkafka", "sarama", "kafka-go", "kafkajs", "franz-go", "kafka-python"];
 
 /// The configs that the coordinator controls under the consumer protocol. Clients reject them with
 /// `group.protocol=consumer`. Source: KIP-848.
@@ -56,16 +58,65 @@ const LIBRDKAFKA_CONSUMER: &[(&str, &str)] = &[
 
 /// A client library. A parsed scenario has the configs of every library under Java's names.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[serde(rename_all = "kebab-case")]
 pub enum ClientLibrary {
     /// Apache Kafka's Java client.
     #[default]
     Java,
     /// librdkafka, on which confluent-kafka and kcat are built.
     Librdkafka,
+    /// IBM's sarama, for Go.
+    Sarama,
+    /// segmentio's kafka-go.
+    KafkaGo,
+    /// KafkaJS, for Node.js.
+    Kafkajs,
+    /// franz-go.
+    FranzGo,
+    /// kafka-python.
+    KafkaPython,
 }
 
 impl ClientLibrary {
+    /// The libraries that have a [`LibraryRow`].
+    pub const WITH_ROW: [ClientLibrary; 5] =
+        [Self::Sarama, Self::KafkaGo, Self::Kafkajs, Self::FranzGo, Self::KafkaPython];
+
+    /// Returns the data that describes this library; `None` for Java and librdkafka, which have code of their own.
+    pub fn row(self) -> Option<&'static LibraryRow> {
+        match self {
+            Self::Java | Self::Librdkafka => None,
+            Self::Sarama => Some(&library_rows::SARAMA),
+            Self::KafkaGo => Some(&library_rows::KAFKA_GO),
+            Self::Kafkajs => Some(&library_rows::KAFKAJS),
+            Self::FranzGo => Some(&library_rows::FRANZ_GO),
+            Self::KafkaPython => Some(&library_rows::KAFKA_PYTHON),
+        }
+    }
+
+    /// Returns the value of `client` that selects this library.
+    pub fn name(self) -> &'static str {
+        match self.row() {
+            Some(row) => row.name,
+            None if self.is_java() => "java",
+            None => "librdkafka",
+        }
+    }
+
+    /// Returns the behaviour that no config describes.
+    pub fn behaviour(self) -> ClientBehaviour {
+        match self.row() {
+            Some(row) => row.behaviour,
+            None if self.is_java() => ClientBehaviour::JAVA,
+            None => ClientBehaviour { commit_point: CommitPoint::Timer, ..ClientBehaviour::JAVA },
+        }
+    }
+
+    /// Returns whether this is librdkafka.
+    pub fn is_librdkafka(self) -> bool {
+        self == ClientLibrary::Librdkafka
+    }
+
     /// Returns whether this is the Java client, the default.
     pub fn is_java(&self) -> bool {
         *self == ClientLibrary::Java
@@ -73,7 +124,23 @@ impl ClientLibrary {
 
     /// Returns the given producer configs over this library's defaults.
     pub fn producer_config(self, given: &ConfigMap) -> ConfigMap {
-        self.writer_config(given, given.contains_key("transactional.id"))
+        let Some(row) = self.row() else {
+            return self.writer_config(given, given.contains_key("transactional.id"));
+        };
+        let mut config = given.clone();
+        if given.get("enable.idempotence").is_some_and(|value| value == "true") {
+            config = with_defaults(row.idempotent_producer, &config);
+        }
+        config = with_defaults(row.producer, &config);
+        // A backoff without a maximum is constant.
+        let max = "retry.backoff.max.ms";
+        if !config.contains_key(max) {
+            config.insert(
+                max.to_owned(),
+                config.get("retry.backoff.ms").map_or("100", String::as_str).to_owned(),
+            );
+        }
+        config
     }
 
     /// Returns the given configs of a group member that writes in transactions over this library's defaults.
@@ -104,19 +171,20 @@ impl ClientLibrary {
         if librdkafka::number(&config, "linger.ms") >= delivery {
             config.insert("linger.ms".to_owned(), (delivery - 1).to_string());
         }
-        self.with_defaults(LIBRDKAFKA_PRODUCER, &config)
+        with_defaults(LIBRDKAFKA_PRODUCER, &config)
     }
 
     /// Returns the given configs of a group member over this library's defaults.
     pub fn member_config(self, given: &ConfigMap) -> ConfigMap {
-        self.with_defaults(LIBRDKAFKA_CONSUMER, given)
+        match self.row() {
+            Some(row) => with_defaults(row.consumer, given),
+            None if self.is_java() => given.clone(),
+            None => with_defaults(LIBRDKAFKA_CONSUMER, given),
+        }
     }
+}
 
-    fn with_defaults(self, defaults: &[(&str, &str)], given: &ConfigMap) -> ConfigMap {
-        let defaults = defaults
-            .iter()
-            .filter(|_| !self.is_java())
-            .map(|(name, value)| (name.to_string(), value.to_string()));
-        defaults.chain(given.clone()).collect()
-    }
+fn with_defaults(defaults: ConfigList, given: &ConfigMap) -> ConfigMap {
+    let defaults = defaults.iter().map(|(name, value)| (name.to_string(), value.to_string()));
+    defaults.chain(given.clone()).collect()
 }

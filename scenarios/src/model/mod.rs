@@ -16,7 +16,8 @@
 //! | `condition.rs` | conditions that a fault or phase waits for: `isr_size(orders/0) == 2` |
 //! | `fault.rs` | scripted faults: one trigger and one action |
 //! | `action.rs` | fault actions |
-//! | `library.rs` | [`ClientLibrary`]: Java or librdkafka, and the defaults of each |
+//! | `library.rs` | [`ClientLibrary`]: the client libraries, and the defaults of librdkafka |
+//! | `library_rows.rs` | [`LibraryRow`]: the defaults and parameters of the other libraries |
 //! | `data.rs` | data that exists before the run |
 //! | `hardware.rs` | disk and clock faults |
 //! | `tiered.rs` | the object store and its faults |
@@ -42,6 +43,7 @@ mod fault_type;
 mod goal;
 mod hardware;
 mod library;
+mod library_rows;
 mod message;
 mod migration;
 mod mirror;
@@ -81,6 +83,7 @@ pub use goal::{
 };
 pub use hardware::{ClockFault, DiskFault, DiskMode};
 pub use library::{CLASSIC_CONSUMER_CONFIGS, CLASSIC_STREAMS_CONFIGS, ClientLibrary};
+pub use library_rows::{COMMON_CONFIGS, ClientBehaviour, CommitPoint, Heartbeats, LibraryRow, RetryUnit};
 pub use message::{ErrorFault, KafkaError, Message, MessageFilter};
 pub use migration::{DeletedZnode, MIGRATION_POINT_PREFIX, Migrate, MigrationPhase, ZnodeEdit};
 pub use mirror::{ClusterLink, Failover, Mirror, MovedClients, SiteAction, Sites};

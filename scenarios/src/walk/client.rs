@@ -55,7 +55,10 @@ impl Walk<'_> {
         if *client == Some(ClientLibrary::Librdkafka) {
             return self.librdkafka_config(node, Section::Producer);
         }
-        let config = self.config(node, Section::Producer)?;
+        let config = match client.and_then(ClientLibrary::row) {
+            Some(row) => self.row_config(node, row, Section::Producer)?,
+            None => self.config(node, Section::Producer)?,
+        };
         self.producer_rules(&config, node);
         if config.contains_key("transactional.id") {
             self.transform_rules(&config, node);
@@ -98,6 +101,15 @@ impl Walk<'_> {
     ) -> Option<ConfigMap> {
         if *client == Some(ClientLibrary::Librdkafka) {
             return self.librdkafka_config(node, Section::Consumer);
+        }
+        if let Some(library) = *client
+            && let Some(row) = library.row()
+        {
+            let config = self.row_config(node, row, Section::Consumer)?;
+            let mut effective = library.member_config(&config);
+            effective.retain(|name, value| row.covers(false, name, value));
+            self.member_rules(&effective, node, 0);
+            return Some(config);
         }
         let config = self.config(node, Section::Consumer)?;
         self.member_rules(&config, node, classic_members.unwrap_or(0));
@@ -345,7 +357,9 @@ impl Walk<'_> {
         fields: &Fields<'_>,
         config: &Option<ConfigMap>,
         in_background: &Option<bool>,
+        client: &Option<ClientLibrary>,
     ) {
+        self.row_group_keys(fields, client);
         let protocol = config.as_ref().and_then(|config| config.get("group.protocol"));
         for (key, message) in [
             ("pattern", "`pattern` is not supported with the classic protocol"),

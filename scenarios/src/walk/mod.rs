@@ -17,6 +17,7 @@
 //! | `coordination.rs` | nothing: it refuses what KRaft or ZooKeeper mode lacks |
 //! | `release.rs` | Kafka releases; it also reports what they lack |
 //! | `client.rs` | producers, consumers, groups |
+//! | `library.rs` | the configs of the other libraries; it refuses what their rows do not cover |
 //! | `librdkafka.rs` | the configs of librdkafka clients |
 //! | `deployment.rs` | groups of several tables, and rolling updates |
 //! | `stream.rs` | stream applications, record values |
@@ -47,6 +48,7 @@ mod expression;
 mod fault;
 mod goal;
 mod length;
+mod library;
 mod librdkafka;
 mod lint;
 mod message;

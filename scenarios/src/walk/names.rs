@@ -19,6 +19,7 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     unique_clients(walk, scenario);
     unique_groups(walk, scenario);
     super::deployment::check(walk, scenario);
+    super::library::check(walk, scenario);
     super::share::check(walk, scenario);
     unique_transactional_ids(walk, scenario);
     references(walk, scenario);

@@ -10,8 +10,8 @@ use broker::ids::NodeId;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use scenarios::Parsed;
 use scenarios::model::{
-    Bound, ClientLibrary, ConfigMap, CrashMode, FaultAction, Level, Micros, Mode, Operation, Phase, PhaseEnd,
-    PhaseKind, Producer, RollingMode, Scenario, Topic, Trigger, default_controller_count,
+    Bound, ClientLibrary, CommitPoint, ConfigMap, CrashMode, FaultAction, Level, Micros, Mode, Operation,
+    Phase, PhaseEnd, PhaseKind, Producer, RollingMode, Scenario, Topic, Trigger, default_controller_count,
 };
 
 use super::application::{PlannedTransactions, ProducerExit, processing};
@@ -561,8 +561,10 @@ fn members(
         for n in 0..count {
             let is_classic = n < group.classic_members;
             let mut config = group.client.member_config(&group.config);
-            // A poll of librdkafka returns one record.
-            if group.processing_per_record.is_some() && !group.client.is_java() {
+            // A library that commits on a timer delivers one record at a time.
+            if group.processing_per_record.is_some()
+                && group.client.behaviour().commit_point == CommitPoint::Timer
+            {
                 config.entry("max.poll.records".to_owned()).or_insert_with(|| "1".to_owned());
             }
             if is_classic {

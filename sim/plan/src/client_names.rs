@@ -2,6 +2,7 @@
 
 use scenarios::Parsed;
 use scenarios::catalogue::librdkafka::JAVA_NAMES;
+use scenarios::model::ClientLibrary;
 
 use crate::Plan;
 
@@ -30,6 +31,8 @@ pub struct ClientNames {
     is_librdkafka: [bool; 2],
     /// Which Java names the scenario sets. They stay, because they would override librdkafka's.
     is_set: [bool; UNUSUAL.len()],
+    /// Whether some producer has no delivery timeout, because `retries` alone limits its sends.
+    has_only_retries: bool,
 }
 
 impl ClientNames {
@@ -40,11 +43,15 @@ impl ClientNames {
         let writers =
             plan.producers.iter().map(|producer| producer.client).chain(writing.map(|member| member.client));
         let consumers = plan.consumers.iter().filter(|consumer| !consumer.is_verifier).map(|_| true);
-        let readers = plan.members.iter().map(|member| member.client.is_java()).chain(consumers);
-        let has_java = [writers.map(|client| client.is_java()).max(), readers.max()];
+        let readers = plan.members.iter().map(|member| !member.client.is_librdkafka()).chain(consumers);
+        let has_java = [writers.map(|client| !client.is_librdkafka()).max(), readers.max()];
         ClientNames {
             is_librdkafka: has_java.map(|has_java| has_java == Some(false)),
             is_set: UNUSUAL.map(|(java, _)| plan.java_names.iter().any(|name| name == java)),
+            has_only_retries: plan
+                .producers
+                .iter()
+                .any(|producer| producer.client.behaviour().connection_uses_retry),
         }
     }
 
@@ -61,6 +68,11 @@ impl ClientNames {
     /// Returns the name of the config for how long a request waits for its response.
     pub fn response_timeout(self, role: ClientRole) -> &'static str {
         if self.is_librdkafka[role as usize] { "socket.timeout.ms" } else { "request.timeout.ms" }
+    }
+
+    /// Returns what limits the time for which a producer retries a send.
+    pub fn send_limit(self) -> &'static str {
+        if self.has_only_retries { "number of retries" } else { self.name("delivery.timeout.ms") }
     }
 
     /// Returns the name of any other config, given Java's.
@@ -88,8 +100,13 @@ impl ClientNames {
 impl Plan {
     /// Returns whether any client uses librdkafka.
     pub fn uses_librdkafka(&self) -> bool {
-        self.producers.iter().any(|producer| !producer.client.is_java())
-            || self.members.iter().any(|member| !member.client.is_java())
+        self.libraries().any(ClientLibrary::is_librdkafka)
+    }
+
+    /// Returns the library of each producer and group member.
+    pub fn libraries(&self) -> impl Iterator<Item = ClientLibrary> {
+        let of_producers = self.producers.iter().map(|producer| producer.client);
+        of_producers.chain(self.members.iter().map(|member| member.client))
     }
 }
 

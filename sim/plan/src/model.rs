@@ -7,9 +7,9 @@ use broker::config::{BrokerConfig, TopicConfig};
 use broker::defects::{Defect, DefectSet};
 use broker::ids::NodeId;
 use scenarios::model::{
-    Bound, ClientLibrary, ConfigMap, Data, DiskMode, Distribution, Expect, FaultAction, Field, Heal, Keys,
-    Level, MachineProfile, PhaseEnd, PhaseKind, Ppm, Processing, SizeRange, Target, TieredStorage,
-    Timestamps,
+    Bound, ClientLibrary, CommitPoint, ConfigMap, Data, DiskMode, Distribution, Expect, FaultAction, Field,
+    Heal, Keys, Level, MachineProfile, PhaseEnd, PhaseKind, Ppm, Processing, SizeRange, Target,
+    TieredStorage, Timestamps,
 };
 use serde::{Deserialize, Serialize};
 
@@ -338,10 +338,14 @@ impl PlannedMember {
     }
 
     /// Returns whether an automatic commit would cover records that are still being processed, because the
-    /// application keeps polling or librdkafka commits without polls.
+    /// application keeps polling or its library does not wait for the next poll.
     pub fn may_commit_early(&self) -> bool {
+        let is_early = matches!(
+            self.client.behaviour().commit_point,
+            CommitPoint::Timer | CommitPoint::BeforeProcessing
+        );
         self.config.typed().consumer.auto_offset_store
-            && self.processing.as_ref().is_some_and(|work| work.in_background || !self.client.is_java())
+            && self.processing.as_ref().is_some_and(|work| work.in_background || is_early)
     }
 }
 

@@ -188,6 +188,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
     for member in &plan.members {
         let group = groups.entry(member.group.clone()).or_default();
         group.add_member(member.host, &member.topics);
+        group.libraries.extend((!member.client.is_java()).then_some((member.host, member.client)));
         group.is_static |= member.is_static;
         group.max_size = max_group_size(plan, member) as usize;
         group.refusals.extend(possible_refusals(plan, member).into_iter().map(|error| (member.host, error)));
@@ -195,7 +196,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group.has_processing_time = member.processing.is_some() && member.transform.is_none();
         group.poison.extend(member.processing.as_ref().and_then(|work| poison(member.host, work)));
         group.output_topic = member.transform.as_ref().map(|transform| transform.to.clone());
-        group.exits_when_fenced = !member.client.is_java();
+        group.exits_when_fenced = member.client.is_librdkafka();
         if member.processing.as_ref().is_some_and(|work| !work.on_commit_failure.continues()) {
             group.exit_on_failed_commit.push(member.host);
         }

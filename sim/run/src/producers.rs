@@ -4,7 +4,7 @@ use broker::time::Duration;
 use engine::client::ProducerConfig;
 use plan::history::Acks;
 use plan::{HostId, Plan, PlannedMember, PlannedProducer, clock_errors, max_timestamp_age};
-use scenarios::model::Keys;
+use scenarios::model::{ClientLibrary, Keys};
 use state::{NotIdempotent, ProducerSpec, SendLimits};
 
 /// An upper bound, in bytes, on the batch header, the key and the framing around one value.
@@ -27,7 +27,7 @@ fn plain(plan: &Plan, producer: &PlannedProducer) -> ProducerSpec {
         plan,
         (producer.number, producer.host),
         &producer.topic,
-        producer.config.typed(),
+        (producer.client, producer.config.typed()),
         has_keys,
     );
     spec.resends = producer.resends;
@@ -47,8 +47,13 @@ fn plain(plan: &Plan, producer: &PlannedProducer) -> ProducerSpec {
 fn of_member(plan: &Plan, member: &PlannedMember, topic: &str) -> Option<ProducerSpec> {
     let keys = member.transform.as_ref().and_then(|transform| transform.keys.as_ref());
     let has_keys = keys.is_some_and(|keys| *keys != Keys::None);
-    let mut spec =
-        configured(plan, (member.number()?, member.host), topic, &member.config.typed().producer, has_keys);
+    let mut spec = configured(
+        plan,
+        (member.number()?, member.host),
+        topic,
+        (member.client, &member.config.typed().producer),
+        has_keys,
+    );
     spec.transactional_id = member.transactional_id().map(str::to_owned);
     if member.stream.is_some() {
         // Its rows carry the timestamps of its input, however long ago that was written.
@@ -74,7 +79,7 @@ fn configured(
     plan: &Plan,
     (number, host): (u32, HostId),
     topic: &str,
-    config: &ProducerConfig,
+    (library, config): (ClientLibrary, &ProducerConfig),
     has_keys: bool,
 ) -> ProducerSpec {
     let apart = clock_errors(plan).max_skew;
@@ -83,7 +88,7 @@ fn configured(
         host,
         topic: topic.to_owned(),
         acks: config.acks,
-        not_idempotent: not_idempotent(config),
+        not_idempotent: not_idempotent(library, config),
         retries_in_order: config.acks == Acks::All && config.max_in_flight_requests_per_connection == 1,
         resends: false,
         partitions_by_key: has_keys && config.key_hash().is_some(),
@@ -102,8 +107,8 @@ fn configured(
             buffer_memory: config.buffer_memory,
             queue_max_messages: config.queue_max_messages,
             max_record_bytes: RECORD_OVERHEAD,
-            splits_batches: config.is_java(),
-            is_librdkafka: !config.is_java(),
+            splits_batches: library.is_java(),
+            library,
             has_keys,
             timestamps_behind: apart,
             timestamps_ahead: apart,
@@ -123,9 +128,15 @@ fn recovery(config: &ProducerConfig) -> Duration {
 
 /// Returns why a producer is not idempotent. Java's client turns idempotence off silently if another setting
 /// rules it out.
-fn not_idempotent(config: &ProducerConfig) -> Option<NotIdempotent> {
+fn not_idempotent(library: ClientLibrary, config: &ProducerConfig) -> Option<NotIdempotent> {
+    if config.enable_idempotence {
+        return library.behaviour().reuses_sequences.then_some(NotIdempotent::ReusedSequences(library));
+    }
+    if library.row().is_some_and(|row| !row.covers(true, "enable.idempotence", "true")) {
+        return Some(NotIdempotent::Unavailable(library));
+    }
     let is_disabled = config.given.get("enable.idempotence").is_some_and(|value| value == "false");
-    (!config.enable_idempotence).then_some(match config.acks {
+    Some(match config.acks {
         _ if is_disabled => NotIdempotent::Disabled,
         Acks::None | Acks::Leader => NotIdempotent::Acks(config.acks),
         Acks::All if config.retries == 0 => NotIdempotent::NoRetries,

@@ -32,6 +32,13 @@ pub fn promises(args: &PromisesArgs, screen: &Screen) -> Result<Exit, Failure> {
     let (origin, seed) = args.selection.choice()?.load()?;
     screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
     let plan = select::plan(&origin, seed)?;
+    if let Some(name) = crate::promises::uncovered_library(&plan) {
+        let message = format!(
+            "guarantees are derived only for the clients \"java\" and \"librdkafka\", not for \"{name}\": \
+             try the faults with `kafkasim certify`, or run the real library with `kafkasim test`"
+        );
+        return Err(Failure::new(Exit::ScenarioInvalid, message));
+    }
     let guarantees = crate::promises::promises(&plan);
     let releases = VecSet::from_iter(plan.clusters().flat_map(|cluster| cluster.releases()));
     let known_bugs = Vec::from_iter(releases.into_iter().flat_map(crate::promises::known_bugs));

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use broker::release::{Behaviour, Release};
 use scenarios::catalogue::Effect;
+use scenarios::model::{ClientBehaviour, ClientLibrary, CommitPoint, Heartbeats, RetryUnit};
 
 use super::command::{self, GROUPS};
 use super::{Exit, differences, list};
@@ -22,6 +23,7 @@ fn the_reference_pages_are_current() {
         ("differences", differences()),
         ("releases", releases()),
         ("client-errors", client_errors()),
+        ("client-libraries", client_libraries(&dir)),
         ("sql-functions", sql_functions()),
     ] {
         let path = dir.join(format!("{name}.md"));
@@ -33,6 +35,109 @@ fn the_reference_pages_are_current() {
         let is_current = std::fs::read_to_string(&path).is_ok_and(|text| text == page);
         assert!(is_current, "docs/reference/{name}.md is missing or out of date; run `{UPDATE}`");
     }
+}
+
+const LIBRARIES: &str = "\
+# Client libraries
+
+`client` on a `[[producer]]` or a `[[group]]` selects a library. Java and librdkafka have [models of their own](client-errors.md). The other five are
+the Java model with other defaults and the parameters below. Their configs have Java's names, and `max.poll.interval.ms` is their rebalance timeout.
+
+A file is refused if it needs more of such a library: a config that is not listed below, transactions, `group.protocol=consumer`, an `error` fault,
+the group keys `static`, `in_background`, `failures`, `poison` and `on_commit_failure`, added partitions for a kafka-go group, or the deletion of a
+topic of franz-go or kafka-python. Streams and share groups have no `client`, and `promises` does not cover these libraries. `kafkasim test` runs the real library instead.
+
+## Limits
+
+- Trust the kind of outcome, not the count. Metadata refreshes, reconnects and the search for a coordinator take as long as in Java.
+- The application does not wait for one send before the next. It polls, processes the records in order, and polls again.
+- A member takes part in a rebalance only when it polls. A poll returns up to `max.poll.records`, not a whole fetch.
+- Every library retries a fetch without a limit, as the real ones do in a loop that ignores errors. So that is not a parameter.
+- The real kafka-go discards a record whose commit fails, and so skips it if only the response was lost. The simulated one delivers it. It also returns no
+  transaction markers as records.
+- The real KafkaJS sends heartbeats during a slow record while some broker has no records for it. The simulated one never does.
+- The simulated franz-go commits its last poll when it closes. The real one does not, so those records are repeated.
+- Records without a key go to random partitions, also where the library takes the partitions in turn.
+- sarama's circuit breaker and the queue limits of the libraries are not simulated.
+
+## Parameters
+
+";
+
+/// The heading of the part of the page that `sim/interop/run libraries --update` writes.
+const MEASURED_OUTCOMES: &str = "## Measured outcomes\n";
+
+/// Returns the name and the value of each parameter of a library.
+fn parameters(behaviour: ClientBehaviour) -> [(&'static str, &'static str); 10] {
+    let flag = |is_set: bool| if is_set { "yes" } else { "no" };
+    let retry_unit = match behaviour.retry_unit {
+        RetryUnit::Partition => "the partition's queue",
+        RetryUnit::Send => "each send",
+    };
+    let commit_point = match behaviour.commit_point {
+        CommitPoint::NextPoll => "in a later poll",
+        CommitPoint::Timer => "on a timer",
+        CommitPoint::AfterProcessing => "after processing",
+        CommitPoint::BeforeProcessing => "before processing",
+    };
+    let heartbeats = match behaviour.heartbeats {
+        Heartbeats::UntilPollInterval => "until `max.poll.interval.ms`",
+        Heartbeats::Always => "always",
+        Heartbeats::BetweenRecords => "between records",
+    };
+    [
+        ("a failed connection uses a retry", flag(behaviour.connection_uses_retry)),
+        ("unit of retry", retry_unit),
+        ("the next send reuses the sequence of a failed request", flag(behaviour.reuses_sequences)),
+        ("`acks=0` writes once to a closed connection", flag(behaviour.writes_to_closed_connection)),
+        ("automatic commits", commit_point),
+        ("validates its position by leader epoch", flag(behaviour.validates_position)),
+        ("waits at a position beyond the log end", flag(behaviour.waits_beyond_log_end)),
+        ("rebalances when a partition count changes", flag(behaviour.watches_partitions)),
+        ("`read_committed` drops aborted records", flag(behaviour.drops_aborted)),
+        ("heartbeats during processing", heartbeats),
+    ]
+}
+
+fn client_libraries(dir: &Path) -> String {
+    let rows = ClientLibrary::WITH_ROW.map(|library| library.row().unwrap());
+    let mut page = LIBRARIES.to_owned();
+    page += &format!(
+        "| | java | {} |\n|---|---|{}\n",
+        rows.map(|row| row.name).join(" | "),
+        "---|".repeat(rows.len())
+    );
+    for (index, (name, java)) in parameters(ClientBehaviour::JAVA).into_iter().enumerate() {
+        let values = rows.map(|row| parameters(row.behaviour)[index].1);
+        page += &format!("| {name} | {java} | {} |\n", values.join(" | "));
+    }
+    let list =
+        |entries: Vec<String>| Vec::from_iter(entries.iter().map(|entry| format!("`{entry}`"))).join(", ");
+    let mut cells = Vec::new();
+    for row in rows {
+        for (client, defaults, configs) in [
+            ("producer", row.producer, row.producer_configs),
+            ("idempotent producer", row.idempotent_producer, &[][..]),
+            ("consumer", row.consumer, row.consumer_configs),
+        ] {
+            if !defaults.is_empty() {
+                let defaults = defaults.iter().map(|(name, value)| format!("{name}={value}")).collect();
+                let configs = configs.iter().map(ToString::to_string).collect();
+                cells.push([
+                    format!("{} {}", row.name, row.version),
+                    client.to_owned(),
+                    list(defaults),
+                    list(configs),
+                ]);
+            }
+        }
+    }
+    let common = list(scenarios::model::COMMON_CONFIGS.iter().map(ToString::to_string).collect());
+    page += &format!("\n## Configs\n\nEvery library accepts {common}.\n\n");
+    page += &table(["library", "client", "defaults that differ from Java's", "further configs"], cells);
+    let published = std::fs::read_to_string(dir.join("client-libraries.md")).unwrap_or_default();
+    let measured = published.split_once(MEASURED_OUTCOMES).map_or("", |(_, table)| table);
+    format!("{page}\n{MEASURED_OUTCOMES}{measured}")
 }
 
 const SQL_NOTATION: &str = "\

@@ -59,7 +59,11 @@ use settings::{Group, Log, Quorum, Writer};
 use storage::Storage;
 
 /// Returns all guarantees of a plan, both kept and broken: flows, then the topics, groups and quorum of each cluster.
+/// Returns none if the plan has an [uncovered library](uncovered_library).
 pub fn promises(plan: &Plan) -> Vec<Guarantee> {
+    if uncovered_library(plan).is_some() {
+        return Vec::new();
+    }
     // The clients that a failback starts have the settings of their originals.
     let mut first = plan.clone();
     first.producers.retain(|producer| !plan.moved_clients.contains(&producer.host));
@@ -73,6 +77,11 @@ pub fn promises(plan: &Plan) -> Vec<Guarantee> {
         }
     }
     all
+}
+
+/// Returns the name of a client library of the plan for which the rules do not hold. They know Java and librdkafka.
+pub fn uncovered_library(plan: &Plan) -> Option<&'static str> {
+    plan.clusters().flat_map(Plan::libraries).find_map(|library| Some(library.row()?.name))
 }
 
 /// Describes the change that turns a feature on in a cluster of this release.

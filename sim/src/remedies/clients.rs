@@ -3,7 +3,7 @@
 use scenarios::catalogue::Section;
 use scenarios::catalogue::librdkafka::{self, JAVA_NAMES, OWN_CONSUMER_CONFIGS, OWN_PRODUCER_CONFIGS};
 use scenarios::draft::Draft;
-use scenarios::model::ConfigMap;
+use scenarios::model::{ClientLibrary, ConfigMap};
 
 use super::cluster::ClusterTables;
 use crate::language::LANGUAGE;
@@ -19,7 +19,7 @@ pub(super) struct ClientTable<'a> {
     pub reads: Vec<String>,
     pub writes: Vec<String>,
     section: Section,
-    is_java: bool,
+    library: ClientLibrary,
     /// The configs under Java's names, with the defaults of another library.
     config: ConfigMap,
 }
@@ -39,8 +39,17 @@ pub(super) fn tables<'a>(clusters: &[ClusterTables<'a>]) -> Vec<ClientTable<'a>>
         ] {
             for (index, name) in cluster.indexes(list).zip(names) {
                 let (path, (group, reads, writes, config)) = (format!("{list}.{index}"), Default::default());
-                let table =
-                    ClientTable { list, path, name, group, reads, writes, section, is_java: true, config };
+                let table = ClientTable {
+                    list,
+                    path,
+                    name,
+                    group,
+                    reads,
+                    writes,
+                    section,
+                    library: ClientLibrary::Java,
+                    config,
+                };
                 all.extend(table.with_first_client(cluster.plan));
             }
         }
@@ -53,13 +62,13 @@ impl<'a> ClientTable<'a> {
         let host = *plan.clients_of_table(self.name).first()?;
         self.group = plan.group_of(host).map(String::as_str);
         if let Some(producer) = plan.producers.iter().find(|producer| producer.host == host) {
-            (self.writes, self.is_java, self.config) =
-                (vec![producer.topic.clone()], producer.client.is_java(), ConfigMap::clone(&producer.config));
+            (self.writes, self.library, self.config) =
+                (vec![producer.topic.clone()], producer.client, ConfigMap::clone(&producer.config));
         } else if let Some(consumer) = plan.consumers.iter().find(|consumer| consumer.host == host) {
             (self.reads, self.config) = (vec![consumer.topic.clone()], ConfigMap::clone(&consumer.config));
         } else if let Some(member) = plan.members.iter().find(|member| member.host == host) {
             (self.reads, self.writes) = (member.topics.clone(), member.writes().cloned().collect());
-            (self.is_java, self.config) = (member.client.is_java(), ConfigMap::clone(&member.config));
+            (self.library, self.config) = (member.client, ConfigMap::clone(&member.config));
         } else {
             let (id, member) = plan.share_members().find(|(_, member)| member.host == host)?;
             (self.group, self.reads, self.config) =
@@ -69,10 +78,19 @@ impl<'a> ClientTable<'a> {
         Some(self)
     }
 
+    /// Returns whether the library of these clients lets a scenario give this value to a config.
+    pub fn accepts(&self, name: &str, value: &str) -> bool {
+        self.library.row().is_none_or(|row| row.covers(self.section == Section::Producer, name, value))
+    }
+
     /// Returns the key under which this table sets a config, and its current value; `None` if its clients have no such config.
     pub fn config(&self, java: &'static str, draft: &Draft) -> Option<(&'static str, &str)> {
         // librdkafka's `request.timeout.ms` is only sent to the leader.
-        let name = if java == "request.timeout.ms" && !self.is_java { "socket.timeout.ms" } else { java };
+        let name = if java == "request.timeout.ms" && self.library.is_librdkafka() {
+            "socket.timeout.ms"
+        } else {
+            java
+        };
         let default = LANGUAGE.configs.default(self.section, name)?;
         let current = self.config.get(name).map_or(default, String::as_str);
         let is_classic = self.config.get("group.protocol").is_none_or(|protocol| protocol == "classic");
@@ -85,11 +103,11 @@ impl<'a> ClientTable<'a> {
                 self.list != "producer" || self.config.contains_key("transactional.id")
             }
             _ => {
-                !self.is_java
+                self.library.is_librdkafka()
                     || !OWN_PRODUCER_CONFIGS.contains(&name) && !OWN_CONSUMER_CONFIGS.contains(&name)
             }
         };
-        if !applies || self.is_java {
+        if !applies || !self.library.is_librdkafka() {
             return applies.then_some((name, current));
         }
         let aliases = JAVA_NAMES.iter().filter(|(_, other)| *other == name).map(|(alias, _)| *alias);

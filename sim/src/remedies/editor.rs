@@ -258,7 +258,7 @@ impl<'a> Editor<'a> {
         let before = self.change.clone();
         for table in tables {
             let Some((key, current)) = table.config(name, self.file.draft) else { continue };
-            let mut new = value.instead_of(current);
+            let mut new = value.instead_of(current).filter(|new| table.accepts(key, new));
             if let ("queue.buffering.max.kbytes", Value::AtLeast(bytes)) = (key, value) {
                 new = new.map(|_| bytes.div_ceil(1024).to_string());
             }

@@ -11,6 +11,7 @@ use checks::causes::blocked::fencing::{FencedBy, Fencing};
 use checks::causes::blocked::permanent::HostLoss;
 use checks::causes::client_setting::ClientSetting;
 use checks::causes::client_setting::aborts::AbortReason;
+use checks::causes::client_setting::library::{LibraryCause, Omission};
 use checks::causes::committed_suffix_lost::{CrashPattern, LossReason};
 use checks::causes::metadata_lost::ReplacedDisks;
 use checks::causes::mirror::{FlowWait, MirrorCause, TaskLimit};
@@ -21,8 +22,8 @@ use checks::causes::topic_replaced::{Carryover, ReplacedTopic};
 use plan::history::STAYS_PAUSED;
 use plan::{ClientNames, ClientRole, Fix};
 use reports::model::{DelayKind, EffectKind, WaitReason};
-use state::PermanentOutage;
 use state::cluster::MigrationBreakdown;
+use state::{NotIdempotent, PermanentOutage};
 use streams::reference::DifferenceCause;
 
 const CHANGE_LATER: &str = "postponing the config change until the ISR has recovered";
@@ -46,6 +47,17 @@ pub(super) fn of_cause(cause: &Cause, names: ClientNames) -> Option<String> {
             &format!("persistent volumes for the {}s", quorum.host_name())
         }
         Cause::MigrationBrokeDown(breakdown) => of_breakdown(breakdown),
+        Cause::Library(LibraryCause(_, omission)) => match omission {
+            Omission::RetriesEachSend | Omission::SharedSequence { .. } => {
+                "waiting for each send before the next"
+            }
+            Omission::CommitsBeforeProcessing => "committing each record after it is processed",
+            Omission::NoPositionValidation => "a library that validates positions (KIP-320)",
+            Omission::DeliversAborted => "a library that implements read_committed",
+        },
+        Cause::SendFailed(SendFailure { limit: Limit::SequenceGap(_), .. }) => {
+            "a new producer after that error"
+        }
         Cause::Mirror(cause) => of_mirror(cause)?,
         Cause::NoEligibleLeader(_) => CHANGE_LATER,
         Cause::QuerySemantics(rule) => of_query(rule)?,
@@ -127,8 +139,12 @@ fn of_client_setting(setting: &ClientSetting, names: ClientNames) -> Option<Stri
     let text = match setting {
         ClientSetting::Resend => &format!(
             "leaving retries to an idempotent producer, with a {} that outlasts the outage",
-            names.name("delivery.timeout.ms")
+            names.send_limit()
         ),
+        ClientSetting::NotIdempotent {
+            reason: NotIdempotent::Unavailable(_) | NotIdempotent::ReusedSequences(_),
+            ..
+        } => "a library whose retries are idempotent, or consumers that drop duplicates",
         ClientSetting::Rewound => "auto.offset.reset=none, which leaves the decision to the application",
         ClientSetting::PositionMoved => {
             "auto.offset.reset=earliest, unless the application skips them on purpose"

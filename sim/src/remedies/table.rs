@@ -10,6 +10,7 @@ use checks::anomaly::QueryRule;
 use checks::causes::blocked::BlockReason;
 use checks::causes::blocked::fencing::FencedBy;
 use checks::causes::client_setting::aborts::AbortReason;
+use checks::causes::client_setting::library::{LibraryCause, Omission};
 use checks::causes::client_setting::{ClientSetting, ResetOccasion};
 use checks::causes::committed_suffix_lost::{CrashPattern, LossReason};
 use checks::causes::mirror::{MirrorCause, TaskLimit};
@@ -25,7 +26,8 @@ use diagnosis::Overload;
 use reports::model::{
     DelayKind, EffectKind, EffectSubject, EffectUnit, NoticeKind, ProcessExit, Report, RunEffect, WaitReason,
 };
-use scenarios::model::FaultAction;
+use scenarios::model::{FaultAction, Heartbeats};
+use state::NotIdempotent;
 use streams::reference::DifferenceCause;
 
 use super::editor::Setting::{self, *};
@@ -266,6 +268,12 @@ impl<'a> Table<'a> {
             Cause::MetadataLost(_) => any([Quorum(3)]),
             Cause::SendFailed(failure) => self.of_failed_send(&failure.limit),
             Cause::ClientSetting(setting) => self.of_client_setting(setting),
+            Cause::Library(LibraryCause(_, Omission::CommitsBeforeProcessing)) => {
+                any([Clients("enable.auto.commit", OFF)])
+            }
+            Cause::Library(LibraryCause(_, Omission::SharedSequence { .. })) => {
+                any([Writers("enable.idempotence", OFF)])
+            }
             Cause::Blocked(reason) => self.of_block(reason),
             Cause::Mirror(cause) => self.of_mirror(cause),
             Cause::OffsetsReset(_) if !super::is_requested(cause) => any([EARLIEST]),
@@ -385,12 +393,30 @@ impl<'a> Table<'a> {
             }
             Limit::SegmentSize => any([Topic("segment.bytes", AtLeast(size))]),
             Limit::Timestamp => any([APPEND_TIME]),
-            Limit::MissingKey | Limit::DeletedPartition | Limit::Injected => Vec::new(),
+            Limit::MissingKey | Limit::DeletedPartition | Limit::SequenceGap(_) | Limit::Injected => {
+                Vec::new()
+            }
         }
     }
 
     fn of_client_setting(&self, setting: &'a ClientSetting) -> Options<'a> {
         match setting {
+            ClientSetting::NotIdempotent {
+                reason: NotIdempotent::Unavailable(_) | NotIdempotent::ReusedSequences(_),
+                ..
+            } => Vec::new(),
+            // Idempotence with reused sequence numbers loses records.
+            ClientSetting::NotIdempotent { .. }
+                if self
+                    .run
+                    .plan
+                    .producers
+                    .iter()
+                    .all(|producer| producer.client.behaviour().reuses_sequences)
+                    && !self.run.plan.producers.is_empty() =>
+            {
+                Vec::new()
+            }
             ClientSetting::NotIdempotent { .. } => missing([
                 Writers("enable.idempotence", ON),
                 Writers("acks", Is("all")),
@@ -594,11 +620,18 @@ impl<'a> Table<'a> {
     }
 
     fn longer_polls(&self) -> Options<'a> {
+        let silent = self
+            .members()
+            .filter(|member| member.client.behaviour().heartbeats == Heartbeats::BetweenRecords);
+        let record_ms = silent.map(|member| member.processing_us(1) / 500).max();
+        let session =
+            record_ms.map(|ms| self.session(AtLeast(ms.next_multiple_of(1_000)))).unwrap_or_default();
         let ms = self.members().map(|member| member.max_uninterrupted_us() / 500).max().unwrap_or(0);
-        any([
+        let polls = any([
             Affected("max.poll.records", AtMost(10)),
             Affected("max.poll.interval.ms", AtLeast(ms.next_multiple_of(1_000))),
-        ])
+        ]);
+        [session, polls].concat()
     }
 
     /// Returns smaller polls, and the longest lock that brokers accept by default.

@@ -14,7 +14,7 @@ use plan::trace::TraceEvent;
 use plan::{
     HostId, HostKind, KeyHash, MetadataQuorum, Misconfiguration, Plan, PlannedShareGroup, PlannedTransactions,
 };
-use scenarios::model::{ConfigMap, OnFailure, Operation};
+use scenarios::model::{ClientBehaviour, ClientLibrary, ConfigMap, OnFailure, Operation};
 
 /// The settings and record properties that can make a send fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -45,9 +45,9 @@ pub struct SendLimits {
     pub max_record_bytes: u64,
     /// Whether a batch that gets `MESSAGE_TOO_LARGE` is split and sent again, as in Java (KIP-126).
     pub splits_batches: bool,
-    /// Whether some retries do not count towards `retries`, and records of a deleted topic fail, as in
-    /// librdkafka.
-    pub is_librdkafka: bool,
+    /// The producer's library. In librdkafka some retries do not count towards `retries`, and records of a deleted
+    /// topic fail.
+    pub library: ClientLibrary,
     /// Whether every record has a key.
     pub has_keys: bool,
     /// How far a timestamp can be behind a broker's clock when the record is sent.
@@ -59,7 +59,17 @@ pub struct SendLimits {
 impl SendLimits {
     /// Returns whether a retry after this error counts towards `retries`.
     pub fn counts_retry(&self, error: ClientError) -> bool {
-        !self.is_librdkafka || UNCOUNTED_ERRORS.iter().all(|code| error != *code)
+        !self.library.is_librdkafka() || UNCOUNTED_ERRORS.iter().all(|code| error != *code)
+    }
+
+    /// Returns whether this is the error of an attempt that found no leader, or could not connect to it.
+    pub fn is_failed_connection(&self, error: ClientError) -> bool {
+        self.library.behaviour().connection_uses_retry && error == ErrorCode::LeaderNotAvailable
+    }
+
+    /// Returns whether a leader may have appended the batch of an attempt that failed with this error.
+    pub fn may_have_appended(&self, error: ClientError) -> bool {
+        !self.is_failed_connection(error) && error != ErrorCode::NotEnoughReplicas
     }
 }
 
@@ -85,6 +95,10 @@ pub enum NotIdempotent {
     NoRetries,
     /// `max.in.flight.requests.per.connection` is above 5.
     InFlight(u32),
+    /// The library has no idempotent producer.
+    Unavailable(ClientLibrary),
+    /// The library gives each attempt the next unacknowledged sequence number, so a leader cannot recognise a retry.
+    ReusedSequences(ClientLibrary),
 }
 
 /// The settings of a producer that determine its guarantees.
@@ -123,6 +137,11 @@ impl ProducerSpec {
     /// Returns whether the application replays the transactions that it has not stored in a checkpoint.
     pub fn has_checkpoints(&self) -> bool {
         self.transactions.is_some_and(|own| own.commit_delay_us.is_some())
+    }
+
+    /// Returns whether the sequence number of a failed request goes to the producer's next request.
+    pub fn reuses_sequences(&self) -> bool {
+        matches!(self.not_idempotent, Some(NotIdempotent::ReusedSequences(_)))
     }
 
     /// Returns the effective `enable.idempotence`.
@@ -175,6 +194,8 @@ pub struct PoisonSpec {
 pub struct GroupSpec {
     /// The hosts of its members, in ascending order.
     pub members: Vec<HostId>,
+    /// The library of each member that does not use Java's.
+    pub libraries: VecMap<HostId, ClientLibrary>,
     /// The members whose processing can exceed `max.poll.interval.ms`.
     pub slow_polls: Vec<plan::SlowPoll>,
     /// The topics that at least one member subscribes to.
@@ -262,6 +283,16 @@ impl GroupSpec {
     /// Returns whether automatic commits can cover records that are still being processed.
     pub fn commits_early(&self) -> bool {
         self.has_processing_time && self.may_commit_early && self.auto_commits
+    }
+
+    /// Returns the library of a member.
+    pub fn library(&self, member: HostId) -> ClientLibrary {
+        self.libraries.get(&member).copied().unwrap_or_default()
+    }
+
+    /// Returns the behaviour of a member's library.
+    pub fn behaviour(&self, member: HostId) -> ClientBehaviour {
+        self.library(member).behaviour()
     }
 
     /// Adds a member that subscribes to these topics.

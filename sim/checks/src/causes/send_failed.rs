@@ -10,6 +10,7 @@ use plan::history::{Acks, HistoryEvent, Value, ValueRange, full_queue};
 use plan::trace::EventData;
 use plan::{ClientNames, HostId};
 use reports::model::CauseKind;
+use scenarios::model::ClientLibrary;
 use state::{Model, ProducerSpec, SendLimits};
 
 use crate::anomaly::{AnomalyKind, Subject};
@@ -121,7 +122,13 @@ fn refusal(
     if !error.is_retriable() && model.client(host).was_injected_into(code, last) {
         return Some(Limit::Injected);
     }
-    if code == ErrorCode::UnknownTopicOrPartition && limits.is_librdkafka {
+    if code == ErrorCode::OutOfOrderSequenceNumber && limits.library.behaviour().reuses_sequences {
+        let acked = model.client(host).acked.get(partition)?;
+        let log = model.log(acked.log?);
+        return (log.is_deleted || log.is_forked_at(acked.offset))
+            .then_some(Limit::SequenceGap(limits.library));
+    }
+    if code == ErrorCode::UnknownTopicOrPartition && limits.library.is_librdkafka() {
         return model.deleted_logs(partition).next().map(|_| Limit::DeletedPartition);
     }
     topic_limit(code, limits, &leader_configs(partition, observed))
@@ -202,8 +209,9 @@ fn exhausted_limit(
     if oldest >= own.delivery_timeout {
         return Some(Limit::DeliveryTimeout { ms: own.delivery_timeout.as_millis(), delay });
     }
+    let spent_by = own.is_failed_connection(error).then_some(own.library);
     (step.retries >= own.retries && (error.is_retriable() || is_sequence_error(error)))
-        .then_some(Limit::Retries { retries: own.retries, delay })
+        .then_some(Limit::Retries { retries: own.retries, delay, spent_by })
 }
 
 /// Returns whether the leader has rejected a batch's sequence number. Only some producers retry that (KIP-360).
@@ -313,6 +321,8 @@ pub enum Limit {
     Retries {
         retries: u32,
         delay: Option<Delay>,
+        /// The library, if its last attempt was a failed connection.
+        spent_by: Option<ClientLibrary>,
     },
     /// A limit of librdkafka's queue, by its config name.
     Queue {
@@ -330,6 +340,8 @@ pub enum Limit {
     MissingKey,
     /// librdkafka fails the records of a partition that brokers no longer know.
     DeletedPartition,
+    /// The leader has lost the last acknowledged batch, and this library never resets its sequence numbers.
+    SequenceGap(ClientLibrary),
     /// No limit: an `error` fault rejected the batch.
     Injected,
 }
@@ -349,6 +361,7 @@ impl Limit {
             | Limit::Timestamp
             | Limit::MissingKey
             | Limit::DeletedPartition
+            | Limit::SequenceGap(_)
             | Limit::Injected => return None,
         })
     }
@@ -380,7 +393,8 @@ impl Behaviour for SendFailure {
                 `max.block.ms`, `retries`, a size or timestamp limit, or a missing key in a \
                 compacted topic. Not if the partition was available and committed nothing for longer \
                 than the producer needs to recover. Also when librdkafka fails records of a partition that \
-                was deleted with `UNKNOWN_TOPIC_OR_PARTITION`.",
+                was deleted with `UNKNOWN_TOPIC_OR_PARTITION`, or a library that never resets its sequence numbers \
+                gets `OUT_OF_ORDER_SEQUENCE_NUMBER` after its last acknowledged batch was discarded.",
         scope: "The failed send, and the application if it exits with the send's error.",
         closes: "Same event. Exit: when the application restarts.",
         explains: "The failed send; the exit and the input that stays unread",
@@ -401,7 +415,7 @@ impl Behaviour for SendFailure {
         let setting = match limit {
             Limit::MessageSize { is_per_batch: false } => "max.message.bytes".to_owned(),
             Limit::MessageSize { is_per_batch: true } => {
-                "max.message.bytes; librdkafka fails the whole batch, small records included".to_owned()
+                "max.message.bytes; the client fails the whole batch, small records included".to_owned()
             }
             Limit::SegmentSize => "segment.bytes".to_owned(),
             Limit::Timestamp => "message.timestamp.after.max.ms or .before.max.ms".to_owned(),
@@ -412,6 +426,12 @@ impl Behaviour for SendFailure {
                 return format!(
                     "the partition was deleted, so librdkafka failed its queued records with {error}"
                 );
+            }
+            Limit::SequenceGap(library) => {
+                format!("{} keeps its sequence numbers after a loss", library.name())
+            }
+            Limit::Retries { retries, spent_by: Some(library), .. } => {
+                format!("retries={retries}; {} spends one on each failed connection", library.name())
             }
             Limit::Injected => "injected by a fault".to_owned(),
             Limit::Queue { name, value, .. } => format!("{name}={value}, which all partitions share"),

@@ -130,7 +130,8 @@ impl NoticeMeter {
 fn blocked_commit(host: HostId, time: Duration, model: &Model) -> Option<Notice> {
     let limits =
         &model.config().producers.iter().find(|one| one.host == host && one.transactions.is_some())?.limits;
-    let has_waited = !limits.is_librdkafka && time > limits.max_block.saturating_add(Duration::from_secs(1));
+    let has_waited =
+        limits.library.is_java() && time > limits.max_block.saturating_add(Duration::from_secs(1));
     has_waited.then(|| Notice {
         kind: NoticeKind::BlockedCommit,
         duration_us: None,

@@ -3,8 +3,10 @@
 use broker::time::Duration;
 use checks::causes::blocked::quotas::{CONSUMER_RATE, describe_quota};
 use plan::HostId;
+use plan::SlowPoll;
 use plan::history::STAYS_PAUSED;
 use reports::model::WaitReason;
+use scenarios::model::Heartbeats;
 use state::{GroupSpec, Model};
 
 use super::condition::Condition;
@@ -147,7 +149,8 @@ pub(super) fn session(spec: &GroupSpec) -> String {
 
 /// Describes the poll interval of a member whose poll can exceed it, if processing has lasted that long.
 fn describe_eviction(spec: &GroupSpec, time: Duration) -> Option<String> {
-    let slow = spec.slow_polls.iter().find(|slow| {
+    let leaves = |slow: &&SlowPoll| spec.behaviour(slow.host).heartbeats == Heartbeats::UntilPollInterval;
+    let slow = spec.slow_polls.iter().filter(leaves).find(|slow| {
         (slow.limit - slow.limit / 10..=slow.limit * 2).contains(&time) || !slow.repeats && time >= slow.limit
     })?;
     let session = slow.awaits_session.then(|| format!(", and in librdkafka then for {}", session(spec)));

@@ -217,6 +217,11 @@ impl<T> Cluster<T> {
         self.metadata.add_topic(topic);
     }
 
+    /// Keeps the backoff between Metadata requests at its initial value.
+    pub fn use_constant_metadata_backoff(&mut self) {
+        self.metadata.use_constant_backoff();
+    }
+
     /// Marks the cached metadata as stale.
     pub fn request_update(&mut self) {
         self.metadata.request_update();
@@ -297,7 +302,12 @@ impl<T> Cluster<T> {
         self.network.is_unavailable(node, now)
     }
 
-    /// Sends a request that gets no response (acks=0) to a node that is ready.
+    /// Returns whether there is an open connection to this node.
+    pub fn is_up(&self, node: NodeId) -> bool {
+        self.network.is_up(node)
+    }
+
+    /// Sends a request that gets no response (acks=0). It is lost unless the node is connected.
     pub fn send_without_response(&mut self, node: NodeId, request: impl Into<Request>, out: &mut Outputs) {
         self.network.send_without_response(node, &request.into(), out);
     }

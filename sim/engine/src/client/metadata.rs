@@ -155,6 +155,11 @@ impl Metadata {
         self.defects = defects.clone();
     }
 
+    /// Keeps the backoff between refreshes at its initial value.
+    pub fn use_constant_backoff(&mut self) {
+        self.backoff.max = self.backoff.initial;
+    }
+
     /// Includes this topic in all future Metadata requests.
     pub fn add_topic(&mut self, topic: &Arc<str>) {
         if !self.wanted.contains(topic) {

@@ -245,6 +245,7 @@ impl Application {
     fn finish_work(&mut self, consumer: &mut GroupConsumer, now: Instant, out: &mut Outputs) {
         while let Some((_, partition, offset)) = self.record_ends.pop_front_if(|(at, ..)| *at <= now) {
             out.history.push(HistoryEvent::RecordProcessed { partition, offset });
+            consumer.on_record_processed(now, out);
         }
         let mut done = Vec::new();
         while let Some(Work { records, mut fails_at, poison, is_overtaken, .. }) =

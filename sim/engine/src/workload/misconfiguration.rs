@@ -3,6 +3,7 @@
 use broker::config::BrokerConfig;
 use broker::time::Duration;
 use plan::{Fix, Misconfiguration, Plan, PlannedMember, SlowPoll, usual_range};
+use scenarios::model::Heartbeats;
 
 use super::timeouts::consumer_misconfiguration;
 use crate::client::{ConsumerConfig, OffsetReset};
@@ -68,6 +69,14 @@ fn unusable_timeout(member: &PlannedMember, broker: &BrokerConfig) -> Option<Mis
     // An application that processes in the background keeps polling.
     let processing = member.processing.as_ref().filter(|processing| !processing.in_background)?;
     let (least, _) = usual_range(&processing.time);
+    match member.client.behaviour().heartbeats {
+        Heartbeats::UntilPollInterval => {}
+        Heartbeats::Always => return None,
+        Heartbeats::BetweenRecords => {
+            let is_too_long = Duration::from_micros(least) > config.session_timeout;
+            return slow_record(member).filter(|_| is_too_long).map(|slow| slow.setting);
+        }
+    }
     let limit = config.max_poll_interval.as_millis();
     let is_too_long = Duration::from_micros(least) > config.max_poll_interval;
     is_too_long.then(|| {
@@ -79,8 +88,36 @@ fn unusable_timeout(member: &PlannedMember, broker: &BrokerConfig) -> Option<Mis
     })
 }
 
-/// Detects processing that exceeds `max.poll.interval.ms` for some polls, such as full ones.
+/// Detects a record whose processing can outlast the session of a member that sends no heartbeat meanwhile.
+fn slow_record(member: &PlannedMember) -> Option<SlowPoll> {
+    let (config, most) = (&member.config.typed().consumer, member.processing_us(1));
+    // The last heartbeat can be one interval old when the record begins.
+    let limit = config.session_timeout.saturating_sub(config.heartbeat_interval);
+    if member.client.behaviour().heartbeats != Heartbeats::BetweenRecords
+        || Duration::from_micros(most) < limit
+    {
+        return None;
+    }
+    let reason = format!(
+        "{} sends no heartbeat while it processes a record, which outlasted session.timeout.ms={}",
+        member.client.name(),
+        config.session_timeout.as_millis()
+    );
+    let setting = Misconfiguration::of_client(reason, "session.timeout.ms", 2 * most.div_ceil(1_000));
+    Some(SlowPoll {
+        host: member.host,
+        limit,
+        awaits_session: false,
+        repeats: always_exceeds(member, limit),
+        setting,
+    })
+}
+
+/// Detects processing that exceeds `max.poll.interval.ms` for some polls, such as full ones, or else the session.
 pub fn slow_poll(member: &PlannedMember) -> Option<SlowPoll> {
+    if let Some(slow) = slow_record(member) {
+        return Some(slow);
+    }
     let work = member.work().filter(|work| !work.in_background)?;
     let (limit, most) = (member.config.typed().consumer.max_poll_interval, member.max_processing_us());
     let left = (limit.as_micros() as u64).saturating_sub(usual_range(&work.time).1);
@@ -97,7 +134,8 @@ pub fn slow_poll(member: &PlannedMember) -> Option<SlowPoll> {
         ),
     };
     let repeats = always_exceeds(member, limit);
-    let awaits_session = !member.client.is_java() && member.config.typed().consumer.is_assigned_by_broker();
+    let awaits_session =
+        member.client.is_librdkafka() && member.config.typed().consumer.is_assigned_by_broker();
     (Duration::from_micros(most) >= limit).then_some(SlowPoll {
         host: member.host,
         limit,

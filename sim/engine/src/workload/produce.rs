@@ -113,8 +113,8 @@ impl Program for ProduceLoad {
         })?;
         let mut producer =
             Producer::new(self.config.clone(), &self.name, &self.bootstrap, boot.seed, boot.now);
-        producer.library = self.library;
-        if !self.library.is_java() {
+        producer.set_library(self.library);
+        if self.library.is_librdkafka() {
             producer.use_queue_limits();
             self.partitions.into_iter().for_each(|count| producer.assume_partitions(count));
             if self.is_topic_deleted {

@@ -80,7 +80,7 @@ impl Program for TransformLoad {
         })?;
         let producer = Producer::new(self.producer.clone(), name, &self.bootstrap, boot.seed, boot.now);
         let mut producer = producer.transactional(&self.transactional_id, self.transaction_version);
-        producer.library = self.member.library;
+        producer.set_library(self.member.library);
         producer.set_first_connection_id(PRODUCER_CONNECTIONS);
         producer.allow_topic_creation(self.creates_topic);
         producer.add_topic(&self.to);

@@ -59,7 +59,7 @@ impl Sender {
             // librdkafka does not implement KIP-890.
             producer = producer.transactional(id, 0);
         }
-        producer.library = library;
+        producer.set_library(library);
         producer.use_queue_limits();
         producer.allow_topic_creation(given.get("allow.auto.create.topics").is_none_or(|on| on == "true"));
         Ok(Sender {

@@ -241,10 +241,9 @@ impl AckedBatches {
             }
             // The end of the run shows which of two batches at one offset is in the log.
             let is_ambiguous = log.is_forked_at(batch.offsets.start)
-                || model
-                    .config()
-                    .producer_of(batch.first())
-                    .is_none_or(|producer| producer.transactional_id.is_some());
+                || model.config().producer_of(batch.first()).is_none_or(|producer| {
+                    producer.transactional_id.is_some() || producer.reuses_sequences()
+                });
             let is_certain =
                 batch.content == Content::Committed || batch.content != Content::Unknown && !is_ambiguous;
             is_certain && batch.is_in(&log.committed, log)

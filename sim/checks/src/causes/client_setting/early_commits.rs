@@ -7,12 +7,13 @@ use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use scenarios::model::OnFailure;
+use scenarios::model::{CommitPoint, OnFailure};
 use state::{ContributingEvent, EventView, GroupPartition, Model};
 
 use crate::causes::client_setting::ClientSetting;
+use crate::causes::client_setting::library::{LibraryCause, Omission};
 use crate::causes::scopes::group_reads;
-use crate::causes::{Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
 
 /// Follows the groups whose commits can run ahead of their processing.
 #[derive(Debug, Default)]
@@ -96,6 +97,11 @@ impl EarlyCommits {
         let Some((polls, group)) = self.in_progress.remove(&host).zip(model.config().group_of(host)) else {
             return;
         };
+        let library = model.config().groups[group].library(host);
+        let cause: Cause = match library.behaviour().commit_point {
+            CommitPoint::BeforeProcessing => LibraryCause(library, Omission::CommitsBeforeProcessing).into(),
+            _ => ClientSetting::EarlyCommit.into(),
+        };
         for (log, from, to) in polls {
             let partition = &model.log(log).id.partition;
             let own = || {
@@ -104,11 +110,8 @@ impl EarlyCommits {
                     format!("{} stops while it processes {partition} from offset {from}", model.name(host)),
                 )
             };
-            let taint = Taint::new(
-                ClientSetting::EarlyCommit,
-                group_reads(&group.into(), log).over(from..to),
-                event.event,
-            );
+            let taint =
+                Taint::new(cause.clone(), group_reads(&group.into(), log).over(from..to), event.event);
             taints.add(taint.with_responsible([model.fault_at(host, event.event).unwrap_or_else(own)]));
         }
     }

@@ -14,6 +14,7 @@ use crate::causes::{Behaviour, CauseRow};
 
 pub mod aborts;
 pub mod early_commits;
+pub mod library;
 pub mod planned;
 pub mod resets;
 pub mod retries;
@@ -243,6 +244,12 @@ impl Behaviour for ClientSetting {
 fn not_idempotent(reason: NotIdempotent) -> String {
     let setting = match reason {
         NotIdempotent::Disabled => return "enable.idempotence=false".to_owned(),
+        NotIdempotent::Unavailable(library) => {
+            return format!("{} has no idempotent producer", library.name());
+        }
+        NotIdempotent::ReusedSequences(library) => {
+            return format!("{} gives a retry a new sequence number, despite idempotence", library.name());
+        }
         NotIdempotent::Acks(acks) => format!("acks={}", acks_value(acks)),
         NotIdempotent::NoRetries => "retries=0".to_owned(),
         NotIdempotent::InFlight(count) => format!("max.in.flight.requests.per.connection={count}"),

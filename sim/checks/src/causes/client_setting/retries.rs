@@ -4,6 +4,7 @@
 use broker::ids::TopicPartition;
 use plan::history::{HistoryEvent, Value};
 use plan::trace::EventData;
+use scenarios::model::RetryUnit;
 
 use crate::anomaly::Subject;
 use crate::causes::client_setting::ClientSetting;
@@ -19,15 +20,21 @@ impl Detector for Retries {
         let mut add = |partition: &TopicPartition, (first, last): (Value, Value), is_retry| {
             let Some(writer) = model.config().producer_of(first) else { return };
             let Some(reason) = writer.not_idempotent else { return };
-            let (may_duplicate, may_reorder) = (is_retry, !(is_retry && writer.retries_in_order));
+            // If each send is retried on its own, the library is the cause of any reordering.
+            let is_ordered =
+                writer.retries_in_order || writer.limits.library.behaviour().retry_unit == RetryUnit::Send;
+            let (may_duplicate, may_reorder) = (is_retry, !(is_retry && is_ordered));
             let cause =
                 Cause::ClientSetting(ClientSetting::NotIdempotent { reason, may_duplicate, may_reorder });
             let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
             taints.add(Taint::new(cause, scope, event.event));
         };
         match &event.data {
-            EventData::Client(HistoryEvent::Retried { partition, records, .. }) => {
-                add(partition, *records, true)
+            EventData::Client(HistoryEvent::Retried { partition, records, error }) => {
+                let writer = model.config().producer_of(records.0);
+                if !writer.is_some_and(|writer| writer.limits.is_failed_connection(*error)) {
+                    add(partition, *records, true)
+                }
             }
             // The request may still be in flight, and arrive after later ones.
             EventData::Client(HistoryEvent::Failed { partition, values, is_definite: false, .. }) => values

@@ -6,7 +6,9 @@ use broker::ids::{LeaderEpoch, Offset};
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::{EventData, TraceEvent};
-use state::{HashChain, LogModel, Model, PartitionKey, Step};
+use state::ledger::Reader;
+use state::ranges::RangeSet;
+use state::{CheckerConfig, EndOfRun, HashChain, LogModel, Model, PartitionKey, Step};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
@@ -36,9 +38,13 @@ struct ReadPosition {
 /// A consumer that detects the truncation seeks to the divergence offset. It must not apply
 /// `auto.offset.reset`, which would skip or repeat other records
 /// (`SubscriptionState.maybeCompleteValidation`).
+///
+/// If a group's library does not validate positions, the records that it has missed are counted at the end of the run.
 #[derive(Debug, Default)]
 pub struct TruncationNoticed {
     positions: VecMap<(HostId, PartitionKey), ReadPosition>,
+    /// For each group with a member that does not validate its position: that member, and the ids of all records received.
+    received: VecMap<String, (HostId, RangeSet)>,
 }
 
 /// Returns the current and the remembered earlier contents of all replicas of a log.
@@ -135,12 +141,34 @@ impl TruncationNoticed {
 }
 
 impl Check for TruncationNoticed {
+    fn new(config: &CheckerConfig) -> Self {
+        let mut check = TruncationNoticed::default();
+        for (id, group) in &config.groups {
+            if let Some(member) =
+                group.members.iter().find(|host| !group.behaviour(**host).validates_position)
+            {
+                check.received.insert(id.clone(), (*member, RangeSet::default()));
+            }
+        }
+        check
+    }
+
     fn interest(&self) -> Interest {
         Interest::READS.and(Interest::STARTED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
+        if !self.received.is_empty()
+            && let Some((_, received)) =
+                model.config().group_of(host).and_then(|id| self.received.get_mut(id))
+        {
+            if let EventData::Client(HistoryEvent::Polled { records, .. }) = &event.data {
+                findings.count_comparison(records.len() as u64);
+                records.iter().for_each(|(_, value)| _ = received.insert(value.0 as i64));
+            }
+            return;
+        }
         let (partition, records) = match &event.data {
             EventData::Client(HistoryEvent::Polled { partition, records, .. }) => (partition, records),
             EventData::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
@@ -175,6 +203,33 @@ impl Check for TruncationNoticed {
         let committed = &model.log(log).committed;
         if let (Some(hash), Some(epoch)) = (committed.hash_at(last + 1), committed.epoch_at(*last)) {
             self.positions.insert(key, ReadPosition { next: last + 1, hash, epoch });
+        }
+    }
+
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        for (group, (member, received)) in self.received.iter() {
+            let is_read_committed = model.config().groups[group].is_read_committed;
+            for (index, read) in model.ledger().reads_of(&Reader::Group(group.as_str().into())) {
+                let log = model.log(index);
+                let Some(records) = end.logs.get(&log.id.partition).filter(|_| !log.is_deleted) else {
+                    continue;
+                };
+                let missed = records.iter().filter(|record| {
+                    log.is_forked_at(record.offset)
+                        && read.done.contains(record.offset)
+                        && !received.contains(record.value.0 as i64)
+                        && log.first_readable(record.offset, record.offset + 1, is_read_committed).is_some()
+                });
+                for offset in missed.map(|record| record.offset) {
+                    let partition = &log.id.partition;
+                    let summary = format!(
+                        "group {group} did not read offset {offset} of {partition} again after its truncation"
+                    );
+                    let anomaly =
+                        Anomaly::new(AnomalyKind::Unread, [Subject::Client(*member).whole()], summary);
+                    findings.anomaly(anomaly.in_group(group).at(index, offset..offset + 1));
+                }
+            }
         }
     }
 }

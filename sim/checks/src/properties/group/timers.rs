@@ -10,7 +10,7 @@ use broker::trace::Observation;
 use plan::HostId;
 use plan::history::{HistoryEvent, StreamEvent};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use scenarios::model::FaultType;
+use scenarios::model::{FaultType, Heartbeats};
 use state::{CheckerConfig, GroupSpec, Model, Step};
 
 use crate::{Check, Findings, Interest};
@@ -73,7 +73,9 @@ impl Check for SessionsLegal {
             EventData::Node(Observation::SessionExpired { group: name }) => {
                 // A static member that exceeds `max.poll.interval.ms` stops its heartbeats without leaving.
                 let is_regular = |group: &&GroupSpec| {
+                    let mut slow = group.slow_polls.iter().map(|slow| group.behaviour(slow.host).heartbeats);
                     group.max_processing_time < group.rebalance_timeout
+                        && slow.all(|heartbeats| heartbeats != Heartbeats::BetweenRecords)
                         && config.has_reliable_network()
                         && !config.has_quotas()
                 };

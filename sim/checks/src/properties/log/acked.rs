@@ -57,7 +57,14 @@ fn report(departures: &[Departure], event: &TraceEvent, model: &Model, findings:
             departure.batches.iter().cloned().partition(|batch| batch.is_acks_all);
         // One anomaly for each stretch that has one explanation: weak batches by producer, the others by offset.
         let weak = weak.chunk_by(|batch, next| batch.first().load() == next.first().load());
-        for lost in weak.chain(acks_all.chunk_by(|batch, next| is_forked(batch) == is_forked(next))) {
+        let is_alone = |batch: &AckedBatch| {
+            !is_forked(batch)
+                && model.config().producer_of(batch.first()).is_some_and(|own| own.reuses_sequences())
+        };
+        let is_alike = |batch: &AckedBatch, next: &AckedBatch| {
+            is_forked(batch) == is_forked(next) && !is_alone(batch) && !is_alone(next)
+        };
+        for lost in weak.chain(acks_all.chunk_by(is_alike)) {
             let mut anomaly = missing(lost, (departure.log, leader), event, model);
             // A deletion does not account for what was lost before it.
             anomaly

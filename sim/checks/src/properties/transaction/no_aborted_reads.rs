@@ -69,10 +69,12 @@ impl NoAbortedReads {
         findings: &mut Findings,
     ) {
         let topic = &model.log(log).id.partition.topic;
-        let is_read_committed = model.config().reads_transactions(host, topic);
-        if !is_read_committed && !model.config().reads_aborted(host, topic) {
+        let config = model.config();
+        if !config.reads_transactions(host, topic) && !config.reads_aborted(host, topic) {
             return;
         }
+        let drops_aborted = config.groups.values().all(|group| group.behaviour(host).drops_aborted);
+        let is_read_committed = config.reads_transactions(host, topic) && drops_aborted;
         findings.examined += records.len() as u64;
         let (_, received) =
             self.received.entry((log, is_read_committed)).or_insert_with(|| (host, RangeSet::default()));

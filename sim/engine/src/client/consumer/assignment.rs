@@ -1,6 +1,6 @@
 //! Assignment, seek and pause operations, used when a group decides what the consumer reads.
 
-use broker::ids::{LeaderEpoch, Offset, TopicPartition};
+use broker::ids::{LeaderEpoch, NO_EPOCH, Offset, TopicPartition};
 use plan::config::OffsetReset;
 use plan::history::{HistoryEvent, PositionReason};
 
@@ -16,6 +16,7 @@ impl Consumer {
         let stage = if has_no_reset_policy { Stage::Unset } else { Stage::Reset(PositionReason::Start) };
         let mut position = Position::new(stage);
         if let Some((offset, epoch)) = committed {
+            let epoch = if self.library.behaviour().validates_position { epoch } else { NO_EPOCH };
             let reason = PositionReason::Committed;
             self.cluster.update_last_seen_epoch(&self.topic_partition(number), epoch);
             // No leader is given, so the position gets validated (KIP-320).

@@ -94,7 +94,7 @@ impl Consumer {
         if records.len() == limit && self.defects.has(Defect::RestOfFetchSkipped) {
             _ = read(position, &fetched, self.config.check_crcs, usize::MAX);
         }
-        if self.defects.has(Defect::NoPositionValidation) {
+        if !self.library.behaviour().validates_position || self.defects.has(Defect::NoPositionValidation) {
             position.offset_epoch = NO_EPOCH;
         }
         let topic_id = fetched.topic_id;

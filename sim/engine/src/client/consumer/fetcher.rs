@@ -231,7 +231,7 @@ impl Consumer {
                 self.changed.extend(numbers);
             }
         }
-        if !self.is_polled || !self.library.is_java() {
+        if !self.is_polled || self.library.is_librdkafka() {
             self.send_fetches(now, out);
         }
         self.cluster.refresh(now, out);
@@ -308,12 +308,19 @@ impl Consumer {
         TopicName::from(StrBytes::from_string(self.topic.to_string()))
     }
 
+    /// Returns whether a partition's position is out of range, and changes only if it is below the log start offset.
+    pub(super) fn keeps_position(&self, number: i32) -> bool {
+        let stage = self.positions.get(&number).map(|position| position.stage);
+        self.library.behaviour().waits_beyond_log_end && stage == Some(Stage::Reset(PositionReason::Reset))
+    }
+
     fn send_list_offsets(&mut self, node: NodeId, numbers: &[i32], now: Instant, out: &mut Outputs) {
         let requested = self.positions_to_request(numbers, |stage| matches!(stage, Stage::Reset(_)));
         if requested.is_empty() {
             return;
         }
         let timestamp = |one: &RequestedPosition| match self.config.auto_offset_reset {
+            _ if self.keeps_position(one.partition) => EARLIEST,
             OffsetReset::ByDuration(age) if !self.positions[&one.partition].is_all_too_old => {
                 (now.as_unix_ms() - age.as_millis() as i64).max(0)
             }

@@ -117,7 +117,9 @@ impl Consumer {
     pub(super) fn has_last_fetch(&self, is_processing: bool) -> bool {
         let is_paused = |number: &i32| self.positions.get(number).is_some_and(|position| position.is_paused);
         let mut in_flight = self.fetch_states.values().filter(|state| state.is_fetching);
-        in_flight.any(|state| is_processing && self.library.is_java() || state.changed.iter().any(is_paused))
+        in_flight.any(|state| {
+            is_processing && !self.library.is_librdkafka() || state.changed.iter().any(is_paused)
+        })
     }
 
     /// Applies pending partition changes to a node's fetch session.

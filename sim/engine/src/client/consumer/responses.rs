@@ -34,9 +34,16 @@ impl Consumer {
                 .extend(response.topics.iter().flat_map(|t| &t.partitions).map(|p| (p.partition_index, p)));
         }
         for one in requested {
+            let keeps_position = self.keeps_position(one.partition);
             let Some(position) = self.complete_request(one.partition) else { continue };
             let Stage::Reset(reason) = position.stage else { continue };
             match by_partition.get(&one.partition) {
+                Some(entry)
+                    if entry.error_code == NO_ERROR && keeps_position && entry.offset <= position.offset =>
+                {
+                    position.transition_to(Stage::Fetch);
+                    self.back_off(one.partition, now);
+                }
                 Some(entry) if entry.error_code == NO_ERROR && position.is_all_too_old => {
                     self.wait_for_recent_record(one.partition, entry.offset, reason, now, out);
                 }
@@ -47,7 +54,7 @@ impl Consumer {
                     position.failures = 0;
                     // No epoch: nothing has been read, so there is nothing to validate (KIP-320).
                     position.move_to(entry.offset, NO_EPOCH, Some(one.leader));
-                    if self.config.auto_offset_reset == OffsetReset::Latest {
+                    if self.config.auto_offset_reset == OffsetReset::Latest && !keeps_position {
                         let partition = self.topic_partition(one.partition);
                         out.history.push(HistoryEvent::EndOffset { partition, offset: entry.offset });
                     }
@@ -271,8 +278,10 @@ impl Consumer {
         if records.is_empty() {
             return self.record_caught_up(one.partition, out);
         }
-        let end = if self.library.is_java() { None } else { position.queue_end_with(&records) };
-        position.fetched.push_back(CompletedFetch { records, aborted: aborted_in(data), topic_id, end });
+        let end = if self.library.is_librdkafka() { position.queue_end_with(&records) } else { None };
+        let aborted =
+            if self.library.behaviour().drops_aborted { aborted_in(data) } else { Default::default() };
+        position.fetched.push_back(CompletedFetch { records, aborted, topic_id, end });
         self.update_prefetching(one.partition);
         self.fetched.push_back(one.partition);
         let limit = self.config.max_poll_records as usize;

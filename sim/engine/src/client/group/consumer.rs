@@ -13,7 +13,7 @@ use broker::time::{Duration, Instant, earliest};
 use broker::wire::{ApiKey, ClientError, ErrorCode, Response};
 use plan::config::{ConsumerConfig, GroupProtocol};
 use plan::history::HistoryEvent;
-use scenarios::model::ClientLibrary;
+use scenarios::model::{ClientBehaviour, ClientLibrary, CommitPoint, Heartbeats};
 
 use super::coordinator::{Coordinator, RequestTag};
 use super::membership::{Membership, Stage};
@@ -71,8 +71,8 @@ pub struct GroupConsumer {
     released: VecSet<TopicPartition>,
     /// The offsets that the application has stored for automatic commits.
     stored: VecMap<TopicPartition, (Offset, LeaderEpoch)>,
-    /// The partitions without a committed offset from which librdkafka has delivered no record. It stores an offset
-    /// only at a delivery, so unlike Java it commits nothing for them.
+    /// The partitions without a committed offset from which no record was delivered, if the library commits
+    /// nothing for them. Java commits its position.
     unconsumed: VecSet<TopicPartition>,
     /// Partitions that librdkafka keeps paused across a rebalance. The value is `true` if the application
     /// resumed the partition while it did not own it, which had no effect.
@@ -190,14 +190,32 @@ impl GroupConsumer {
             self.membership.on_coordinator_lost();
         }
         self.membership.resume_deferred_assignment(&mut self.coordinator, now, out);
-        self.membership.heartbeat(&mut self.coordinator, now, out);
+        if !self.withholds_heartbeats() {
+            self.membership.heartbeat(&mut self.coordinator, now, out);
+        }
         if self.is_closing {
             self.continue_close(now, out);
-        } else if is_member && !self.membership.member.library.is_java() {
+        } else if is_member && self.behaviour().commit_point == CommitPoint::Timer {
             self.auto_commit(now, out);
         }
         self.offsets.pump(&self.membership, &mut self.coordinator, now, out);
         self.readers.values_mut().for_each(|reader| reader.pump(now, out));
+    }
+
+    fn behaviour(&self) -> ClientBehaviour {
+        self.membership.member.library.behaviour()
+    }
+
+    /// Returns whether no heartbeat is sent until the application has finished a record.
+    fn withholds_heartbeats(&self) -> bool {
+        self.busy_since.is_some() && self.behaviour().heartbeats == Heartbeats::BetweenRecords
+    }
+
+    /// Sends a heartbeat that was withheld while the application processed a record.
+    pub fn on_record_processed(&mut self, now: Instant, out: &mut Outputs) {
+        if self.withholds_heartbeats() {
+            self.membership.heartbeat(&mut self.coordinator, now, out);
+        }
     }
 
     fn on_response(&mut self, completed: ClientResponse<RequestTag>, now: Instant, out: &mut Outputs) {
@@ -243,22 +261,26 @@ impl GroupConsumer {
 
     /// Like [`GroupConsumer::poll`], but returns at most `limit` records.
     pub fn poll_at_most(&mut self, limit: usize, now: Instant, out: &mut Outputs) -> Vec<Polled> {
-        self.busy_since = None;
+        self.on_record_processed(now, out);
+        let commit_point = self.behaviour().commit_point;
+        if self.busy_since.take().is_some() && commit_point == CommitPoint::AfterProcessing {
+            self.commit_at = now;
+        }
         if self.is_closing {
             return Vec::new();
         }
         self.poll_membership(now, out);
         self.restore_released();
         self.auto_commit(now, out);
-        let is_java = self.membership.member.library.is_java();
-        if is_java && self.readers.values().any(Consumer::lacks_offset) {
+        let is_librdkafka = self.membership.member.library.is_librdkafka();
+        if !is_librdkafka && self.readers.values().any(Consumer::lacks_offset) {
             // In Java every poll throws an exception here, and the application keeps polling.
             self.pump(now, out);
             return Vec::new();
         }
         let mut polled = Vec::new();
         let mut left = limit;
-        let reads_on = is_java && self.config.is_cooperative()
+        let reads_on = !is_librdkafka && self.config.is_cooperative()
             || self.membership.member.defects.has(Defect::ReadsAfterLastCommit);
         if self.final_commit_deadline.is_none() || reads_on {
             for reader in self.readers.values_mut() {
@@ -269,6 +291,10 @@ impl GroupConsumer {
         }
         polled.iter().for_each(|one| _ = self.unconsumed.remove(&one.partition));
         self.busy_since = (!polled.is_empty()).then_some(now);
+        if !polled.is_empty() && commit_point == CommitPoint::BeforeProcessing {
+            self.commit_at = now;
+            self.auto_commit(now, out);
+        }
         self.pump(now, out);
         self.readers.values_mut().for_each(|reader| reader.fetch(now, out));
         polled
@@ -300,13 +326,13 @@ impl GroupConsumer {
     pub fn check_commit(&mut self, out: &mut Outputs) {
         let member = &self.membership;
         let is_rejoining = member.remote.is_none() && matches!(member.stage, Stage::Joining | Stage::Syncing);
-        let error = match member.member.library.is_java() {
+        let error = match member.member.library.is_librdkafka() {
             _ if member.stage == Stage::Closed || !member.is_lost && !is_rejoining => return,
-            true if member.is_lost => ClientError::CommitFailed,
-            true => ClientError::Rebalancing,
-            false if member.remote.is_some() => return,
-            false if member.is_lost || member.generation < 0 => ErrorCode::UnknownMemberId.into(),
-            false => {
+            false if member.is_lost => ClientError::CommitFailed,
+            false => ClientError::Rebalancing,
+            true if member.remote.is_some() => return,
+            true if member.is_lost || member.generation < 0 => ErrorCode::UnknownMemberId.into(),
+            true => {
                 self.commit_behind_join = (member.stage == Stage::Joining).then_some(member.generation);
                 return;
             }
@@ -365,7 +391,7 @@ impl GroupConsumer {
     /// Pauses or resumes a partition (`pause`, `resume`); applications do so only for partitions that they
     /// own. With the Java client, a partition that is revoked and reassigned is no longer paused.
     pub fn pause(&mut self, one: &TopicPartition, is_paused: bool) {
-        if !self.membership.member.library.is_java() {
+        if self.membership.member.library.is_librdkafka() {
             match (self.owned.contains(one), is_paused) {
                 (true, true) => _ = self.paused.insert(one.clone(), false),
                 (true, false) => _ = self.paused.remove(one),
@@ -452,7 +478,7 @@ impl GroupConsumer {
     /// Returns whether the member uses librdkafka's cooperative protocol, which commits when it revokes
     /// partitions instead of before it joins (`rd_kafka_assignment_serve_removals`).
     fn is_cooperative_librdkafka(&self) -> bool {
-        self.config.is_cooperative() && !self.membership.member.library.is_java()
+        self.config.is_cooperative() && self.membership.member.library.is_librdkafka()
     }
 
     /// Returns whether the offsets of the partitions about to be revoked are committed.
@@ -479,8 +505,8 @@ impl GroupConsumer {
         assignment.partitions.difference(&self.owned).for_each(|one| self.offsets.look_up(one.clone()));
         (self.owned, self.has_assignment) = (assignment.partitions, true);
         self.remember_metadata();
-        // librdkafka's timer runs regardless of rebalances.
-        if self.membership.member.library.is_java() {
+        // A timer runs regardless of rebalances.
+        if self.behaviour().commit_point != CommitPoint::Timer {
             self.commit_at = now + self.config.auto_commit_interval;
         }
     }
@@ -499,7 +525,7 @@ impl GroupConsumer {
     }
 
     fn start(&mut self, one: &TopicPartition, position: Option<(Offset, LeaderEpoch)>, out: &mut Outputs) {
-        if position.is_none() && !self.membership.member.library.is_java() {
+        if position.is_none() && self.behaviour().commit_point != CommitPoint::NextPoll {
             self.unconsumed.insert(one.clone());
         }
         if let Some(reader) = self.readers.get_mut(&one.topic) {
@@ -551,7 +577,9 @@ impl GroupConsumer {
     }
 
     fn poll_deadline(&self) -> Option<Instant> {
-        self.busy_since.map(|since| since + self.config.max_poll_interval)
+        let since =
+            self.busy_since.filter(|_| self.behaviour().heartbeats == Heartbeats::UntilPollInterval)?;
+        Some(since + self.config.max_poll_interval)
     }
 
     /// Returns when the consumer next needs `Input::TimerDue`.
@@ -577,6 +605,7 @@ impl GroupConsumer {
         idle.prevent_if(
             self.membership.stage != Stage::Stable || self.membership.must_join || self.is_closing,
         );
+        idle.prevent_if(self.withholds_heartbeats());
         self.membership.idle_timers(idle);
         let mut commit_at = self.commit_at;
         idle.task(&mut commit_at, self.config.auto_commit_interval, || {

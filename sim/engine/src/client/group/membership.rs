@@ -120,7 +120,12 @@ impl Membership {
     /// reports the old counts.
     pub fn needs_rejoin(&mut self, coordinator: &Coordinator) -> bool {
         let is_outdated = || {
-            self.assigned_partition_counts.as_ref().is_some_and(|on| *on != coordinator.partition_counts())
+            let Some(assigned) = &self.assigned_partition_counts else { return false };
+            let counts = coordinator.partition_counts();
+            if self.member.library.behaviour().watches_partitions {
+                return *assigned != counts;
+            }
+            counts.keys().any(|topic| !assigned.contains_key(topic))
         };
         match self.stage {
             Stage::Unjoined => true,
@@ -147,7 +152,8 @@ impl Membership {
     /// Returns when librdkafka gives up its assignment unless the coordinator responds. The Java client reads
     /// on, and so does librdkafka with `group.protocol=consumer`. Source: `rd_kafka_cgrp_session_timeout_check`.
     pub fn session_deadline(&self) -> Option<Instant> {
-        let applies = !self.member.library.is_java() && self.remote.is_none() && self.stage == Stage::Stable;
+        let applies =
+            self.member.library.is_librdkafka() && self.remote.is_none() && self.stage == Stage::Stable;
         applies.then(|| self.confirmed_at + self.config.session_timeout)
     }
 
@@ -280,7 +286,7 @@ impl Membership {
     /// librdkafka only stops its heartbeats, because it would leave after the application's rebalance
     /// callback. Source: `rd_kafka_cgrp_max_poll_interval_check_tmr_cb`.
     pub fn on_poll_timeout(&mut self, coordinator: &mut Coordinator, now: Instant, out: &mut Outputs) {
-        if self.remote.is_none() || self.member.library.is_java() {
+        if self.remote.is_none() || !self.member.library.is_librdkafka() {
             return self.leave_and_reset(coordinator, now, out);
         }
         self.reset_generation();

@@ -18,9 +18,19 @@ struct PartitionQueue {
     in_flight: usize,
 }
 
+impl PartitionQueue {
+    /// Returns how many batches are due by this time, if the queue is in that order.
+    fn due_until(&self, time: Instant, batches: &BTreeMap<BatchId, ProducerBatch>) -> usize {
+        let is_due = |batch: &ProducerBatch| batch.retry_at.unwrap_or(batch.created_at) <= time;
+        self.queued.partition_point(|id| batches.get(id).is_some_and(is_due))
+    }
+}
+
 /// All unfinished batches of one producer.
 #[derive(Debug)]
 pub(super) struct Accumulator {
+    /// Whether each queue is in the order in which its batches are due, so that none waits for the retry of another.
+    pub(super) is_ordered_by_due_time: bool,
     batch_size: usize,
     linger: Duration,
     buffer_memory: u64,
@@ -38,6 +48,7 @@ pub(super) struct Accumulator {
 impl Accumulator {
     pub(super) fn new(batch_size: usize, linger: Duration, buffer_memory: u64) -> Self {
         Accumulator {
+            is_ordered_by_due_time: false,
             batch_size,
             linger,
             buffer_memory,
@@ -86,7 +97,12 @@ impl Accumulator {
         self.next_id += BATCH_ID_STEP;
         batch.append(record, now);
         let is_full = batch.size_bytes >= self.batch_size;
-        queue.queued.push_back(batch.id);
+        let at = if self.is_ordered_by_due_time {
+            queue.due_until(now, &self.batches)
+        } else {
+            queue.queued.len()
+        };
+        queue.queued.insert(at, batch.id);
         self.insert(batch);
         Some(is_full)
     }
@@ -189,7 +205,7 @@ impl Accumulator {
         Some(batch)
     }
 
-    /// Re-enqueues a batch: in the order of creation if it has a sequence or with `keeps_order`, otherwise at the front.
+    /// Re-enqueues a batch. Unless the queue is ordered by due time, it goes in the order of creation if it has a sequence or with `keeps_order`, otherwise at the front.
     pub(super) fn reenqueue(&mut self, id: BatchId, keeps_order: bool, retry_at: Instant) {
         let Some(batch) = self.batches.get_mut(&id) else { return };
         let Some(queue) = self.queues.get_mut(&batch.partition) else { return };
@@ -200,7 +216,11 @@ impl Accumulator {
         }
         // Ids increase with sequences, even across a sequence reset: both follow the order of creation.
         let is_ordered = keeps_order || batch.identity.is_some();
-        let at = if is_ordered { queue.queued.iter().take_while(|queued| **queued < id).count() } else { 0 };
+        let at = if self.is_ordered_by_due_time {
+            queue.due_until(retry_at, &self.batches)
+        } else {
+            queue.queued.iter().take_while(|queued| is_ordered && **queued < id).count()
+        };
         queue.queued.insert(at, id);
     }
 

@@ -158,7 +158,7 @@ impl Producer {
         self.on_batch_error(id, error, -1, now, out);
     }
 
-    fn on_batch_error(
+    pub(super) fn on_batch_error(
         &mut self,
         id: BatchId,
         error: ErrorCode,
@@ -172,14 +172,19 @@ impl Producer {
         }
         // A batch that expired while in flight has already been removed.
         let Some(batch) = self.accumulator.get_mut(id) else { return };
-        batch.uncounted_attempts += u32::from(!self.library.is_java() && UNCOUNTED_ERRORS.contains(&error));
+        let reuses_sequences = self.library.behaviour().reuses_sequences;
+        if let Some(sequences) = self.sequences.as_mut().filter(|_| reuses_sequences) {
+            sequences.take_back(batch);
+        }
+        batch.uncounted_attempts +=
+            u32::from(self.library.is_librdkafka() && UNCOUNTED_ERRORS.contains(&error));
         // A batch behind one that failed is always out of order, so the table applies only to the first.
         let is_consequence = error == ErrorCode::OutOfOrderSequenceNumber
             && self.sequences.as_ref().is_some_and(|sequences| !sequences.is_next(batch));
         if reaction.is_fatal && !is_consequence {
             return self.on_fatal_error(error, out);
         }
-        // Only Java splits a batch (KIP-126). librdkafka fails all its records.
+        // Only Java splits a batch (KIP-126). Other libraries fail all its records.
         if error == ErrorCode::MessageTooLarge && batch.values.len() > 1 && self.library.is_java() {
             let partition = batch.partition.clone();
             self.report_retry(id, error, out);
@@ -217,7 +222,9 @@ impl Producer {
             return true;
         }
         let may_retry = match (&mut self.sequences, self.accumulator.get(id)) {
-            (Some(sequences), Some(batch)) => sequences.may_retry(batch, error, log_start),
+            (Some(sequences), Some(batch)) if !self.library.behaviour().reuses_sequences => {
+                sequences.may_retry(batch, error, log_start)
+            }
             _ => error.is_retriable(),
         };
         // A transaction with a sequence gap cannot be recovered.
@@ -229,6 +236,7 @@ impl Producer {
     fn report_retry(&self, id: BatchId, error: ErrorCode, out: &mut Outputs) {
         let matters = self.sequences.is_none()
             || self.config.retries < UNLIMITED_RETRIES
+            || self.library.behaviour().reuses_sequences
             || error == ErrorCode::MessageTooLarge;
         let Some(batch) = self.accumulator.get(id).filter(|_| matters) else { return };
         let (partition, records) =
@@ -240,10 +248,11 @@ impl Producer {
         let Some(batch) = self.accumulator.get(id) else { return };
         let known = self.cluster.metadata().leader(&batch.partition);
         // Retry without backoff if a newer leader is known (KIP-951).
-        let has_new_leader = known.is_some_and(|(_, epoch)| epoch > batch.leader_epoch);
+        let has_new_leader = known.is_some_and(|(_, epoch)| epoch > batch.leader_epoch)
+            && !self.library.behaviour().connection_uses_retry;
         let pause = self.retry.after(batch.attempts, &mut self.rng);
         let retry_at = if has_new_leader { now } else { now + pause };
-        // librdkafka retries records in their original order, also without idempotence (`rd_kafka_retry_msgq`).
+        // Other libraries than Java's keep the order of retries also without idempotence (`rd_kafka_retry_msgq`).
         self.accumulator.reenqueue(id, !self.library.is_java(), retry_at);
     }
 
@@ -290,7 +299,7 @@ impl Producer {
     /// Differs from Kafka (affects results): the records of a librdkafka producer time out up to a second
     /// early, instead of up to a second late.
     pub(super) fn expire(&mut self, now: Instant, out: &mut Outputs) {
-        let is_by_record = !self.library.is_java();
+        let is_by_record = self.library.is_librdkafka();
         while let Some(batch) = self.accumulator.take_expired(self.batch_timeout, is_by_record, now) {
             if let Some(transactions) = &mut self.transactions {
                 transactions.fail_batch();

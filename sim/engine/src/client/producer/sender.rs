@@ -7,13 +7,13 @@ use broker::defects::{Defect, DefectSet};
 use broker::ids::{NO_EPOCH, NodeId, TopicId, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
-use broker::wire::StrBytes;
 use broker::wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use broker::wire::messages::{InitProducerIdRequest, ProduceRequest, ProducerId, TopicName};
+use broker::wire::{ErrorCode, StrBytes};
 use plan::config::{Backoff, ProducerConfig};
 use plan::history::{Acks, HistoryEvent, Value};
 use plan::seed::{ChaCha8Rng, Seed};
-use scenarios::model::ClientLibrary;
+use scenarios::model::{ClientLibrary, RetryUnit};
 
 use super::accumulator::Accumulator;
 use super::batch::{BatchId, NewRecord};
@@ -87,7 +87,7 @@ pub(super) struct ProducerIdRequest {
 /// A producer. Records are submitted with [`Producer::send`]; their outcomes are recorded in the history.
 pub struct Producer {
     /// The library whose reactions to errors apply.
-    pub library: ClientLibrary,
+    pub(super) library: ClientLibrary,
     pub(super) config: ProducerConfig,
     /// The age at which a batch expires: `delivery.timeout.ms`.
     pub(super) batch_timeout: Duration,
@@ -104,6 +104,8 @@ pub struct Producer {
     pub(super) missing_topic: MissingTopic,
     partitioner: Partitioner,
     requests: usize,
+    /// When a request with `acks=0` was last written to each node, until the producer notices that the connection is closed.
+    written_at: VecMap<NodeId, Instant>,
     /// The metadata version that was last checked for leader changes.
     seen_metadata: u64,
     is_closed: bool,
@@ -145,11 +147,22 @@ impl Producer {
             partitioner: Partitioner::new(&config, Seed(seed).stream("producer/partitioner")),
             missing_topic: MissingTopic::default(),
             requests: 0,
+            written_at: VecMap::new(),
             seen_metadata: 0,
             is_closed: false,
             is_flushing: false,
             now,
             config,
+        }
+    }
+
+    /// Sets the library whose behaviour the producer has. Call it before the first record.
+    pub fn set_library(&mut self, library: ClientLibrary) {
+        self.library = library;
+        self.accumulator.is_ordered_by_due_time = library.behaviour().retry_unit == RetryUnit::Send;
+        // The backoff of such a library belongs to a batch, and each attempt looks up the leader again.
+        if library.behaviour().connection_uses_retry {
+            self.cluster.use_constant_metadata_backoff();
         }
     }
 
@@ -234,9 +247,7 @@ impl Producer {
         self.cluster.add_topic(topic);
         let known = match self.library {
             ClientLibrary::Java => self.cluster.metadata().topic(topic),
-            ClientLibrary::Librdkafka => {
-                self.cluster.metadata().last_seen(topic).or(self.missing_topic.assumed.as_ref())
-            }
+            _ => self.cluster.metadata().last_seen(topic).or(self.missing_topic.assumed.as_ref()),
         };
         let known = known.ok_or(SendError::NoMetadata)?;
         let is_keyed = key.is_some() && self.config.key_hash().is_some();
@@ -273,7 +284,7 @@ impl Producer {
 
     /// Returns how many records of this size librdkafka's queue certainly accepts.
     fn queue_capacity(&self, size: usize) -> u64 {
-        if self.library.is_java() {
+        if !self.library.is_librdkafka() {
             return u64::MAX;
         }
         let (records, bytes) = self.accumulator.queued();
@@ -339,7 +350,7 @@ impl Producer {
     ///
     /// Returns [`SendError::QueueFull`], and never fails for the Java client.
     pub fn check_queue(&self) -> Result<(), SendError> {
-        if self.library.is_java() {
+        if !self.library.is_librdkafka() {
             return Ok(());
         }
         let (records, bytes) = self.accumulator.queued();
@@ -398,7 +409,7 @@ impl Producer {
     /// Ends the retry backoff of batches for which new metadata names a newer leader.
     fn check_leader_changes(&mut self, now: Instant) {
         let metadata = self.cluster.metadata();
-        if metadata.version() != self.seen_metadata {
+        if metadata.version() != self.seen_metadata && !self.library.behaviour().connection_uses_retry {
             self.seen_metadata = metadata.version();
             let epoch_of = |partition: &TopicPartition| metadata.leader(partition).map(|(_, epoch)| epoch);
             self.accumulator.leaders_changed(epoch_of, now);
@@ -421,18 +432,26 @@ impl Producer {
         }
     }
 
-    /// Sends one Produce request to every ready node with ready batches. Returns whether any was sent.
+    /// Sends one Produce request to every ready node with ready batches. Returns whether any attempt was made.
     fn send_round(&mut self, now: Instant, out: &mut Outputs) -> bool {
         let mut by_leader: VecMap<NodeId, Vec<TopicPartition>> = VecMap::new();
+        let mut is_anything_sent = false;
         for partition in self.accumulator.ready(now) {
             match self.cluster.metadata().leader(&partition) {
                 Some((node, _)) => by_leader.entry(node).or_default().push(partition),
-                None => self.cluster.request_update(),
+                None => {
+                    self.cluster.request_update();
+                    is_anything_sent |= self.fail_attempt(&partition, now, out);
+                }
             }
         }
-        let mut is_anything_sent = false;
         for (node, mut partitions) in by_leader {
-            if !self.cluster.ready(node, now, out) {
+            if !self.is_closed_unnoticed(node, now) && !self.cluster.ready(node, now, out) {
+                if self.cluster.is_unavailable(node, now) {
+                    for partition in &partitions {
+                        is_anything_sent |= self.fail_attempt(partition, now, out);
+                    }
+                }
                 continue;
             }
             // Rotate the partitions, so that max.request.size starves none.
@@ -441,6 +460,24 @@ impl Producer {
             is_anything_sent |= self.send_to(node, &partitions, now, out);
         }
         is_anything_sent
+    }
+
+    /// Spends an attempt of a partition's next batch on a leader that is unknown or unreachable, if the library does
+    /// that. Returns whether it did.
+    fn fail_attempt(&mut self, partition: &TopicPartition, now: Instant, out: &mut Outputs) -> bool {
+        if !self.library.behaviour().connection_uses_retry || !self.may_send(partition) {
+            return false;
+        }
+        let Some(id) = self.accumulator.take(partition).map(|batch| batch.id) else { return false };
+        self.on_batch_error(id, ErrorCode::LeaderNotAvailable, -1, now, out);
+        true
+    }
+
+    /// Returns whether the next request with `acks=0` goes to a connection that is closed. The producer knows of a
+    /// connection that it has closed itself, after `connections.max.idle.ms`.
+    fn is_closed_unnoticed(&self, node: NodeId, now: Instant) -> bool {
+        let Some(&written_at) = self.written_at.get(&node) else { return false };
+        !self.cluster.is_up(node) && self.config.max_idle.is_none_or(|idle| now - written_at < idle)
     }
 
     fn send_to(
@@ -503,6 +540,11 @@ impl Producer {
             .with_timeout_ms(timeout_ms)
             .with_topic_data(topics.into_values().collect());
         if self.config.acks == Acks::None {
+            if self.library.behaviour().writes_to_closed_connection && self.cluster.is_up(node) {
+                self.written_at.insert(node, now);
+            } else {
+                self.written_at.remove(&node);
+            }
             self.cluster.send_without_response(node, request, out);
             for one in sent {
                 self.acknowledge(one.batch, None, out);

@@ -92,6 +92,17 @@ impl Sequences {
         }
     }
 
+    /// Takes the sequence from a batch whose request has failed, so that the next request gets it. No other batch of
+    /// the partition may be in flight.
+    pub(super) fn take_back(&mut self, batch: &mut ProducerBatch) {
+        self.forget(batch);
+        if let (Some(own), Some(identity)) =
+            (self.partitions.get_mut(&batch.partition), batch.identity.take())
+        {
+            own.next = identity.base_sequence;
+        }
+    }
+
     /// Replaces a split batch by its parts in the sequence order.
     pub(super) fn on_split(&mut self, partition: &TopicPartition, whole: BatchId, parts: &[BatchId]) {
         let Some(own) = self.partitions.get_mut(partition) else { return };

@@ -73,13 +73,14 @@ pub(super) struct Reaction {
 
 impl Reaction {
     /// Returns the reaction to an error. One that was not measured is retried if Kafka defines it as retriable,
-    /// and otherwise treated like UNKNOWN_SERVER_ERROR.
+    /// and otherwise treated like UNKNOWN_SERVER_ERROR. A library that has no column reacts like Java.
     pub fn of(library: ClientLibrary, client: ClientKind, api: ApiKey, error: ErrorCode) -> Reaction {
         use ErrorCode::*;
-        let (library, client) = (format!("{library:?}").to_lowercase(), format!("{client:?}").to_lowercase());
+        let library = if library.row().is_some() { ClientLibrary::Java } else { library }.name();
+        let client = format!("{client:?}").to_lowercase();
         let cell = |error| {
             CELLS
-                .get(&[&*library, &*client, &*format!("{api:?}"), &*error_name(error)])
+                .get(&[library, &*client, &*format!("{api:?}"), &*error_name(error)])
                 .map(|words| Reaction::parse(words))
         };
         let is_retriable = ClientError::Code(error).is_retriable();

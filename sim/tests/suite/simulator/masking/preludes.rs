@@ -105,6 +105,8 @@ const WITHOUT_PRELUDE: &[Row] = &[
     // Only `serve` has external clients.
     (ClientSetting, 1),
     (SendFailed, 2),
+    // `sim/tests/cases/libraries/` has a planted bug beside each behaviour of a library.
+    (ClientSetting, 8),
     // The pruning of `__share_group_state` explains nothing but itself.
     (Retention, 1),
     // No check runs after a migration has broken down.

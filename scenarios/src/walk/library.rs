@@ -1,0 +1,105 @@
+//! Refuses what the row of a client library does not cover.
+
+use super::{Fields, Walk};
+use crate::catalogue::Section;
+use crate::diagnostic::Diagnostic;
+use crate::model::{ClientLibrary, ConfigMap, FaultAction, LibraryRow, Scenario, Span, Target};
+use crate::syntax::tree::Node;
+
+/// The keys of a `[[group]]` that describe more than a library's plain loop of polling and processing.
+const UNCOVERED_GROUP_KEYS: [&str; 5] =
+    ["static", "in_background", "failures", "poison", "on_commit_failure"];
+
+impl Walk<'_> {
+    /// Reports that the row does not cover `subject`. `alternative` is empty, or ends with ", or ".
+    fn not_covered(&mut self, row: &LibraryRow, subject: &str, span: Span, alternative: &str) {
+        let message = format!("{subject} is not simulated with `client = \"{}\"`", row.name);
+        let help = format!("{alternative}run the real library with `kafkasim test SCENARIO -- COMMAND...`");
+        self.report(Diagnostic::error("scn::not_in_this_library", message).at(span, "").help(help));
+    }
+
+    /// Reads the configs of a producer or a group member, and returns those that the row covers.
+    pub(super) fn row_config(
+        &mut self,
+        node: &Node,
+        row: &LibraryRow,
+        section: Section,
+    ) -> Option<ConfigMap> {
+        let is_producer = section == Section::Producer;
+        let mut config = self.config(node, section)?;
+        for (name, value) in config.clone() {
+            if row.covers(is_producer, &name, &value) {
+                continue;
+            }
+            let span = self.config_span(Some(node), &name).unwrap_or(node.span);
+            let prefix = format!("{name}=");
+            let others = Vec::from_iter(row.configs(is_producer).filter(|entry| entry.starts_with(&prefix)));
+            if others.is_empty() {
+                self.not_covered(row, &format!("`{name}`"), span, "leave it out, or ");
+            } else {
+                let alternative = format!("set {}, or ", others.join(" or "));
+                self.not_covered(row, &format!("`{name}={value}`"), span, &alternative);
+            }
+            config.remove(&name);
+        }
+        Some(config)
+    }
+
+    /// Reports the keys of a `[[group]]` that the row of its library does not cover.
+    pub(super) fn row_group_keys(&mut self, fields: &Fields<'_>, client: &Option<ClientLibrary>) {
+        let Some(row) = client.and_then(ClientLibrary::row) else { return };
+        for key in UNCOVERED_GROUP_KEYS {
+            if let Some(node) = fields.node(key) {
+                self.not_covered(row, &format!("`{key}`"), node.span, "leave it out, or ");
+            }
+        }
+    }
+
+    /// Reads the library of an application that writes in transactions.
+    pub(crate) fn transactional_library(&mut self, node: &Node, words: &[&str]) -> Option<ClientLibrary> {
+        let library: ClientLibrary = self.one_of(node, words)?;
+        if let Some(row) = library.row() {
+            self.not_covered(row, "a transaction", node.span, "use \"java\" or \"librdkafka\", or ");
+        }
+        Some(library)
+    }
+}
+
+/// Reports the faults to which the reaction of a row's library is not simulated.
+pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
+    for producer in &scenario.producers {
+        if let Some(row) = producer.client.row() {
+            check_faults(walk, scenario, row, &producer.name, std::slice::from_ref(&producer.topic));
+        }
+    }
+    for group in &scenario.groups {
+        if let Some(row) = group.client.row() {
+            check_faults(walk, scenario, row, group.name(), &group.topics);
+        }
+    }
+}
+
+/// Checks the faults for the clients of the table with this name, which use these topics.
+fn check_faults(walk: &mut Walk<'_>, scenario: &Scenario, row: &LibraryRow, table: &str, topics: &[String]) {
+    let is_own = |client: &str| client.rsplit_once('-').is_some_and(|(prefix, _)| prefix == table);
+    let is_used = |topic: Option<&str>| topics.iter().any(|own| Some(own.as_str()) == topic);
+    let is_group = scenario.groups.iter().any(|group| group.name() == table);
+    for fault in &scenario.faults {
+        match &fault.action {
+            FaultAction::Error(error) if !matches!(&error.from, Some(Target::Client(name)) if !is_own(name)) =>
+            {
+                let alternative = "limit it to another client with `from = \"client(NAME)\"`, or ";
+                walk.not_covered(row, "the reaction to an `error` fault", fault.action_span, alternative);
+            }
+            FaultAction::Operate { operation, .. } => {
+                if !row.covers_topic_deletion && is_used(operation.deleted_topic()) {
+                    walk.not_covered(row, "the deletion of a client's topic", fault.action_span, "");
+                }
+                if !row.behaviour.watches_partitions && is_group && is_used(operation.expanded_topic()) {
+                    walk.not_covered(row, "adding partitions to a group's topic", fault.action_span, "");
+                }
+            }
+            _ => {}
+        }
+    }
+}
