@@ -20,7 +20,7 @@ HERE = Path(__file__).resolve().parent
 PAGE = HERE.parents[2] / "docs/reference/client-libraries.md"
 TABLE_HEADING = "## Measured outcomes\n"
 LEGEND = """
-`sim/interop/run libraries --update` wrote this section. Each real library ran once against `kafkasim serve`, with its defaults and
+`sim/interop/run libraries --update` wrote this section. Each line is one run of the real library against `kafkasim serve`, with its defaults and
 `auto.offset.reset=earliest`, on one partition. **Real** is what the application's own log shows, and **simulated** is its row with seed 1.
 The suite compares the kinds of outcome, not the counts. Repeated records are no anomaly, and are compared only after a slow record.
 [`situations.toml`](../../sim/interop/libraries/situations.toml) has the faults.
@@ -129,22 +129,24 @@ def measure(commands, run, directory):
 
 
 def compare(options, commands, run):
-    """Returns the cells of the run's row in the table, and its differences."""
+    """Returns the cells of the run's row in the table, its unexpected differences, and the reason for a known one."""
     directory = options.logs / re.sub(r"\W+", "-", run.name())
     saved = directory / "real.json"
     if not (options.reuse and saved.exists()):
         saved.write_text(json.dumps(measure(commands, run, directory)))
     measured = json.loads(saved.read_text())
     seen, served = measured["counts"], ", ".join(measured["served"]) or "clean"
-    cells, differences = [describe(run, seen), served], []
+    cells, differences, known = [describe(run, seen), served], [], None
     if set(measured["served"]) != {kind for kind, count in seen.items() if count and kind != "repeated"}:
         differences.append(f"serve reports {served}, expected the kinds of the application's log: {cells[0]}")
     if options.side == "both":
         simulated = simulate(options.kafkasim, run, directory)
         cells.append(describe(run, simulated))
         if run.compared(seen) != run.compared(simulated):
-            differences.append(f"the row gives {cells[2]}, expected the kinds of the real library: {cells[0]}")
-    return cells, differences
+            known = FILE["known"].get(run.name())
+            if not known:
+                differences.append(f"the row gives {cells[2]}, expected the kinds of the real library: {cells[0]}")
+    return cells, differences, known
 
 
 def try_compare(options, commands, index, run):
@@ -152,13 +154,12 @@ def try_compare(options, commands, index, run):
     if not options.reuse and index < options.jobs:
         time.sleep(index * 0.7)
     try:
-        cells, differences = compare(options, commands, run)
+        cells, differences, known = compare(options, commands, run)
     except (AssertionError, RuntimeError, OSError) as error:
-        cells, differences = [], [f"no result: {error}"]
-    known = FILE.get("known", {}).get(run.name()) if cells else None
-    status = "ok" if not differences else "known" if known else "DIFFERS"
+        cells, differences, known = [], [f"no result: {error}"], None
+    status = "DIFFERS" if differences else "known" if known else "ok"
     print(f"{status:8}{run.name()}: {' | '.join(cells)}", *differences, sep="\n          ", flush=True)
-    return status, cells, known if differences else None
+    return status, cells, known
 
 
 def table(runs, results):

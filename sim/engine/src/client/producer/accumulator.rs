@@ -205,7 +205,8 @@ impl Accumulator {
         Some(batch)
     }
 
-    /// Re-enqueues a batch. Unless the queue is ordered by due time, it goes in the order of creation if it has a sequence or with `keeps_order`, otherwise at the front.
+    /// Re-enqueues a batch. Unless the queue is ordered by due time, it goes in the order of creation if it has a
+    /// sequence or with `keeps_order`, otherwise at the front.
     pub(super) fn reenqueue(&mut self, id: BatchId, keeps_order: bool, retry_at: Instant) {
         let Some(batch) = self.batches.get_mut(&id) else { return };
         let Some(queue) = self.queues.get_mut(&batch.partition) else { return };
