@@ -66,7 +66,7 @@ for language in "${languages[@]}"; do
     require Go go version
     printf 'package main\nimport "time"\nfunc main() { time.Sleep(3 * time.Second) }\n' >"$out/wait.go"
     go build -o "$out/wait" "$out/wait.go"
-    kafkasim_test quickstart --format json -- "$out/wait" | grep 'real time, because wait'
+    expect_failure 'real time, because wait' quickstart --format json -- "$out/wait"
     ;;
   esac
   echo "$language: ok"

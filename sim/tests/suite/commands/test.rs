@@ -13,6 +13,9 @@ const CLUSTER: &str =
     "format = 1\nname = 'a'\ncluster = { brokers = 1, controllers = 1, machine = 'instant' }
 topic = [{ name = 't' }]\nproducer = [{ topic = 't', records = 2 }]\n";
 
+/// The exit code for a script that sends and fetches no records.
+const INCONCLUSIVE: i32 = 2;
+
 /// Tests a script in a scenario that has these further lines, and asserts the exit code.
 fn test(lines: &str, options: &[&str], script: &str, code: i32) -> (TempDir, CommandOutput) {
     let folder = directory(&[("a.toml", &format!("{CLUSTER}{lines}"))]);
@@ -30,13 +33,17 @@ fn output_of(instance: &str, folder: &TempDir) -> String {
 #[expect(clippy::disallowed_types, reason = "the shared clock is compared with the real one")]
 fn the_clock_of_a_command_skips_the_time_in_which_it_sleeps() {
     let lines = "application = [{ name = 'app', finishes = true }]\nphase = [{ name = 'run', for = '70s' }]";
-    let (folder, ended) = test(lines, &["--junit", "junit.xml"], "date +%s; sleep 60; date +%s", 0);
+    let (folder, ended) =
+        test(lines, &["--junit", "junit.xml"], "date +%s; sleep 60; date +%s", INCONCLUSIVE);
     let real_time = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
     let times = Vec::from_iter(output_of("app-0", &folder).lines().map(|line| line.parse::<u64>().unwrap()));
     assert!(times[1] - times[0] >= 60 && times[1] > real_time, "{times:?} at {real_time}");
-    assert_has(&ended.out, &["PASS", "the seed fixes only the faults", "kafkasim test a.toml:1 --"]);
-    assert_has(&read(folder.path(), "junit.xml"), &["tests=\"1\"", "failures=\"0\""]);
-    assert_has(&read(folder.path(), "kafkasim-out/a/seed-1/page.html"), &["PASS"]);
+    assert_has(
+        &ended.out,
+        &["KAFKA_BOOTSTRAP_SERVERS?", "the seed fixes only the faults", "kafkasim test a.toml:1 --"],
+    );
+    assert_has(&read(folder.path(), "junit.xml"), &["tests=\"1\""]);
+    assert_has(&read(folder.path(), "kafkasim-out/a/seed-1/page.html"), &["INCONCLUSIVE"]);
 }
 
 #[test]
@@ -46,7 +53,7 @@ fn faults_kill_stop_pause_and_restart_the_processes() {
         { at = '12s', shutdown = 'client(app-0)', for = '5s' },
         { at = '22s', pause = 'client(app-0)', for = '3s' }]\nphase = [{ name = 'run', for = '30s' }]";
     let script = "trap 'echo TERM; exit 143' TERM; trap 'echo CONT' CONT; echo $KAFKASIM_INSTANCE; while :; do sleep 100 & wait; done";
-    let (folder, _) = test(lines, &[], script, 0);
+    let (folder, _) = test(lines, &[], script, INCONCLUSIVE);
     assert_eq!(output_of("app-0", &folder), "app-0\napp-0\nTERM\napp-0\nCONT\n");
 }
 
@@ -63,14 +70,14 @@ fn a_network_fault_reaches_only_the_connections_of_its_instance() {
     let lines = "application = [{ name = 'app', instances = 2 }]\nphase = [{ name = 'run', for = '12s' }]
         fault = [{ at = '0s', partition = { isolate = 'client(app-0)' }, for = '10s' }]";
     let script = "sleep 2; $0 init --bootstrap $KAFKA_BOOTSTRAP_SERVERS --no-run >/dev/null 2>&1; echo $KAFKASIM_INSTANCE >>order";
-    let (folder, _) = test(lines, &[], script, 0);
+    let (folder, _) = test(lines, &[], script, INCONCLUSIVE);
     assert_has(&read(folder.path(), "order")[..6], &["app-1"]);
 }
 
 #[test]
 fn a_program_without_the_shared_clock_runs_in_real_time_with_a_note() {
     let lines = "application = [{ name = 'app', finishes = true }]\nphase = [{ name = 'run', for = '1s' }]";
-    let (folder, _) = test(lines, &[], "LD_PRELOAD= exec sleep 3", 0);
+    let (folder, _) = test(lines, &[], "LD_PRELOAD= exec sleep 3", INCONCLUSIVE);
     assert_has(
         &read(folder.path(), "kafkasim-out/a/seed-1/report.json"),
         &["real time, because sleep cannot use"],
