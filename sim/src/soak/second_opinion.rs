@@ -91,10 +91,15 @@ fn disagreement(history: &Recorded, check_results: &CheckResults) -> Option<Prob
             let is_reported = checks.iter().any(has_reported)
                 || key.is_some_and(|key| match anomaly {
                     Anomaly::Duplicate => is_copy_lost(found, key, check_results),
-                    // The record was truncated, and a retry has put it at the same offset again.
+                    // The record was truncated, and a retry has put it at the same offset again. Or a crash has
+                    // reverted the log start offset, or a delayed commit the group's offset.
                     Anomaly::GroupDoubleDelivery => found.detail["offset"].as_i64().is_some_and(|offset| {
                         is_lost(Some(offset), key, check_results)
-                            || key.reverted.iter().any(|offsets| offsets.contains(&offset))
+                            || key
+                                .undeleted
+                                .iter()
+                                .chain(&key.uncommitted)
+                                .any(|offsets| offsets.contains(&offset))
                     }),
                     // The member has moved to the divergence offset while its earlier commit was in flight.
                     Anomaly::CommitRegression => {

@@ -163,7 +163,8 @@ proptest! {
     fn recovery_keeps_what_was_written_up_to_the_first_damage(
         workload in workload(),
         damages in vec(damage(), 1..4),
-        recovery_point: i64,
+        // Segments below the recovery point are not verified.
+        recovery_point in ..=0_i64,
         high_watermark: i64,
     ) {
         let mut disk = workload.run_workload();
@@ -201,13 +202,18 @@ proptest! {
         prop_assert_eq!(read(&log, &disk), kept);
     }
 
-    /// After a clean shutdown the files are trusted. Corrupt data may be served, but must not crash the
-    /// broker.
+    /// After a clean shutdown, and below the recovery point, the files are trusted. Corrupt data may be served, but
+    /// must not crash the broker.
     #[test]
-    fn corruption_after_a_clean_shutdown_does_not_crash(workload in workload(), damages in vec(damage(), 1..4)) {
+    fn corruption_of_trusted_segments_does_not_crash(
+        workload in workload(),
+        damages in vec(damage(), 1..4),
+        clean_shutdown: bool,
+        recovery_point: i64,
+    ) {
         let mut disk = workload.run_workload();
         damages.iter().for_each(|damage| corrupt(damage, &mut disk));
-        let hints = RecoveryHints { clean_shutdown: true, ..RecoveryHints::default() };
+        let hints = RecoveryHints { clean_shutdown, recovery_point, ..RecoveryHints::default() };
         let Ok(log) = open(&mut disk, hints) else { return Ok(()) };
         for timestamp in [0, NOW.as_unix_ms(), i64::MAX] {
             let _ = log.offset_for_timestamp(timestamp, &disk);

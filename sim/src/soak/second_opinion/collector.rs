@@ -178,7 +178,7 @@ impl Collector {
                 if let Some(before) = before.filter(|before| before > offset)
                     && let Some(key) = self.keys.all.iter_mut().rfind(|key| key.log.partition == *partition)
                 {
-                    key.reverted.push(*offset..before);
+                    key.uncommitted.push(*offset..before);
                 }
             }
             Observation::CleaningBegan { log, .. } => {
@@ -194,7 +194,7 @@ impl Collector {
                 if let Some(key) =
                     self.keys.all.iter_mut().find(|key| key.log == *log && key.start > *log_start)
                 {
-                    key.reverted.push(*log_start..key.start);
+                    key.undeleted.push(*log_start..key.start);
                 }
             }
             _ => {}
@@ -281,6 +281,7 @@ impl Collector {
             HistoryEvent::OffsetsCommitted { offsets, .. } => {
                 for (partition, offset) in offsets {
                     let key = self.keys.of_client(host, partition);
+                    self.keys.all[key].uncommitted.retain(|offsets| offsets.start != *offset);
                     // The event does not say which incarnation of the topic the offset belongs to.
                     if !self.keys.all[key].is_recreated {
                         self.read(number, key, Read::Commit(*offset));

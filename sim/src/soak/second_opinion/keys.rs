@@ -26,9 +26,10 @@ pub struct Key {
     pub polled_to: Offset,
     /// The highest log start offset that any replica had.
     pub start: Offset,
-    /// The offsets that a group may read again: a restart has reverted the log start offset, or the coordinator has
-    /// accepted a delayed commit after a higher one.
-    pub reverted: Vec<Range<Offset>>,
+    /// The offsets that a replica had again after a restart, although they were below `start`.
+    pub undeleted: Vec<Range<Offset>>,
+    /// The offsets by which a commit has lowered a group's offset, if no client got its response. It was delayed.
+    pub uncommitted: Vec<Range<Offset>>,
 }
 
 /// The keys of a run, and the topic id that each client uses for each topic name.
@@ -89,7 +90,8 @@ impl Keys {
                 end: None,
                 polled_to: 0,
                 start: 0,
-                reverted: Vec::new(),
+                undeleted: Vec::new(),
+                uncommitted: Vec::new(),
             });
             self.all.len() - 1
         })

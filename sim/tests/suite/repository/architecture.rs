@@ -171,6 +171,7 @@ fn every_package_that_is_declared_is_used() {
         let mut sources = Vec::new();
         let folders = ["src", "tests"].map(|folder| root.join(member).join(folder));
         folders.iter().filter(|folder| folder.is_dir()).for_each(|folder| files(folder, &mut sources));
+        sources.extend(Some(root.join(member).join("build.rs")).filter(|script| script.exists()));
         let code: String = sources.iter().map(|file| std::fs::read_to_string(file).unwrap()).collect();
         let names = declared(&std::fs::read_to_string(root.join(member).join("Cargo.toml")).unwrap());
         assert!(names.len() > 3, "{member}: {names:?}");

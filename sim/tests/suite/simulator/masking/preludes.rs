@@ -106,7 +106,7 @@ const WITHOUT_PRELUDE: &[Row] = &[
     (ClientSetting, 1),
     (SendFailed, 2),
     // `sim/tests/cases/libraries/` has a planted bug beside each behaviour of a library.
-    (ClientSetting, 8),
+    (ClientSetting, 9),
     // The pruning of `__share_group_state` explains nothing but itself.
     (Retention, 1),
     // No check runs after a migration has broken down.
