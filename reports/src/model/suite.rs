@@ -134,6 +134,10 @@ pub struct FailureDetails {
     pub text: String,
     /// The command that replays the run from the scenario file alone.
     pub command: String,
+    /// Whether the run tested real processes (`kafkasim test`). It cannot be replayed, and `command` only
+    /// injects the same faults again. Omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_real_processes: bool,
 }
 
 impl fmt::Display for FailureDetails {

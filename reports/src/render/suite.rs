@@ -35,6 +35,7 @@ pub fn failure_details(report: &Report, line: u64) -> FailureDetails {
         headline: printable(&format!("{word}: {reason}")),
         text: text.trim_end().lines().take(FIRST_LINES).collect::<Vec<_>>().join("\n"),
         command: printable(&report.reproduce.command.replacen("kafkasim run", "kafkasim replay", 1)),
+        has_real_processes: false,
     }
 }
 
@@ -191,7 +192,10 @@ fn not_as_expected(report: &SuiteReport, out: &str, style: &Style) -> String {
         if let Some(failure) = &item.failure {
             text.push_str(&style.wrapped("    ", Tone::Plain, &failure.headline));
         }
-        if item.report_digest.is_some() {
+        if let Some(failure) = item.failure.as_ref().filter(|failure| failure.has_real_processes) {
+            text.push_str(&format!("    = output: {}/{}\n", out.trim_end_matches('/'), printable(&item.key)));
+            text.push_str(&format!("    = rerun: {}\n", failure.command));
+        } else if item.report_digest.is_some() {
             let command = format!("kafkasim replay {}/{}/report.json", out.trim_end_matches('/'), item.key);
             text.push_str(&format!("    = replay: {}\n", printable(&command)));
         }

@@ -184,6 +184,7 @@ impl Plan {
                 .map(|group| group.id.clone())
                 .collect(),
             applications,
+            runs_command: false,
             phases: scenario.phases.iter().map(phase).collect(),
             faults: scenario.faults.iter().map(|fault| scripted(fault, seed)).collect(),
             restart_policies: scenario.restart_policies.clone(),

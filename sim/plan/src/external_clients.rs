@@ -7,6 +7,7 @@ use scenarios::model::{Condition, Fault, FaultAction, Micros, PhaseEnd, PhaseKin
 use serde::{Deserialize, Serialize};
 
 use super::build::{push_client, scripted};
+use super::history::Value;
 use super::{FaultScope, HostId, HostKind, Plan, PlannedFault};
 
 /// An effectively infinite duration, in microseconds: 140 years.
@@ -54,6 +55,27 @@ impl Plan {
         }
         (self.time_limit_us, self.event_budget) = (u64::MAX, u64::MAX);
         self
+    }
+
+    /// Makes the instances of the applications the processes of a command. Their number of events cannot be
+    /// predicted, so only the time limit ends the run.
+    pub fn with_command(self) -> Plan {
+        Plan { runs_command: true, event_budget: u64::MAX, ..self }
+    }
+
+    /// Returns whether the external clients are real ones, whose libraries are unknown.
+    pub fn has_real_clients(&self) -> bool {
+        self.served.is_some() || self.runs_command
+    }
+
+    /// Returns whether a record of this topic has the id of a simulated client's record only because an external client
+    /// has copied its value or its headers from another topic.
+    pub fn is_forwarded(&self, id: Value, topic: &str) -> bool {
+        let producer = self.producers.iter().find(|producer| producer.number == id.load());
+        let mut transforms = self.members.iter().filter_map(|member| member.transform.as_ref());
+        let transform = transforms.find(|transform| transform.number == id.load());
+        let origin = producer.map(|producer| &producer.topic).or(transform.map(|transform| &transform.to));
+        origin.is_some_and(|origin| origin != topic) && !self.copies.iter().any(|copy| copy == topic)
     }
 
     /// Appends a fault to the plan of a served cluster.

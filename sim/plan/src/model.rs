@@ -116,6 +116,9 @@ pub struct Plan {
     /// The instances of applications whose code a test supplies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub applications: Vec<super::PlannedApplication>,
+    /// Whether the instances of the applications are the processes of a command (`kafkasim test`).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub runs_command: bool,
     /// The phases in order: cluster start-up (`start`) first, recovery (`settle`) last.
     pub phases: Vec<PlannedPhase>,
     /// The faults, in order of precedence at equal times: scripted ones in file order, then random ones.

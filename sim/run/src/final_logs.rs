@@ -64,8 +64,9 @@ pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -
                 let mut records =
                     records(location, log, start..committed, remote, &mut *disk, keep).unwrap_or_default();
                 if !plan.external_hosts.is_empty() {
-                    // The records of external clients do not begin with an id.
-                    records = records.iter().filter(|record| is_simulated(plan, record.value)).collect();
+                    // The records of external clients have no id of their own.
+                    let is_own = |id| is_simulated(plan, id) && !plan.is_forwarded(id, &partition.topic);
+                    records = records.iter().filter(|record| is_own(record.value)).collect();
                 }
                 held.push((partition, records));
             }

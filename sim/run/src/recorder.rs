@@ -5,7 +5,7 @@ use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::nemesis::{Change, ClusterView, Director, SuppressedFaults};
 use engine::world::{Control, Observer, SkipWindow};
-use plan::history::{ExternalEvent, FrameDecoder, HistoryEvent};
+use plan::history::{ExternalEvent, FrameDecoder, HistoryEvent, Value};
 use plan::trace::{EventData, Fingerprint, TraceEvent, WorldEvent};
 use plan::{HostId, Plan};
 use scenarios::model::PhaseKind;
@@ -118,7 +118,7 @@ impl Recorder {
             is_any_blocked: false,
             options,
             strategy: None,
-            decoder: (!plan.external_hosts.is_empty()).then(|| FrameDecoder::new(plan.served.is_some())),
+            decoder: (!plan.external_hosts.is_empty()).then(|| FrameDecoder::new(plan.has_real_clients())),
             plan,
         }
     }
@@ -195,6 +195,16 @@ impl Recorder {
         };
         for event in derive(decoder) {
             self.record(at, Some(host), EventData::Client(HistoryEvent::External(event)));
+        }
+    }
+
+    /// Removes the ids that external clients have copied into their own records from what a simulated consumer reads.
+    fn remove_forwarded_ids(&self, data: &mut EventData) {
+        let EventData::Client(HistoryEvent::Polled { partition, records, .. }) = data else { return };
+        for (_, id) in records {
+            if self.plan.is_forwarded(*id, &partition.topic) {
+                *id = Value::NONE;
+            }
         }
     }
 
@@ -345,7 +355,10 @@ impl Observer for Recorder {
         });
     }
 
-    fn event(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
+    fn event(&mut self, at: Instant, host: Option<HostId>, mut data: EventData) {
+        if self.decoder.is_some() {
+            self.remove_forwarded_ids(&mut data);
+        }
         match (&data, &mut self.decoder, host) {
             (EventData::Client(HistoryEvent::Unanswered(request)), _, Some(host)) => {
                 return self.checker.on_unanswered(at, host, request);

@@ -91,13 +91,7 @@ pub fn run_with_processes(
         due = now + MONITOR_INTERVAL;
         monitor.check(now)
     };
-    let mut outcome = run_live(plan, external, |live| live.run_processes(processes, &mut check))?;
-    if outcome.check_results.measurements.external.clients.is_empty() {
-        outcome
-            .conclusion
-            .withdraw_pass("the command sent and fetched no records: does it use KAFKA_BOOTSTRAP_SERVERS?");
-    }
-    Ok(outcome)
+    run_live(plan, external, |live| live.run_processes(processes, &mut check))
 }
 
 fn run_live(

@@ -58,13 +58,6 @@ impl Conclusion {
         reasons: Vec::new(),
         lacks_expected_finding: false,
     };
-
-    /// Makes a pass inconclusive, because the run lacks what this reason names.
-    pub(super) fn withdraw_pass(&mut self, reason: &str) {
-        if self.verdict == Verdict::Pass && self.exit_code == 0 {
-            *self = Conclusion { reasons: vec![reason.to_owned()], ..Conclusion::UNDECIDED };
-        }
-    }
 }
 
 /// Exit code for an internal error, or a panic that was not raised by an invariant.

@@ -20,6 +20,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io;
 use std::path::Path;
+use std::process::ExitStatus;
 
 use broker::time::{Duration, Instant};
 
@@ -46,6 +47,8 @@ pub struct TestCommand<'a> {
     pub directory: &'a Path,
     /// The highest ratio of simulated to real time, if it is limited.
     pub max_speed: Option<u32>,
+    /// Is called with the name of a program that cannot use the shared clock.
+    pub on_real_time: fn(&str),
 }
 
 /// The processes of the instances of one run. They are killed when it is dropped.
@@ -108,7 +111,13 @@ impl<'a> Instances<'a> {
         if self.now() < self.next_look && self.threads.is_machine_idle() {
             return true;
         }
+        if self.real_time_program().is_some() {
+            return false;
+        }
         let are_waiting = self.threads.are_waiting();
+        if let Some(program) = self.real_time_program() {
+            (self.command.on_real_time)(program);
+        }
         if are_waiting {
             self.next_look = self.now() + MAX_SKIP;
         }
@@ -124,6 +133,15 @@ impl<'a> Instances<'a> {
         // Smaller skips would only cost CPU time.
         let allowed = lead.saturating_sub(self.clock.lead());
         if allowed < SPEED_WINDOW * (speed - 1) / 4 { Duration::ZERO } else { allowed.min(MAX_SKIP) }
+    }
+}
+
+/// Describes the end of a process, unless it is a success.
+fn error_of(status: ExitStatus) -> Option<String> {
+    match status.code() {
+        Some(0) => None,
+        Some(code) => Some(format!("status {code}")),
+        None => Some(status.to_string()),
     }
 }
 
@@ -151,7 +169,7 @@ impl Processes for Instances<'_> {
         for (host, process) in &mut self.running {
             if let Some(status) = process.exit_status() {
                 self.threads.kill(*host);
-                exits.push((*host, (!status.success()).then(|| status.to_string())));
+                exits.push((*host, error_of(status)));
             }
         }
         exits

@@ -11,7 +11,10 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
 /// A script that kills its process group when its standard input is closed, so also after `kill -9` of kafkasim.
-const WATCHDOG: &str = "trap '' HUP TERM; read line; kill -s KILL 0";
+/// It finds the processes that have left the group by a variable of their environment.
+const WATCHDOG: &str = "trap '' HUP TERM; read line
+    for file in $(grep -ls \"KAFKASIM_WATCHDOG=$$;\" /proc/[0-9]*/environ); do file=${file#/proc/}; kill -s KILL ${file%/*}; done
+    kill -s KILL 0";
 
 /// A running command. It is killed, with all its children, when it is dropped.
 pub(super) struct Process {
@@ -38,6 +41,7 @@ impl Process {
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", WATCHDOG]).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         let mut watchdog = shell.process_group(0).spawn()?;
+        command.env("KAFKASIM_WATCHDOG", format!("{};", watchdog.id()));
         match command.process_group(watchdog.id() as i32).spawn() {
             Ok(child) => Ok(Process { watchdog, child }),
             Err(error) => watchdog.wait().and(Err(error)),

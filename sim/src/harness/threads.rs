@@ -162,7 +162,7 @@ impl Threads {
 
     /// Returns whether all threads wait, and have the shared clock.
     pub fn are_waiting(&mut self) -> bool {
-        if self.real_time_program.is_some() || self.is_socket_thread_busy() || !self.refresh() {
+        if self.is_socket_thread_busy() || !self.refresh() {
             return false;
         }
         let mut without_clock = None;

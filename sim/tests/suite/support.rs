@@ -84,8 +84,8 @@ pub fn command(directory: &Path, arguments: &[&str]) -> Command {
 }
 
 /// The commands and options that fork, wait for the network, read standard input or compare binaries.
-const NEED_A_PROCESS: [&str; 10] =
-    ["certify", "explore", "test", "serve", "ctl", "drive", "--step", "merge", "--shard", "--changed-since"];
+const NEED_A_PROCESS: [&str; 9] =
+    ["certify", "explore", "serve", "ctl", "drive", "--step", "merge", "--shard", "--changed-since"];
 
 /// Runs a command, without reruns. It starts the binary only if the command needs its own process.
 pub fn kafkasim(directory: &Path, arguments: &[&str]) -> CommandOutput {

@@ -90,6 +90,9 @@ pub struct Value(pub u64);
 impl Value {
     const COUNTER_BITS: u32 = 40;
 
+    /// Stands for the id of a record that has none.
+    pub const NONE: Value = Value(u64::MAX);
+
     /// How many times one producer application can start and still get a distinct producer number.
     pub const INCARNATIONS: u32 = 64;
 

@@ -121,10 +121,11 @@ fn run_seed(item: &Item, args: &TestArgs) -> Result<TestRun, Failure> {
             &reports::page::run(&report, recording, &scenario.about, None),
         )?;
     }
-    let entry = Entry {
-        item: suite::item(&item.origin.parsed, &outcome, &report, digest),
-        wall_us: Some(clock.wall_us()),
-    };
+    let mut summary = suite::item(&item.origin.parsed, &outcome, &report, digest);
+    if let Some(failure) = &mut summary.failure {
+        failure.has_real_processes = true;
+    }
+    let entry = Entry { item: summary, wall_us: Some(clock.wall_us()) };
     Ok(TestRun { entry, report, recording })
 }
 
@@ -142,8 +143,6 @@ fn clear_output(directory: &Path, plan: &Plan) -> Result<(), WriteError> {
 
 /// Runs the cluster and the command. Also returns the program that kept the run in real time, if one did.
 fn run_command(item: &Item, args: &TestArgs, directory: &Path) -> Result<(Outcome, Option<String>), Failure> {
-    // The events of real processes cannot be predicted, and the time limit ends the run.
-    let plan = Plan { event_budget: u64::MAX, ..item.plan.clone() };
     let options = ServeOptions {
         bind: "127.0.0.1",
         port: 0,
@@ -152,7 +151,7 @@ fn run_command(item: &Item, args: &TestArgs, directory: &Path) -> Result<(Outcom
         data_dir: None,
         security: None,
     };
-    let mut cluster = Cluster::open(plan, options)?;
+    let mut cluster = Cluster::open(item.plan.clone().with_command(), options)?;
     let (address, origin) = (SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), item.origin.clone());
     let reporter = Box::new(move |outcome: &Outcome| served_report(outcome, &origin));
     let control = cluster.open_control(
@@ -164,7 +163,11 @@ fn run_command(item: &Item, args: &TestArgs, directory: &Path) -> Result<(Outcom
         ("KAFKA_BOOTSTRAP_SERVERS", cluster.servers().join(",")),
         ("KAFKASIM_URL", format!("http://{control}")),
     ];
-    let command = TestCommand { words: &args.command, environment, directory, max_speed: args.speed };
+    let on_real_time = |program: &str| {
+        eprintln!("kafkasim: {program} cannot use the shared clock, so the run continues in real time")
+    };
+    let command =
+        TestCommand { words: &args.command, environment, directory, max_speed: args.speed, on_real_time };
     let socket_thread = cluster.on_socket_thread(current_thread).flatten().unwrap_or_default();
     let mut instances = Instances::new(&item.plan, command, socket_thread).map_err(|error| {
         Failure::new(Exit::Io, format!("failed to set up the shared clock: {error}; /proc must be mounted"))

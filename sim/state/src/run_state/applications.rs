@@ -119,7 +119,14 @@ impl ClusterState {
                     self.expected.keys().filter(|one| reads.iter().any(|topic| **topic == *one.topic));
                 partitions.filter(|one| !blocked.unreadable.contains(*one)).filter_map(move |one| {
                     let lag = self.partition_lag(group, one).filter(|lag| *lag > 0)?;
-                    Some(format!("group {group} has not committed {one} to its end: its lag is {lag}"))
+                    Some(match committing_group.is_none() && planned.group == planned.name {
+                        true => format!(
+                            "application {group} has committed no offset of {one}, which has {lag} to read"
+                        ),
+                        false => {
+                            format!("group {group} has not committed {one} to its end: its lag is {lag}")
+                        }
+                    })
                 })
             },
         );

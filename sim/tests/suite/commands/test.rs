@@ -19,7 +19,7 @@ const INCONCLUSIVE: i32 = 2;
 /// Tests a script in a scenario that has these further lines, and asserts the exit code.
 fn test(lines: &str, options: &[&str], script: &str, code: i32) -> (TempDir, CommandOutput) {
     let folder = directory(&[("a.toml", &format!("{CLUSTER}{lines}"))]);
-    let arguments = [&["test", "a.toml"], options, &["--", "sh", "-c", script, binary()]].concat();
+    let arguments = [&["test", "a.toml"], options, &["--", "sh", "-c", script]].concat();
     let ended = kafkasim(folder.path(), &arguments);
     assert_eq!(ended.code, Some(code), "{ended:?}");
     (folder, ended)
@@ -61,7 +61,7 @@ fn faults_kill_stop_pause_and_restart_the_processes() {
 fn a_command_that_exits_with_an_error_fails_every_seed() {
     let lines = "phase = [{ name = 'run', for = '3s' }]\nchecks.liveness.settle_within = '5s'";
     let (folder, ended) = test(lines, &["--seeds", "1..2"], "exit 3", 1);
-    assert_has(&ended.out, &["2 runs", "exit status: 3"]);
+    assert_has(&ended.out, &["2 runs", "exits with status 3", "= rerun: kafkasim test a.toml:2 "]);
     assert!(folder.path().join("kafkasim-out/a/seed-2/page.html").exists());
 }
 
@@ -69,7 +69,10 @@ fn a_command_that_exits_with_an_error_fails_every_seed() {
 fn a_network_fault_reaches_only_the_connections_of_its_instance() {
     let lines = "application = [{ name = 'app', instances = 2 }]\nphase = [{ name = 'run', for = '12s' }]
         fault = [{ at = '0s', partition = { isolate = 'client(app-0)' }, for = '10s' }]";
-    let script = "sleep 2; $0 init --bootstrap $KAFKA_BOOTSTRAP_SERVERS --no-run >/dev/null 2>&1; echo $KAFKASIM_INSTANCE >>order";
+    let script = &format!(
+        "sleep 2; {} init --bootstrap $KAFKA_BOOTSTRAP_SERVERS --no-run >/dev/null 2>&1; echo $KAFKASIM_INSTANCE >>order",
+        binary()
+    );
     let (folder, _) = test(lines, &[], script, INCONCLUSIVE);
     assert_has(&read(folder.path(), "order")[..6], &["app-1"]);
 }
@@ -89,13 +92,21 @@ fn no_process_is_left_after_kafkasim_is_killed() {
     let folder = directory(&[("a.toml", CLUSTER)]);
     let pipe = folder.path().join("pipe");
     assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    let arguments =
-        ["test", "a.toml", "--speed", "1", "--", "sh", "-c", "exec >pipe; sleep 1000 & echo started; wait"];
+    let arguments = [
+        "test",
+        "a.toml",
+        "--speed",
+        "1",
+        "--",
+        "sh",
+        "-c",
+        "exec >pipe; sleep 1000 & setsid sh -c 'echo started; sleep 1000'",
+    ];
     let mut running = command(folder.path(), &arguments).spawn().unwrap();
     let (mut output, mut text) = (BufReader::new(std::fs::File::open(&pipe).unwrap()), String::new());
     output.read_line(&mut text).unwrap();
     running.kill().and(running.wait()).unwrap();
-    // The pipe ends only when the shell and its child have both ended.
+    // The pipe ends only when the shell and its children have ended.
     output.read_to_string(&mut text).unwrap();
     assert_eq!(text, "started\n");
 }

@@ -90,9 +90,11 @@ fn the_summaries_of_many_random_plans_fit_on_a_screen() {
 /// reordered but never committed.
 #[test]
 fn random_plans_that_combine_features_and_raised_false_alarms_pass() {
-    for seed in [52_377, 53_065, 53_883, 54_229, 60_782, 61_384] {
+    for seed in [52_377, 53_065, 53_883, 54_229, 61_384] {
         assert_eq!(saved_trial(Kind::Mixed, seed).problem, None, "{seed}");
     }
-    // Its stream application stops at the hanging transaction, so some results cannot be checked.
-    assert_eq!(saved_trial(Kind::Mixed, 53_257).problem.unwrap().check, "inconclusive");
+    // Their stream applications do not finish, so some results cannot be checked.
+    for seed in [53_257, 60_782] {
+        assert_eq!(saved_trial(Kind::Mixed, seed).problem.unwrap().check, "inconclusive", "{seed}");
+    }
 }

@@ -49,6 +49,23 @@ async fn read<C: ConsumerContext>(consumer: &StreamConsumer<C>) -> String {
 }
 
 #[test]
+fn a_forwarded_value_is_no_duplicate_of_its_input() {
+    let test = job(|app| async move {
+        let consumer: StreamConsumer = member(&app).create().unwrap();
+        consumer.subscribe(&["t"]).unwrap();
+        let input = consumer.recv().await.unwrap();
+        let producer: FutureProducer = config(&app).create().unwrap();
+        let output = FutureRecord::<(), _>::to("own").payload(input.payload().unwrap());
+        producer.send(output, TIMEOUT).await.unwrap();
+        consumer.commit_message_and_wait(&input).await.unwrap();
+    });
+    test.set("application.job.reads", "['t']")
+        .set("application.job.group", "'g'")
+        .set("consumer", "[{ topic = 'own' }]")
+        .run();
+}
+
+#[test]
 fn a_record_arrives_as_it_was_sent_in_a_created_topic() {
     job(|app| async move {
         let admin: AdminClient<_> = config(&app).create().unwrap();

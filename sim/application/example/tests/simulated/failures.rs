@@ -37,7 +37,7 @@ fn an_application_that_never_finishes_fails() {
 #[test]
 fn an_application_that_never_reads_fails() {
     let test = job(|_| async {}).set("application.job.reads", "['t']");
-    assert_eq!(fails_with(test, "group job has not committed").checks, ["liveness"]);
+    assert_eq!(fails_with(test, "application job has committed no offset of t/").checks, ["liveness"]);
 }
 
 /// Returns a service that subscribes to `t` as a member of `group`, and never reads.

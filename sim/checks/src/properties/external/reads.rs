@@ -69,6 +69,10 @@ pub fn aborted_reads(_: &EndOfRun, model: &Model, findings: &mut Findings) {
 /// reports them, processed. `GroupReadsAll` does so for the topics that simulated members read too. Source: G-9.
 pub fn unread_by_groups(end: &EndOfRun, model: &Model, findings: &mut Findings) {
     findings.unverified.extend(applications_without_input(model));
+    if model.config().plan.runs_command && !model.external().has_records() {
+        let reason = "the command sent and fetched no records: does it use KAFKA_BOOTSTRAP_SERVERS?";
+        findings.unverified.push(reason.to_owned());
+    }
     let reads = &model.external().reads;
     for (&(log, ref id), progress) in &reads.groups {
         let (mut passed, is_read_committed) = reads.passed_by(log, progress);

@@ -9,9 +9,6 @@ use plan::history::aborted::{AbortedFilter, AbortedTransactions};
 use super::position::Position;
 use super::prefetch::QueueMark;
 
-/// The value reported for a record that is too short to contain an id.
-const NO_VALUE: Value = Value(u64::MAX);
-
 /// The data of one partition from a Fetch response.
 #[derive(Debug, Clone)]
 pub(super) struct CompletedFetch {
@@ -66,7 +63,7 @@ fn read_into(
         if !batch.header.is_control() && !is_aborted {
             for run in batch.records().runs() {
                 let (first, count) = run?;
-                let Value(id) = Value::of_record(&first).unwrap_or(NO_VALUE);
+                let Value(id) = Value::of_record(&first).unwrap_or(Value::NONE);
                 let (from, end) = (first.offset.max(position.offset), first.offset + count as Offset);
                 let remaining = limit - delivered.len();
                 let to = end.min(from.saturating_add_unsigned(remaining as u64));

@@ -26,9 +26,6 @@ use super::translation::OffsetPair;
 use super::worker::WorkerHandle;
 use crate::client::{Consumer, NewRecord, Producer, SendError, TransactionStage};
 
-/// What a consumer reports as the id of a record that has none.
-const NO_VALUE: Value = Value(u64::MAX);
-
 /// The error is the name of the exception or the error code with which the task fails.
 type TaskResult<T = ()> = Result<T, String>;
 
@@ -258,7 +255,7 @@ impl<'a> SourceTask<'a> {
     /// Passes records to the producer, with their keys, values, headers and timestamps.
     async fn submit(&mut self, Fetched { index, records, batches: bytes }: &Fetched) -> TaskResult {
         let Progress { source, copy, .. } = &self.partitions[*index];
-        let with_ids: Vec<_> = records.iter().copied().filter(|(_, value)| *value != NO_VALUE).collect();
+        let with_ids: Vec<_> = records.iter().copied().filter(|(_, value)| *value != Value::NONE).collect();
         if !with_ids.is_empty() {
             self.context.report_about(
                 &source.topic,
@@ -416,7 +413,7 @@ impl<'a> SourceTask<'a> {
             own.submitted.pop_front();
             own.first_id += 1;
         }
-        let records: Vec<_> = copied.iter().copied().filter(|record| record.value != NO_VALUE).collect();
+        let records: Vec<_> = copied.iter().copied().filter(|record| record.value != Value::NONE).collect();
         if !records.is_empty() {
             self.context.report_about(
                 &own.source.topic,

@@ -6,9 +6,6 @@ use broker::log::batches;
 use broker::wire::share::{AcknowledgementBatch, FetchedPartition};
 use plan::history::Value;
 
-/// The id of a record that has none.
-const NO_VALUE: Value = Value(u64::MAX);
-
 /// Some acquired records of one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShareRecords {
@@ -31,7 +28,7 @@ pub(super) fn read(fetched: &FetchedPartition) -> (Vec<Vec<(Offset, Value)>>, Ve
     {
         let mut records = Vec::new();
         for (first, count) in batch.records().runs().map_while(Result::ok) {
-            let Value(id) = Value::of_record(&first).unwrap_or(NO_VALUE);
+            let Value(id) = Value::of_record(&first).unwrap_or(Value::NONE);
             while let Some(offset) = acquired.next_if(|offset| *offset < first.offset + count as Offset) {
                 match u64::try_from(offset - first.offset) {
                     Ok(distance) => records.push((offset, Value(id.saturating_add(distance)))),

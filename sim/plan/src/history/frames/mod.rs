@@ -90,7 +90,7 @@ pub struct FrameDecoder {
 }
 
 impl FrameDecoder {
-    /// Creates a decoder. `has_real_clients`: the clients are those of `serve`, whose libraries are unknown.
+    /// Creates a decoder. `has_real_clients`: the clients are those of `serve` or `test`, whose libraries are unknown.
     pub fn new(has_real_clients: bool) -> FrameDecoder {
         let mut decoder = FrameDecoder::default();
         decoder.producers.are_real = has_real_clients;

@@ -53,11 +53,16 @@ impl ExternalModel {
             evictions: self.evictions.repeated(),
             ..ExternalClients::default()
         };
-        if model.config().plan.served.is_some() {
+        if model.config().plan.has_real_clients() {
             totals.unreported_sends = self.writes.reported.unreported_topics();
             totals.unreported_processing = self.reads.unreported_topics(model);
         }
         totals
+    }
+
+    /// Returns whether any external client has sent or fetched a record.
+    pub fn has_records(&self) -> bool {
+        !self.totals.is_empty()
     }
 
     /// Returns whether an admin client waits for an unclean election in this topic.
