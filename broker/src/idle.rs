@@ -7,7 +7,8 @@
 //! 1. With [`IdleTimers::suspend`]. The component's next deadline is then that of its next real work.
 //! 2. With [`IdleTimers::resume`], once the host has chosen how much time to skip.
 //!
-//! A timer that is not listed stays on time. So retention, expiry and retries need no code here.
+//! A timer that is not listed stays on time. So retention, expiry and retries need no code here. One that will change
+//! a leader or a client is listed with [`IdleTimers::change`], so that records are not batched at that time.
 //! Source: this project's design.
 
 use crate::io::ConnectionId;
@@ -30,12 +31,21 @@ pub struct IdleTimers {
     pub is_busy: bool,
     /// The connections on which heartbeats or fetches would have been sent during the skipped time.
     pub connections: Vec<ConnectionId>,
+    /// If set, is lowered to the time of the next [change](IdleTimers::change).
+    pub next_change: Option<Instant>,
 }
 
 impl IdleTimers {
     /// Creates the pass that suspends the idle timers.
     pub fn suspend(now: Instant) -> IdleTimers {
-        IdleTimers { now, resume_at: None, suspended: None, is_busy: false, connections: Vec::new() }
+        IdleTimers {
+            now,
+            resume_at: None,
+            suspended: None,
+            is_busy: false,
+            connections: Vec::new(),
+            next_change: None,
+        }
     }
 
     /// Creates the pass that resumes them as if no time had passed from `now` until `at`.
@@ -86,6 +96,13 @@ impl IdleTimers {
     /// Lists a connection that idle timers keep in use, so that `connections.max.idle.ms` does not close it.
     pub fn connection(&mut self, connection: ConnectionId) {
         self.connections.extend(self.resume_at.map(|_| connection));
+    }
+
+    /// Lists a timer that ends steady state if `has_effect`, such as a preferred leader election. It stays on time.
+    pub fn change(&mut self, at: Option<Instant>, has_effect: impl FnOnce() -> bool) {
+        if at.is_some() && at < self.next_change && has_effect() {
+            self.next_change = at;
+        }
     }
 
     /// Prevents skipping if the component waits for something that only heartbeats or fetches bring about.

@@ -43,6 +43,11 @@ impl Instant {
         (self.as_unix_ms() - lag.as_millis() as i64).max(0)
     }
 
+    /// Returns the instant that is this much earlier, or the start of the simulation.
+    pub fn saturating_sub(self, time: Duration) -> Instant {
+        Instant(self.0.saturating_sub(u64::try_from(time.as_micros()).unwrap_or(u64::MAX)))
+    }
+
     /// Returns the time elapsed since `earlier`, or zero if `earlier` is later.
     pub fn saturating_since(self, earlier: Instant) -> Duration {
         Duration::from_micros(self.0.saturating_sub(earlier.0))

@@ -326,9 +326,10 @@ impl Term {
         earliest(elections, earliest(self.next_noop, self.sessions.next_deadline()))
     }
 
-    /// Lists the next no-op record and the sessions of brokers.
+    /// Lists the next no-op record, the sessions of brokers, and the next preferred leader election.
     pub(super) fn idle_timers(&mut self, idle: &mut IdleTimers) {
         self.next_noop.iter_mut().for_each(|at| idle.timer(at));
         self.sessions.idle_timers(idle);
+        idle.change(self.next_balance, || !balance_leaders(self.context()).is_empty());
     }
 }

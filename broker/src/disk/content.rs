@@ -7,9 +7,8 @@ use bytes::Bytes;
 use crate::collections::partition_point_from_end;
 use crate::log::PackedAppends;
 
-/// The number of appends that are packed together, and the size in bytes at which fewer are.
+/// The most appends that are packed together.
 const PACKED_APPENDS: usize = 32;
-const PACKED_BYTES: u64 = 128 * 1024;
 
 #[derive(Debug, Clone)]
 enum Data {
@@ -71,17 +70,15 @@ impl Content {
         self.extents.push(Extent { start, data: Data::Plain(bytes) });
     }
 
-    /// Packs all but the newest appends, which are likely to be read soon.
-    pub(super) fn pack_older(&mut self) {
+    /// Packs all but the newest appends, which are likely to be read soon, in groups of about this many bytes.
+    pub(super) fn pack_older(&mut self, bytes: u64) {
         loop {
             let recent = &self.extents[self.older..];
             let Some(Extent { start, .. }) = recent.first() else { return };
-            if recent.len() < 2 * PACKED_APPENDS && self.len - start < 2 * PACKED_BYTES {
+            if recent.len() < 2 * PACKED_APPENDS && self.len - start < 2 * bytes {
                 return;
             }
-            self.pack(
-                recent.partition_point(|extent| extent.start < start + PACKED_BYTES).min(PACKED_APPENDS),
-            );
+            self.pack(recent.partition_point(|extent| extent.start < start + bytes).min(PACKED_APPENDS));
         }
     }
 
@@ -225,7 +222,7 @@ mod tests {
             plain.extend(&bytes);
             content.append(bytes.into());
         }
-        content.pack_older();
+        content.pack_older(128 * 1024);
         assert!(content.extents.len() < 2 * PACKED_APPENDS, "{}", content.extents.len());
         for len in [plain.len(), starts[120] as usize + 7, starts[40] as usize, 4, 0] {
             content.truncate(len as u64);

@@ -80,12 +80,18 @@ pub struct MemoryDisk {
     fails_with: Option<DiskError>,
     /// An estimate of the memory that all appends so far would take without packing, in bytes.
     appended: u64,
+    /// Whether [`MemoryDisk::start_packing`] was called.
+    is_in_long_run: bool,
     /// The object store that the machine can reach.
     pub object_store: Option<crate::zk::Shared<super::MemoryStore>>,
 }
 
 /// The [`MemoryDisk::appended`] from which older appends are packed. Shorter runs are faster without that.
 const PACKING_START: u64 = 8 << 20;
+/// The bytes of a file that are packed together. Up to twice as many stay unpacked.
+const PACKED_BYTES: u64 = 128 * 1024;
+/// The same in a long run, where memory matters more than the speed of reading the newest appends.
+const LONG_RUN_PACKED_BYTES: u64 = 16 * 1024;
 /// The memory that an append takes in addition to its bytes, mainly for the frame that they came in.
 const APPEND_OVERHEAD: u64 = 256;
 
@@ -95,9 +101,9 @@ impl MemoryDisk {
         MemoryDisk::default()
     }
 
-    /// Packs older appends from now on, as the disk does anyway once it has grown. That changes only its use of memory.
+    /// Packs older appends from now on, and sooner than the disk does anyway once it has grown. That changes only its use of memory.
     pub fn start_packing(&mut self) {
-        self.appended = self.appended.max(PACKING_START);
+        self.is_in_long_run = true;
     }
 
     /// Preloads a file whose content and directory entry are already durable.
@@ -363,8 +369,10 @@ impl Disk for MemoryDisk {
         let at = inode.cache.len();
         self.appended += bytes.len() as u64 + APPEND_OVERHEAD;
         inode.cache.append(bytes);
-        if self.appended >= PACKING_START {
-            inode.cache.pack_older();
+        if self.is_in_long_run {
+            inode.cache.pack_older(LONG_RUN_PACKED_BYTES);
+        } else if self.appended >= PACKING_START {
+            inode.cache.pack_older(PACKED_BYTES);
         }
         Ok(at)
     }

@@ -50,7 +50,7 @@ const LOAD_BYTES: usize = 5 << 20;
 ///
 /// Differs from Kafka (affects results): the operating system's writeback is a flush of all logs once a
 /// minute. Linux writes data back after about 30 s, so a power loss can lose more here.
-const WRITEBACK_INTERVAL: Duration = Duration::from_secs(60);
+pub const WRITEBACK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The replica manager's timers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

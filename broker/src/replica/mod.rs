@@ -84,7 +84,7 @@ pub use follower_state::FollowerState;
 pub use internal::CoordinatorUpdate;
 pub use isr::Isr;
 pub use log_dirs::LogDirIds;
-pub use manager::ReplicaManager;
+pub use manager::{ReplicaManager, WRITEBACK_INTERVAL};
 pub use partition::{IsrOutcome, IsrProposal, IsrResponse, LeaderState, Partition, ReplicaSettings, Role};
 pub use verification::{Verification, VerificationGuard, VerificationResults};
 

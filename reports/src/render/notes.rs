@@ -60,7 +60,10 @@ pub(super) fn rows(report: &Report, shown: &str, has_details: bool) -> Vec<Row> 
     if !report.defects.is_empty() {
         add("  - ", Tone::Faint, format!("defects: {}", report.defects.join(", ")));
     }
-    if report.time.skipped_us > 0 {
+    if report.time.batched_us > 0 {
+        let batched = seconds(report.time.batched_us);
+        add("  - ", Tone::Faint, format!("{batched} of steady load batched (skip_steady_state)"));
+    } else if report.time.skipped_us > 0 {
         add(
             "  - ",
             Tone::Faint,

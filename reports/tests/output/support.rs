@@ -38,6 +38,7 @@ fn draft(name: &str, seed: u64, expected: Verdict, check: Option<&str>) -> Repor
     report.time = TimeSpan {
         end_us: 61_220_144,
         skipped_us: 0,
+        batched_us: 0,
         phases: vec![Phase { name: "run".into(), start_us: 0, end_us: 51_220_144 }],
     };
     report.elections.controller = vec![ControllerElection {

@@ -137,7 +137,7 @@ pub struct Scenario {
     pub time_limit: Micros,
     /// The number of messages and timers after which the run ends in any case. Default: none (20 million).
     pub event_budget: Option<u64>,
-    /// Whether heartbeats and empty fetches are skipped in long quiet periods. Default: true.
+    /// Whether heartbeats and empty fetches are skipped in long quiet periods, and steady load is batched. Default: true.
     pub skip_steady_state: bool,
     /// Canonical names of the injected defects ([`crate::Language::defects`]). Default: none.
     pub defects: Vec<String>,

@@ -228,7 +228,7 @@ pub(crate) static ROOT: TableSpec = TableSpec {
             "skip_steady_state",
             Kind::Bool,
             "true",
-            "Whether heartbeats and empty fetches are skipped in quiet periods of 10 minutes or more.",
+            "Whether heartbeats and empty fetches are skipped in long quiet periods, and the records of steady load are batched.",
         ),
         optional("defects", Kind::Texts, "[]", "Injected defects, by museum id or name."),
         optional("allow", Kind::Texts, "[]", "Warnings to suppress for this file."),

@@ -33,6 +33,7 @@
 //! | `own_code.rs` | [`PlannedApplication`]: an application whose code a test supplies |
 //! | `clocks.rs` | bounds on clock and timestamp errors |
 //! | `application.rs` | transactions and exits of producers, and poison records |
+//! | `batching.rs` | [`Batching`]: whether records may travel in large batches under steady load |
 //! | `bootstrap.rs` | the brokers in each client's `bootstrap.servers` |
 //! | `misconfiguration.rs` | [`Misconfiguration`]: a config that prevents progress, and its remedy |
 //! | `auto_creation.rs` | the deleted topics that clients create again |
@@ -58,6 +59,7 @@
 
 mod application;
 mod auto_creation;
+mod batching;
 mod bootstrap;
 mod build;
 mod chaos;
@@ -91,6 +93,7 @@ mod zookeeper;
 pub use crate::config::{GroupProtocol, KeyHash, MirrorConfig, OffsetReset, ShorterRetention};
 pub use crate::seed::Seed;
 pub use application::{PlannedTransactions, ProducerExit};
+pub use batching::Batching;
 pub use client_names::{ClientNames, ClientRole};
 pub use clocks::{ClockErrors, clock_errors, max_timestamp_age};
 pub use error::PlanError;

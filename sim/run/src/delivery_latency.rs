@@ -8,6 +8,8 @@ use plan::history::{HistoryEvent, ShareMemberEvent, Value};
 use plan::{HostId, Plan};
 use reports::stats::Quantiles;
 
+use super::usual_latency::UsualLatency;
+
 /// The most records that are measured. Beyond that, the sampling rate is halved.
 const MAX_SAMPLES: usize = 2048;
 
@@ -19,6 +21,7 @@ pub(super) struct DeliveryLatency {
     sent: VecMap<Value, Instant>,
     /// The latency of each record's first delivery to each client, in microseconds.
     received: VecMap<HostId, VecMap<Value, u64>>,
+    usual: VecMap<HostId, UsualLatency>,
 }
 
 /// Returns whether a record is in the sample. Its id is hashed, so that the sample is not in step with batches.
@@ -28,8 +31,8 @@ fn is_sampled(value: Value, halvings: u32) -> bool {
 }
 
 impl DeliveryLatency {
-    /// Processes an event of a client.
-    pub fn observe(&mut self, host: HostId, at: Instant, event: &HistoryEvent) {
+    /// Processes an event of a client. `is_batched`: records are batched under steady load.
+    pub fn observe(&mut self, host: HostId, at: Instant, event: &HistoryEvent, is_batched: bool) {
         match event {
             HistoryEvent::Sent { values, .. } => {
                 for value in values.iter() {
@@ -42,7 +45,9 @@ impl DeliveryLatency {
             | HistoryEvent::Share(ShareMemberEvent::Polled { records, .. }) => {
                 let sampled = records.iter().filter(|(_, value)| is_sampled(*value, self.halvings));
                 for (value, sent) in sampled.filter_map(|(_, value)| self.sent.get_key_value(value)) {
-                    self.received.entry(host).or_default().entry(*value).or_insert(at.0 - sent.0);
+                    if let Some(us) = self.usual.entry(host).or_default().correct(at.0 - sent.0, is_batched) {
+                        self.received.entry(host).or_default().entry(*value).or_insert(us);
+                    }
                 }
             }
             _ => {}

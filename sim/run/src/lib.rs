@@ -11,6 +11,7 @@
 //! | `session.rs` | [`Session`]: the observer of a served run, which a test steers |
 //! | `recorder.rs` | the observer that feeds the fingerprint, view, nemesis and checker |
 //! | `clusters/` | the observer of a run with several clusters |
+//! | `usual_latency.rs` | the latency of records that were batched under steady load |
 //! | `monitor.rs` | shows the progress of a long run, and stops it at the memory budget |
 //! | `strategy.rs` | [`SearchStrategy`]: a search strategy that steers a run in progress |
 //! | `branch_point.rs` | [`BranchPoint`]: a new seed and fewer faults from a given event on |
@@ -56,6 +57,7 @@ mod simulate;
 mod statistics;
 mod strategy;
 pub mod suite;
+mod usual_latency;
 mod verdict;
 #[cfg(test)]
 mod verdict_tests;
@@ -68,7 +70,7 @@ pub use checker::KafkaChecker;
 pub use checking::{FinalState, NoChecker, RunChecker};
 pub use factory::{KafkaPrograms, ProgramFactory, RunError};
 pub use idle_limits::idle_spec;
-pub use monitor::bytes_in;
+pub use monitor::{bytes_in, next_progress_line};
 pub use network_limits::is_network_steady;
 pub use outcome::{Outcome, run_key};
 pub use programs::node_program;

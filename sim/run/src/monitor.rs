@@ -14,13 +14,19 @@ const BUDGET_VARIABLE: &str = "KAFKASIM_MEMORY_MB";
 const BUDGET_PERCENT: u64 = 70;
 /// The real time after which a run counts as long.
 const LONG: Duration = Duration::from_secs(2);
-/// The interval between progress lines if standard error is not a terminal.
-const LINE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Returns when the next progress line is due if standard error is not a terminal, given the time of the last one. The
+/// interval grows, so that a log has only a few lines, but a CI system still sees output.
+pub fn next_progress_line(last: Duration) -> Duration {
+    last + (last * 2).clamp(Duration::from_secs(10), Duration::from_secs(300))
+}
 
 /// The monitor of one run.
 pub(super) struct Monitor {
     /// The simulated time that the run is planned to take, if its progress is shown.
     length: Option<Duration>,
+    /// Whether that is only an upper bound.
+    may_end_earlier: bool,
     bar: Option<ProgressBar>,
     #[expect(clippy::disallowed_types, reason = "progress is outside of the simulation")]
     started: std::time::Instant,
@@ -31,7 +37,10 @@ impl Monitor {
     #[expect(clippy::disallowed_types, reason = "progress is outside of the simulation")]
     pub fn new(plan: &Plan, shows_progress: bool) -> Monitor {
         let length = shows_progress.then(|| planned_length(plan));
-        Monitor { length, bar: None, started: std::time::Instant::now(), next_line: LINE_INTERVAL }
+        let mut phases = plan.phases.iter().filter(|phase| phase.kind == PhaseKind::Run);
+        let may_end_earlier = phases.any(|phase| !matches!(phase.end, PhaseEnd::For { .. }));
+        let next_line = next_progress_line(Duration::ZERO);
+        Monitor { length, may_end_earlier, bar: None, started: std::time::Instant::now(), next_line }
     }
 
     /// Shows that the run has reached `now`. Returns why it must stop, if it must.
@@ -49,9 +58,9 @@ impl Monitor {
             let style = ProgressStyle::with_template("{bar:20}  {msg}").expect("the template is valid");
             ProgressBar::new(length.as_secs()).with_style(style).with_finish(ProgressFinish::AndClear)
         });
-        let text = describe(simulated, length, elapsed);
+        let text = describe(simulated, length, self.may_end_earlier, elapsed);
         if bar.is_hidden() && elapsed >= self.next_line {
-            self.next_line = elapsed + LINE_INTERVAL;
+            self.next_line = next_progress_line(elapsed);
             // Unlike `eprintln!`, this does not panic if standard error is closed.
             let _ = writeln!(std::io::stderr(), "kafkasim: {text}");
         }
@@ -72,11 +81,12 @@ fn planned_length(plan: &Plan) -> Duration {
 }
 
 /// Describes the progress, and estimates the remaining real time from the speed so far.
-fn describe(simulated: Duration, length: Duration, elapsed: Duration) -> String {
-    let done = format!("{}s of {}s simulated", simulated.as_secs(), length.as_secs());
+fn describe(simulated: Duration, length: Duration, may_end_earlier: bool, elapsed: Duration) -> String {
+    let (bound, estimate) = if may_end_earlier { ("at most ", "up to") } else { ("", "about") };
+    let done = format!("{}s of {bound}{}s simulated", simulated.as_secs(), length.as_secs());
     let rest = length.saturating_sub(simulated).as_millis() * elapsed.as_millis();
     match rest.checked_div(simulated.as_millis()).and_then(|ms| u64::try_from(ms).ok()) {
-        Some(ms @ 1..) => format!("{done}, about {} left", HumanDuration(Duration::from_millis(ms))),
+        Some(ms @ 1..) => format!("{done}, {estimate} {} left", HumanDuration(Duration::from_millis(ms))),
         _ => done,
     }
 }
@@ -114,9 +124,15 @@ mod tests {
     }
 
     #[test]
+    fn progress_lines_become_rare() {
+        let times = std::iter::successors(Some(Duration::ZERO), |last| Some(next_progress_line(*last)));
+        assert_eq!(Vec::from_iter(times.take(7).map(|time| time.as_secs())), [0, 10, 30, 90, 270, 570, 870]);
+    }
+
+    #[test]
     fn the_rest_is_estimated_from_the_speed_so_far() {
         let after = |simulated| {
-            describe(Duration::from_secs(simulated), Duration::from_secs(600), Duration::from_secs(10))
+            describe(Duration::from_secs(simulated), Duration::from_secs(600), false, Duration::from_secs(10))
         };
         assert_eq!(after(150), "150s of 600s simulated, about 30 seconds left");
         assert_eq!([after(0), after(603)], ["0s of 600s simulated", "603s of 600s simulated"]);

@@ -4,7 +4,7 @@ use broker::io::{Effect, Input};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use engine::nemesis::{Change, ClusterView, Director, SuppressedFaults};
-use engine::world::{Control, Observer, SkipWindow};
+use engine::world::{Control, Leaders, Observer, SkipWindow};
 use plan::history::{ExternalEvent, FrameDecoder, HistoryEvent, Value};
 use plan::trace::{EventData, Fingerprint, TraceEvent, WorldEvent};
 use plan::{HostId, Plan};
@@ -234,7 +234,7 @@ impl Recorder {
             || self.nemesis.phases().last().is_some_and(|phase| phase.kind == PhaseKind::Settle);
         let is_relied_on =
             self.is_any_blocked && is_settling() && !self.pending.is_empty() && self.view.drained();
-        let is_steady = || self.skip_window().is_some_and(|window| now < window.until);
+        let is_steady = || self.skip_window().is_some_and(|window| now < window.until());
         let is_due = self.last_blocked.is_none_or(|last| {
             now >= last + Self::BLOCKED_INTERVAL
                 && (now >= last + Self::STEADY_BLOCKED_INTERVAL || !is_steady())
@@ -392,6 +392,10 @@ impl Observer for Recorder {
     /// A strategy may add a fault at any event, and the run must equal one that had this fault from the start.
     fn skip_window(&self) -> Option<SkipWindow> {
         self.nemesis.skip_window().filter(|_| self.strategy.is_none())
+    }
+
+    fn steady_leaders(&mut self) -> Option<Leaders> {
+        self.nemesis.steady_leaders(&self.view)
     }
 
     /// Lets the checks evaluate their deadlines, which they otherwise do at the quorum's commits.

@@ -16,6 +16,7 @@ use state::{FinalLog, FinalLogs};
 use super::delays::DelayMeter;
 use super::delivery_latency::DeliveryLatency;
 use super::fault_latency::FaultLatency;
+use super::usual_latency::UsualLatency;
 
 /// The statistics of a run, updated with each event.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -53,6 +54,13 @@ pub struct RunStats {
     pub first_dropped_connection: Option<(HostId, Instant)>,
     /// The clients that a broker has throttled.
     pub throttled: VecSet<HostId>,
+    /// The simulated time for which producers held their records under steady load.
+    pub batched: Duration,
+    /// The end of the last such period.
+    batched_until: Instant,
+    /// The time from which latencies are measured again.
+    detailed_at: Instant,
+    usual_ack_latency: UsualLatency,
     delays: DelayMeter,
     delivery_latency: DeliveryLatency,
     fault_latency: FaultLatency,
@@ -72,7 +80,7 @@ impl RunStats {
             EventData::Client(history) => {
                 if let Some(host) = event.host {
                     self.client(host, event.at, history);
-                    self.delivery_latency.observe(host, event.at, history);
+                    self.delivery_latency.observe(host, event.at, history, event.at < self.detailed_at);
                 }
             }
             EventData::Node(_) => {}
@@ -143,6 +151,11 @@ impl RunStats {
                     event: event.event,
                 });
             }
+            WorldEvent::RecordsBatched { until, detailed_at } => {
+                let unused = self.batched_until - event.at;
+                self.batched = self.batched + (*until - event.at) - unused;
+                (self.batched_until, self.detailed_at) = (*until, *detailed_at);
+            }
             WorldEvent::FaultHealed { id, n } => {
                 if let Some(firing) = self.firing(id, *n) {
                     firing.healed_at_us = Some(event.at.0);
@@ -204,8 +217,18 @@ impl RunStats {
             HistoryEvent::Acked { values, partition, .. } => {
                 self.acked += values.len() as u64;
                 in_flight.remove(values, &mut |sent, count| {
-                    self.ack_latencies_us.add((at - sent).as_micros() as u64, count);
-                    self.fault_latency.acknowledged(host, partition, (sent, at), count);
+                    let is_batched = at < self.detailed_at;
+                    if let Some(us) =
+                        self.usual_ack_latency.correct((at - sent).as_micros() as u64, is_batched)
+                    {
+                        self.ack_latencies_us.add(us, count);
+                        self.fault_latency.acknowledged(
+                            host,
+                            partition,
+                            (at.saturating_sub(Duration::from_micros(us)), at),
+                            count,
+                        );
+                    }
                 });
             }
             HistoryEvent::Failed { values, is_definite, error, .. } => {

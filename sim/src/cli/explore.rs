@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::args::{Jobs, Modifiers, RUN_NAME};
 use super::findings::{self, Findings, Reproduction};
-use super::progress::LINE_EVERY_US;
+use super::progress::next_line_us;
 use super::screen::Screen;
 use super::select::RunSelector;
 use super::sharding::{Conflict, RecordedScenario, Sharding};
@@ -228,7 +228,10 @@ impl Search {
             recorded = leaves.and_then(|leaves| self.record(&leaves, search_space, first, out, screen));
             is_done.set(recorded.is_err() || self.found.runs >= runs);
             self.spent_us = before_us + clock.wall_us();
-            if reported.0 == before_us || self.spent_us >= reported.0 + LINE_EVERY_US || is_done.get() {
+            if reported.0 == before_us
+                || self.spent_us - before_us >= next_line_us(reported.0.saturating_sub(before_us))
+                || is_done.get()
+            {
                 eprintln!("kafkasim: {}", self.progress(reported));
                 reported = (self.spent_us, self.states.len());
             }

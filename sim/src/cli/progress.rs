@@ -7,16 +7,23 @@ use std::time::Duration;
 
 use super::Stopwatch;
 use crate::console::progress_bar;
+use crate::report::RerunEvent;
+use crate::run::next_progress_line;
 use indicatif::{ProgressBar, ProgressStyle};
-
-/// The interval between progress lines if standard error is not a terminal.
-pub const LINE_EVERY_US: u64 = 5_000_000;
 
 /// The interval between redraws on a terminal.
 const DRAW_EVERY_US: u64 = 200_000;
 
 /// The duration from which a run is marked as slow. Most take less than a second.
 const SLOW_US: u64 = 10_000_000;
+
+/// The appearance of a bar with a known end.
+const BAR_TEMPLATE: &str = "{bar:20} {elapsed} (eta {eta})  {msg}";
+
+/// Returns when the next line is due if standard error is not a terminal, given the time of the last one.
+pub fn next_line_us(last_us: u64) -> u64 {
+    next_progress_line(Duration::from_micros(last_us)).as_micros() as u64
+}
 
 /// A status line for work of unknown length. It is cleared when dropped.
 pub struct Status {
@@ -38,10 +45,24 @@ impl Status {
     pub fn set(&self, message: &str) {
         self.line.set_message(message.to_owned());
         let mut last = self.last_line_us.lock().expect("the lock is not poisoned");
-        if self.line.is_hidden() && self.clock.wall_us() >= *last + LINE_EVERY_US {
+        if self.line.is_hidden() && self.clock.wall_us() >= next_line_us(*last) {
             *last = self.clock.wall_us();
             eprintln!("kafkasim: {message}");
         }
+    }
+
+    /// Shows a bar for the reruns after a report. Its end moves only if a result calls for a further round.
+    pub fn show_rerun(&self, event: RerunEvent) {
+        match event {
+            RerunEvent::Planned(count) => {
+                self.line.set_length(self.line.length().unwrap_or(0) + count as u64)
+            }
+            RerunEvent::Finished => self.line.inc(1),
+        }
+        if let Ok(style) = ProgressStyle::with_template(BAR_TEMPLATE) {
+            self.line.set_style(style);
+        }
+        self.set(&format!("{}/{} reruns", self.line.position(), self.line.length().unwrap_or(0)));
     }
 }
 
@@ -138,13 +159,14 @@ impl State {
 }
 
 fn display(state: &Mutex<State>, clock: Stopwatch, bar: &ProgressBar, stopped: &mpsc::Receiver<()>) {
-    if let Ok(style) = ProgressStyle::with_template("{bar:20} {elapsed} (eta {eta})  {msg}") {
+    if let Ok(style) = ProgressStyle::with_template(BAR_TEMPLATE) {
         bar.set_style(style);
     }
-    let pause = Duration::from_micros(if bar.is_hidden() { LINE_EVERY_US } else { DRAW_EVERY_US });
     let mut is_running = true;
     while is_running {
-        is_running = stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout);
+        let now_us = clock.wall_us();
+        let pause_us = if bar.is_hidden() { next_line_us(now_us) - now_us } else { DRAW_EVERY_US };
+        is_running = stopped.recv_timeout(Duration::from_micros(pause_us)) == Err(RecvTimeoutError::Timeout);
         let lines = lock(state).lines(clock.wall_us());
         if bar.is_hidden() {
             eprintln!("kafkasim: {lines}");

@@ -127,7 +127,10 @@ fn run_single_seed(batch: &Batch<'_>, item: Item, args: &RunArgs, screen: &Scree
     }
     let limit = args.reruns.unwrap_or(Reruns::default_limit(&report));
     if limit > 0 && args.until.is_none() && !args.inert_faults {
-        Reruns { origin: &item.origin, limit, workers: args.jobs.count() }.add_to(&mut report, candidates);
+        let status = super::progress::Status::start();
+        let on_progress = &|event| status.show_rerun(event);
+        Reruns { origin: &item.origin, limit, workers: args.jobs.count(), on_progress }
+            .add_to(&mut report, candidates);
         write::write_document(&directory, &report)?;
     }
     page::write_run(&args.page, &report, recording.as_ref(), &item.origin.parsed.scenario.about)?;

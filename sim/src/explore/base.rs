@@ -10,7 +10,7 @@ use scenarios::model::{
 
 use super::migration;
 use crate::language::LANGUAGE;
-use crate::plan::{Plan, PlanError};
+use crate::plan::{Batching, Plan, PlanError};
 use crate::seed::Seed;
 
 /// The top-level keys that describe a scenario's faults, phases and expectations. They are left out of the
@@ -170,5 +170,5 @@ impl BaseScenario {
 
 /// Returns whether a run phase of this length could have steady state to skip.
 fn is_long(length: Micros) -> bool {
-    u128::from(length.0) >= Plan::MIN_QUIET_TIME.as_micros()
+    u128::from(length.0) >= Batching::MIN_STEADY_TIME.as_micros()
 }

@@ -27,7 +27,8 @@ pub(super) fn time(outcome: &Outcome) -> m::TimeSpan {
         start_us: phase.start.0,
         end_us: phase.end.unwrap_or(outcome.at).0,
     });
-    m::TimeSpan { end_us: outcome.at.0, skipped_us: outcome.skipped_us, phases: phases.collect() }
+    let batched_us = (outcome.stats.batched.as_micros() as u64).min(outcome.at.0);
+    m::TimeSpan { end_us: outcome.at.0, skipped_us: outcome.skipped_us, batched_us, phases: phases.collect() }
 }
 
 /// Returns the counts of elections. Those of controllers are among the measurements.

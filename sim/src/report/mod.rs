@@ -33,7 +33,7 @@ use scenarios::model::{Bound, ExpectedVerdict, Micros};
 
 pub(crate) use findings::{node, step};
 pub use origin::{ScenarioSource, quoted};
-pub use reruns::Reruns;
+pub use reruns::{RerunEvent, Reruns};
 pub(crate) use trace::metadata_record;
 pub use trace::{TraceLevel, TracePrinter};
 

@@ -38,6 +38,17 @@ pub struct Reruns<'a> {
     pub limit: usize,
     /// The number of threads.
     pub workers: usize,
+    /// Receives the progress.
+    pub on_progress: &'a (dyn Fn(RerunEvent) + Sync),
+}
+
+/// A step in the progress of [`Reruns`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RerunEvent {
+    /// This many further runs begin.
+    Planned(usize),
+    /// A run has ended.
+    Finished,
 }
 
 /// Returns the risk of a run that has passed a failure against which its configuration gives no guarantee.
@@ -172,7 +183,13 @@ impl Reruns<'_> {
     }
 
     fn in_parallel<T: Send>(&self, count: usize, work: impl Fn(usize) -> T + Sync) -> Vec<T> {
-        parallel_map(count, self.workers, &AtomicBool::new(false), work).into_iter().flatten().collect()
+        (self.on_progress)(RerunEvent::Planned(count));
+        let counted = |index| {
+            let result = work(index);
+            (self.on_progress)(RerunEvent::Finished);
+            result
+        };
+        parallel_map(count, self.workers, &AtomicBool::new(false), counted).into_iter().flatten().collect()
     }
 }
 

@@ -145,6 +145,15 @@ fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
         WorldEvent::ErrorReceived(CoordinatorError { broker, api, error, .. }) => {
             return (Debug, format!("{} answers {api:?} with {error}", plan.host_name(*broker)));
         }
+        WorldEvent::RecordsBatched { until, .. } => {
+            return (
+                Debug,
+                format!(
+                    "steady load: producers hold their records until {}",
+                    reports::time::seconds(until.0)
+                ),
+            );
+        }
         WorldEvent::FaultHealed { id, n } => format!("fault {id}#{n} ends"),
         WorldEvent::OutOfService { .. } => "stays out of service".to_owned(),
         WorldEvent::PhaseStarted { name } => format!("phase {name}"),

@@ -106,13 +106,55 @@ impl RangeSet {
 
 impl FromIterator<Range<i64>> for RangeSet {
     fn from_iter<I: IntoIterator<Item = Range<i64>>>(ranges: I) -> RangeSet {
-        let mut sorted = Vec::from_iter(ranges.into_iter().map(|range| (range.start, range.end)));
-        sorted.sort_unstable();
+        let mut union = RangeUnion::default();
+        union.extend(ranges);
+        union.merge();
         let mut set = RangeSet::default();
-        for (from, to) in sorted {
+        for (from, to) in union.ranges {
             set.insert_range(from, to);
         }
         set
+    }
+}
+
+/// Collects ranges in any order. It merges them whenever their number has doubled, to save memory.
+#[derive(Debug, Clone, Default)]
+pub struct RangeUnion {
+    ranges: Vec<(i64, i64)>,
+    /// Their number after the last merge.
+    merged: usize,
+}
+
+impl RangeUnion {
+    /// The fewest ranges that are worth merging.
+    const MIN_MERGED: usize = 16_384;
+
+    /// Returns ranges that cover the union, in any order. They may overlap.
+    pub fn ranges(&self) -> impl Iterator<Item = Range<i64>> {
+        self.ranges.iter().map(|(from, to)| *from..*to)
+    }
+
+    fn merge(&mut self) {
+        self.ranges.sort_unstable();
+        self.ranges.dedup_by(|(from, to), (_, end)| {
+            let is_joined = from <= end;
+            if is_joined {
+                *end = (*end).max(*to);
+            }
+            is_joined
+        });
+        self.merged = self.ranges.len();
+    }
+}
+
+impl Extend<Range<i64>> for RangeUnion {
+    fn extend<I: IntoIterator<Item = Range<i64>>>(&mut self, ranges: I) {
+        for range in ranges.into_iter().filter(|range| !range.is_empty()) {
+            self.ranges.push((range.start, range.end));
+            if self.ranges.len() >= 2 * self.merged.max(Self::MIN_MERGED) {
+                self.merge();
+            }
+        }
     }
 }
 
@@ -175,6 +217,21 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn interleaved_ranges_are_merged_while_they_are_collected() {
+        let mut union = RangeUnion::default();
+        for start in (0..100_000).step_by(1_000) {
+            let [even, odd] = [0, 1].map(|first| (start + first..start + 1_000).step_by(2));
+            union.extend(even.chain(odd).map(|number| number..number + 1));
+        }
+        union.extend([5..7, 200_000..200_000, 100_001..100_002]);
+        assert!(union.ranges().count() < 2 * RangeUnion::MIN_MERGED);
+        assert_eq!(
+            Vec::from_iter(RangeSet::from_iter(union.ranges()).ranges()),
+            [0..100_000, 100_001..100_002]
+        );
+    }
 
     proptest! {
         #[test]

@@ -296,6 +296,7 @@ impl ControlPlane for ZooKeeperPlane {
     /// The session's pings are not skipped.
     fn idle_timers(&mut self, idle: &mut IdleTimers) {
         idle.prevent_if(self.quorum.is_some());
+        idle.change(self.controller.next_rebalance(), || true);
     }
 
     /// A broker accepts clients as soon as it has registered, before it has any metadata.

@@ -191,6 +191,11 @@ impl ZkController {
         self.channels.poll(now, out);
     }
 
+    /// Returns the time of the next check for leader imbalance.
+    pub fn next_rebalance(&self) -> Option<Instant> {
+        self.rebalance_at
+    }
+
     /// Returns when [`ZkController::poll`] has to be called next.
     pub fn next_deadline(&self) -> Option<Instant> {
         earliest(self.rebalance_at, self.channels.next_deadline())

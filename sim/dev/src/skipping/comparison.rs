@@ -10,6 +10,7 @@ use broker::collections::sort;
 use broker::time::Duration;
 use broker::trace::{Observation, TransactionState};
 
+use kafkasim::checks::CheckResults;
 use kafkasim::nemesis::SuppressedFaults;
 use kafkasim::plan::Plan;
 use kafkasim::run::{BranchPoint, Outcome, RunOptions, RunSetup, simulate};
@@ -29,16 +30,16 @@ const SHORTENINGS_MS: Range<u64> = 1..60;
 pub struct Comparison {
     /// The verdict with skipping.
     pub verdict: reports::model::Verdict,
-    /// The simulated time, and the part of it that was skipped, in microseconds.
-    pub time_us: (u64, u64),
+    /// The simulated time, the part of it that was skipped, and the part in which records were batched, in microseconds.
+    pub time_us: [u64; 3],
     /// The number of results that were compared.
     pub results: usize,
     /// Whether the first two runs differed, so that others were tried.
     pub needed_reruns: bool,
     /// Each result that only runs with skipping have, or only runs without it.
     pub differences: Vec<String>,
-    /// The time from the fault to the first election, with and without skipping, in microseconds.
-    pub failover_us: [Option<u64>; 2],
+    /// The value of each of [`QUANTITIES`], with and without skipping.
+    pub quantities: Vec<[Option<u64>; 2]>,
 }
 
 /// Runs a plan with and without skipping, and compares the results.
@@ -48,11 +49,14 @@ pub fn compare(plan: &Plan) -> Comparison {
     let (own, expected) = (results(&with), results(&without));
     Comparison {
         verdict: with.conclusion.verdict,
-        time_us: (with.at.0, with.skipped_us),
+        time_us: [with.at.0, with.skipped_us, with.stats.batched.as_micros() as u64],
         results: expected.len(),
         needed_reruns: own != expected,
         differences: differences(&own, &without),
-        failover_us: [&with, &without].map(failover_us),
+        quantities: QUANTITIES
+            .iter()
+            .map(|(_, of)| [&with, &without].map(|run| of(&run.check_results)))
+            .collect(),
     }
 }
 
@@ -151,9 +155,27 @@ fn removal(event: &TraceEvent, plan: &Plan) -> Option<String> {
     })
 }
 
-fn failover_us(outcome: &Outcome) -> Option<u64> {
-    let mut failovers = outcome.check_results.measurements.failovers.iter();
-    failovers.find_map(|one| one.elected_us?.checked_sub(one.fault_us?))
+/// A name, and a function that returns the value in a run that has one.
+type Quantity = (&'static str, fn(&CheckResults) -> Option<u64>);
+
+/// The quantities whose distributions must not depend on skipping. Zeros are left out, so that they do not hide a
+/// difference among the runs that have a loss or an outage.
+pub const QUANTITIES: [Quantity; 6] = [
+    ("failover times", |run| {
+        run.measurements.failovers.iter().find_map(|one| one.elected_us?.checked_sub(one.fault_us?))
+    }),
+    ("lost records", |run| highest(run.ledger.iter().map(|ledger| ledger.lost))),
+    ("redeliveries", |run| highest(run.measurements.groups.values().map(|group| group.duplicates))),
+    ("highest lags", |run| highest(run.measurements.groups.values().map(|group| group.max_lag.records))),
+    ("write outages", |run| highest(run.measurements.availability.values().map(|one| one.unwritable_us))),
+    ("stalls of readers", |run| {
+        let stalls = run.measurements.readers.iter().flat_map(|reader| &reader.stalls);
+        highest(stalls.map(|stall| stall.to_us - stall.from_us))
+    }),
+];
+
+fn highest(values: impl Iterator<Item = u64>) -> Option<u64> {
+    values.max().filter(|value| *value > 0)
 }
 
 /// The result of a two-sample Kolmogorov-Smirnov test.

@@ -1,6 +1,7 @@
 //! `cargo dev skipping`: tests that skipping steady state changes no result.
 
 mod comparison;
+mod loaded;
 mod quiet;
 
 use std::path::PathBuf;
@@ -18,14 +19,15 @@ use kafkasim::run::suite;
 use kafkasim::seed::Seed;
 use kafkasim::soak::Problem;
 
-use comparison::{Comparison, Distance, compare};
+use comparison::{Comparison, Distance, QUANTITIES, compare};
 
 const HELP: &str = "\
-Runs random scenarios with long quiet periods twice: with and without skipping. The verdicts, the causes, \
-the deleted segments and the expired state must be the same, and so must the distribution of failover times.
+Runs random scenarios with long quiet or loaded periods twice: with and without skipping. The verdicts, the causes, \
+the deleted segments and the expired state must be the same, and so must the distributions of losses, lag and outages.
 
-Example:
-  cargo dev skipping --runs 2000";
+Examples:
+  cargo dev skipping --runs 2000
+  cargo dev skipping --runs 500 --load";
 
 /// The arguments of `dev skipping`.
 #[derive(Debug, Args)]
@@ -37,6 +39,9 @@ pub struct SkippingArgs {
     /// The seed of the first scenario.
     #[arg(long, value_name = "SEED", default_value_t = 1)]
     first: u64,
+    /// Generate scenarios with steady load, whose records are batched, instead of quiet ones.
+    #[arg(long)]
+    load: bool,
     /// The directory for the scenarios whose results differ.
     #[arg(long, value_name = "DIR", default_value = "kafkasim-out/skipping")]
     out: PathBuf,
@@ -48,9 +53,11 @@ pub struct SkippingArgs {
 pub fn skipping(args: &SkippingArgs, screen: &Screen) -> Result<Exit, Failure> {
     findings::prepare(&args.out)?;
     let seed = |index: usize| args.first.wrapping_add(index as u64);
+    let (kind, file): (_, fn(u64) -> String) =
+        if args.load { ("loaded", loaded::file) } else { ("quiet", quiet::file) };
     let progress = Progress::start(args.runs as usize);
     let results = suite::parallel_map(args.runs as usize, args.jobs.count(), interrupt::listen(), |index| {
-        let comparison = compare(&plan(seed(index))?);
+        let comparison = compare(&plan(&file(seed(index)), seed(index))?);
         progress.done(comparison.differences.is_empty());
         Ok::<_, Failure>((seed(index), comparison))
     });
@@ -59,7 +66,7 @@ pub fn skipping(args: &SkippingArgs, screen: &Screen) -> Result<Exit, Failure> {
         results.into_iter().flatten().collect::<Result<_, _>>()?;
     for (seed, one) in seeds.iter().zip(&all).filter(|(_, one)| !one.differences.is_empty()) {
         let problem = Problem { check: "skipping".to_owned(), summary: one.differences.join("; ") };
-        let (name, text) = (&format!("quiet-{seed}"), quiet::file(*seed));
+        let (name, text) = (&format!("{kind}-{seed}"), file(*seed));
         findings::Reproduction { name, text, verdict: one.verdict }
             .save_failure(&args.out, &problem, screen)?;
     }
@@ -69,10 +76,10 @@ pub fn skipping(args: &SkippingArgs, screen: &Screen) -> Result<Exit, Failure> {
     Ok(if all.len() < args.runs as usize { exit.and(Exit::Interrupted) } else { exit })
 }
 
-fn plan(seed: u64) -> Result<Plan, Failure> {
+fn plan(text: &str, seed: u64) -> Result<Plan, Failure> {
     let invalid =
         |error: String| Failure::new(Exit::Internal, format!("generated an invalid scenario: {error}"));
-    let parsed = LANGUAGE.parse(&format!("quiet-{seed}.toml"), &quiet::file(seed));
+    let parsed = LANGUAGE.parse(&format!("{seed}.toml"), text);
     Plan::build(&parsed.map_err(|error| invalid(error.to_string()))?, Seed(seed))
         .map_err(|error| invalid(error.to_string()))
 }
@@ -81,21 +88,27 @@ fn plan(seed: u64) -> Result<Plan, Failure> {
 fn summary(all: &[Comparison]) -> (String, bool) {
     let total = |of: &dyn Fn(&Comparison) -> u64| all.iter().map(of).sum::<u64>();
     let different = total(&|one| u64::from(!one.differences.is_empty()));
-    let samples = [0, 1].map(|side| Vec::from_iter(all.iter().filter_map(|one| one.failover_us[side])));
-    let (failovers, distance) = (samples[0].len(), Distance::between(samples));
-    let is_same = different == 0 && distance.is_none_or(|distance| distance.statistic <= distance.limit);
-    let mut text = format!(
-        "{}  {}, {different} with different results\n  {} results compared; {} needed more than one run without skipping\n  \
-         {} skipped steady state, {} % of all simulated time\n",
-        if is_same { "PASS" } else { "FAIL" },
-        counted(all.len() as u64, "scenario"),
+    let mut is_same = different == 0;
+    let mut details = format!(
+        "  {} results compared; {} needed more than one run without skipping\n",
         total(&|one| one.results as u64),
         counted(total(&|one| u64::from(one.needed_reruns)), "scenario"),
-        counted(total(&|one| u64::from(one.time_us.1 > 0)), "scenario"),
-        total(&|one| one.time_us.1) * 100 / total(&|one| one.time_us.0).max(1),
     );
-    text.extend(distance.map(|Distance { statistic, limit }| {
-        format!("  {failovers} failover times: Kolmogorov-Smirnov distance {statistic:.3}, significant above {limit:.3}\n")
-    }));
-    (text, is_same)
+    for (index, what) in [(1, "skipped steady state"), (2, "batched records")] {
+        let scenarios = counted(total(&|one| u64::from(one.time_us[index] > 0)), "scenario");
+        let percent = total(&|one| one.time_us[index]) * 100 / total(&|one| one.time_us[0]).max(1);
+        details += &format!("  {scenarios} {what}, {percent} % of all simulated time\n");
+    }
+    for (index, (name, _)) in QUANTITIES.iter().enumerate() {
+        let samples =
+            [0, 1].map(|side| Vec::from_iter(all.iter().filter_map(|one| one.quantities[index][side])));
+        let [with, without] = [samples[0].len(), samples[1].len()];
+        let Some(Distance { statistic, limit }) = Distance::between(samples) else { continue };
+        is_same &= statistic <= limit;
+        details += &format!(
+            "  {name} of {with} and {without} runs: Kolmogorov-Smirnov distance {statistic:.3}, significant above {limit:.3}\n"
+        );
+    }
+    let (word, scenarios) = (if is_same { "PASS" } else { "FAIL" }, counted(all.len() as u64, "scenario"));
+    (format!("{word}  {scenarios}, {different} with different results\n{details}"), is_same)
 }

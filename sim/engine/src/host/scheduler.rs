@@ -216,8 +216,14 @@ impl Scheduler {
     }
 }
 
-/// Skips steady state if the observer allows it and an attempt is due.
+/// Batches records and skips steady state, if the observer allows it and an attempt is due.
 fn skip_steady_state(sim: &mut Sim) {
+    if sim.core.now >= sim.core.skipper.next_batching.0
+        && let Some(observer) = &mut sim.observer
+    {
+        sim.core.batch_records(observer.as_mut());
+        flush_events(sim);
+    }
     if sim.core.now >= sim.core.skipper.next_attempt
         && let Some(window) = sim.observer.as_ref().and_then(|observer| observer.skip_window())
     {

@@ -1,6 +1,7 @@
 //! A workload that produces records with unique ids at a fixed rate.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 
 use broker::defects::DefectSet;
@@ -20,7 +21,7 @@ use super::keys::{KeySampler, Keys};
 use super::transactions::{Checkpoint, Transactions};
 use crate::client::{NewRecord, Producer, ProducerConfig, SendError, TransactionStage};
 use crate::host::{Boot, Machine, Outputs, Program};
-use crate::world::StartError;
+use crate::world::{Leaders, StartError};
 
 /// The program of a producer machine.
 ///
@@ -138,6 +139,7 @@ impl Program for ProduceLoad {
             rng: Seed(boot.seed).stream("workload/produce"),
             count: 0,
             next_at: self.start_at.max(boot.now),
+            held: Range::default(),
             pending: None,
             keys_of: BTreeMap::new(),
             to_resend: VecDeque::new(),
@@ -160,6 +162,8 @@ struct Pending {
     value_bytes: usize,
     is_tombstone: bool,
     since: Instant,
+    /// How long before `since` it would have been sent, if records are batched under steady load.
+    held_for: Duration,
 }
 
 struct ProduceMachine {
@@ -171,6 +175,8 @@ struct ProduceMachine {
     rng: ChaCha8Rng,
     count: u64,
     next_at: Instant,
+    /// The records of this period are sent together at its end.
+    held: Range<Instant>,
     /// The record on which the application is blocked in `send`, if any.
     pending: Option<Pending>,
     /// The key and tombstone flag of each record in flight, kept if failed records are resent.
@@ -252,7 +258,15 @@ impl ProduceMachine {
         let (key, is_tombstone) = self.keys_of.remove(&original).unwrap_or_default();
         let id = Value::new(self.number, self.count);
         self.count += 1;
-        Some(Pending { id, original: Some(original), key, value_bytes: 8, is_tombstone, since: now })
+        Some(Pending {
+            id,
+            original: Some(original),
+            key,
+            value_bytes: 8,
+            is_tombstone,
+            since: now,
+            held_for: Duration::ZERO,
+        })
     }
 
     /// Handles the producer's acknowledgements and failures.
@@ -268,10 +282,16 @@ impl ProduceMachine {
         }
     }
 
-    /// Returns when the next record is sent.
-    fn due_at(&self) -> Instant {
+    /// Returns when the application creates the next record.
+    fn created_at(&self) -> Instant {
         let step = if self.load.sends_bursts() { BURST_INTERVAL.as_micros() as u64 } else { 1 };
         Instant(self.next_at.0.next_multiple_of(step))
+    }
+
+    /// Returns when the next record is sent.
+    fn due_at(&self) -> Instant {
+        let created_at = self.created_at();
+        if self.held.contains(&created_at) { self.held.end } else { created_at }
     }
 
     /// Returns how many further records are due that can be sent as copies of the last one. Those of an application
@@ -283,7 +303,7 @@ impl ProduceMachine {
             || !load.has_uniform_records()
             || is_tracked
             || self.is_at_end()
-            || self.due_at() > now
+            || self.created_at() > now
         {
             return 0;
         }
@@ -297,6 +317,8 @@ impl ProduceMachine {
         if self.is_at_end() || self.due_at() > now {
             return None;
         }
+        let held_for =
+            if self.created_at() < self.held.end { now - self.created_at() } else { Duration::ZERO };
         if self.load.interval.is_zero() {
             if self.producer.is_saturated(&self.load.topic) || self.producer.check_queue().is_err() {
                 return None;
@@ -312,7 +334,7 @@ impl ProduceMachine {
         let (key, since) = (self.keys.next(&mut self.rng), now);
         let is_tombstone =
             self.load.tombstones.is_some_and(|fraction| self.rng.gen_range(0..Ppm::ONE.0) < fraction.0);
-        Some(Pending { id, original: None, key, value_bytes, is_tombstone, since })
+        Some(Pending { id, original: None, key, value_bytes, is_tombstone, since, held_for })
     }
 
     /// Returns a record timestamp in milliseconds since 1970; never negative, because producers reject that.
@@ -329,7 +351,9 @@ impl ProduceMachine {
         if let Some(transactions) = &mut self.transactions {
             transactions.begin(&mut self.producer, now, out);
         }
-        let timestamp_ms = self.timestamp_ms(now);
+        let created_at = now.saturating_sub(record.held_for);
+        let timestamp_ms = self.timestamp_ms(created_at);
+        self.producer.held_for = record.held_for;
         // After the id the buffer only ever contains zeros.
         self.value.resize(record.value_bytes, 0);
         self.value[..8].copy_from_slice(&record.id.0.to_be_bytes());
@@ -342,7 +366,7 @@ impl ProduceMachine {
             .producer
             .check_queue()
             .and_then(|()| self.producer.send_record(now, &self.load.topic, new, out));
-        let due = if sent.is_ok() && record.since == now { self.due_copies(now) } else { 0 };
+        let due = if sent.is_ok() && record.since == now { self.due_copies(created_at) } else { 0 };
         let copies = if due > 0 { self.producer.repeat_record(new, due, out) } else { 0 };
         self.count += copies;
         self.next_at += self.load.interval * copies as u32;
@@ -437,7 +461,23 @@ impl Machine for ProduceMachine {
         earliest(earliest(own, commit), self.producer.next_deadline())
     }
 
-    fn idle_timers(&mut self, _idle: &mut IdleTimers) {}
+    fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        let remaining = self.load.total.map(|total| total.saturating_sub(self.count));
+        let interval_us = self.load.interval.as_micros() as u64;
+        let end =
+            remaining.map(|count| Instant(self.next_at.0.saturating_add(count.saturating_mul(interval_us))));
+        idle.change(end, || !self.is_at_end());
+    }
+
+    /// A producer with outdated metadata must find that out with one record, not with a batch.
+    fn hold_records(&mut self, period: Range<Instant>, leaders: &Leaders) -> bool {
+        let mut own = leaders.iter().filter(|(partition, _)| partition.topic == self.load.topic);
+        let is_ready = self.pending.is_none()
+            && !self.is_at_end()
+            && own.all(|(partition, leader)| self.producer.leader(partition) == Some(*leader));
+        self.held = if is_ready { period } else { period.start..period.start };
+        is_ready
+    }
 }
 
 #[cfg(test)]
@@ -569,6 +609,26 @@ mod tests {
         assert_eq!(values.len(), 10);
         let number = load.producer_number(1).unwrap();
         assert_eq!((number, values[0], values[9]), (129, Value::new(129, 0), Value::new(129, 9)));
+    }
+
+    #[test]
+    fn held_records_are_sent_together_with_their_own_timestamps() {
+        let mut cluster = boot(&load(&[("enable.idempotence", "false")], 100));
+        cluster.advance_ms(900);
+        let unknown =
+            Leaders::from_iter([(broker::ids::TopicPartition::new(topic(), 0), broker::ids::NodeId(9))]);
+        let period = Instant(1_900_000)..Instant(2_250_000);
+        assert!(!cluster.client.0.hold_records(period.clone(), &unknown));
+        assert!(cluster.client.0.hold_records(period, &Leaders::new()));
+        cluster.advance_ms(340);
+        assert!(sent(&cluster).is_empty());
+        cluster.advance_ms(30);
+        let Request::Produce(request) = cluster.next().request else { panic!("expected a Produce request") };
+        let batch =
+            broker::log::Batch::parse(request.topic_data[0].partition_data[0].records.as_ref().unwrap())
+                .unwrap();
+        let timestamps = Vec::from_iter(batch.records().map(|record| record.unwrap().timestamp));
+        assert_eq!(timestamps, [2_000_000, 2_100_000, 2_200_000].map(|us| Instant(us).as_unix_ms()));
     }
 
     #[test]

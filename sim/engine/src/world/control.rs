@@ -234,6 +234,10 @@ pub trait Observer: Any + Send {
     fn skip_window(&self) -> Option<SkipWindow> {
         None
     }
+    /// Returns the leader of each partition, if all replicas and readers have kept up with the load since the last call.
+    fn steady_leaders(&mut self) -> Option<super::Leaders> {
+        None
+    }
     /// Called when steady state has been skipped until `at`, before any host's next step. Short skips are added up
     /// until they reach a second.
     fn skipped(&mut self, _at: Instant, _duration_us: u64) {}

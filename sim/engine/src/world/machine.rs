@@ -1,10 +1,14 @@
 //! The interface of what a host runs: a sans-IO state machine that uses the broker's I/O types.
 
+use std::ops::Range;
+
 use broker::idle::IdleTimers;
 use broker::io::{Disk, Effects, Input};
 use broker::time::{Duration, Instant};
 use plan::history::{HistoryEvent, Value};
 use plan::{HostId, NodeMode};
+
+use super::Leaders;
 
 /// The output of one step of a machine: effects for the world, and history events for the checker.
 #[derive(Debug, Default)]
@@ -41,6 +45,12 @@ pub trait Machine: Send {
     /// Lists the timers that only run in steady state (see [`broker::idle`]). The default prevents skipping.
     fn idle_timers(&mut self, idle: &mut IdleTimers) {
         idle.prevent_if(true);
+    }
+
+    /// Makes a producer send the records of this period together at its end, with their own timestamps. It replaces the
+    /// last period, whose records are sent at once. Returns whether the machine holds records now.
+    fn hold_records(&mut self, _period: Range<Instant>, _leaders: &Leaders) -> bool {
+        false
     }
 
     /// Sets how far the wall clock lags the monotonic clock. Needed only by machines that write timestamps.

@@ -13,6 +13,7 @@
 //! | `disk/` | `SimDisk`: page cache, syncs, power loss |
 //! | `clock.rs` | `NodeClock`: offset and drift |
 //! | `latency.rs` | [`LatencyDist`]: latency distributions, integers only |
+//! | `skip.rs` | skips steady state, and batches the records of steady load |
 //! | `panics.rs` | converts panics of machines to values |
 //! | `task_waker.rs` | `TaskWaker`: wakes the task of a machine or of the event queue |
 //! | `plugin.rs` | the world as a madsim plugin |
@@ -47,4 +48,4 @@ pub use self::spec::{
 };
 pub use net::Traffic;
 pub use plan::trace::HostState;
-pub use skip::SkipWindow;
+pub use skip::{Leaders, SkipWindow};

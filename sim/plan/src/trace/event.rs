@@ -180,6 +180,9 @@ pub enum WorldEvent {
     GroupMoved { group: String },
     /// A coordinator's error has reached the client.
     ErrorReceived(CoordinatorError),
+    /// Under steady load, the producers hold their records and send them together at `until`. Latency and lag are
+    /// not measured before `detailed_at`. Both replace the times of an earlier event.
+    RecordsBatched { until: Instant, detailed_at: Instant },
 }
 
 impl WorldEvent {

@@ -30,7 +30,7 @@ pub use batches::{AckedBatch, Departure};
 pub use reads::{Reader, ReaderProgress};
 pub use unplaced::{Absence, UnplacedRecords};
 
-use crate::ranges::RangeSet;
+use crate::ranges::{RangeSet, RangeUnion};
 use crate::{EndOfRun, EventView, FinalLog, Model, Step};
 
 /// The records and the readers of one cluster.
@@ -40,6 +40,8 @@ pub struct Ledger {
     sent: RangeSet,
     /// What has been observed of records, each with its time. `totals.rs` chooses among several for one record.
     entries: Vec<(RecordOutcome, Range<i64>, Instant)>,
+    /// The records that were found in a log. Unlike the other outcomes, that one needs no time.
+    in_log: RangeUnion,
     acked: BTreeMap<usize, batches::AckedBatches>,
     unplaced: unplaced::Unplaced,
     reads: reads::Reads,

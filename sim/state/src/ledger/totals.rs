@@ -27,11 +27,7 @@ impl Ledger {
                 self.enter(RecordOutcome::Removed, Some(ids.clone()), model.now());
             }
             for (from, to) in log.compacted.retained_ranges(base, end) {
-                self.enter(
-                    RecordOutcome::InLog,
-                    in_no_tier.gaps(from, to).into_iter().map(ids_at),
-                    model.now(),
-                );
+                self.in_log.extend(in_no_tier.gaps(from, to).into_iter().map(ids_at));
                 self.enter(
                     RecordOutcome::Lost,
                     in_no_tier.overlaps(from, to).into_iter().map(ids_at),
@@ -50,10 +46,10 @@ impl Ledger {
             let mut claimed = Vec::from_iter(entries.clone().map(|(_, ids, _)| ids.clone()));
             match outcome {
                 RecordOutcome::InLog => {
-                    claimed.extend(
-                        end.logs.values().flat_map(|log| log.runs(0..Offset::MAX)).map(|(_, ids)| ids),
-                    );
-                    let kept = claimed.iter().flat_map(|ids| end.lost_with_site.gaps(ids.start, ids.end));
+                    let found =
+                        end.logs.values().flat_map(|log| log.runs(0..Offset::MAX)).map(|(_, ids)| ids);
+                    let found = RangeSet::from_iter(found.chain(self.in_log.ranges()));
+                    let kept = found.ranges().flat_map(|ids| end.lost_with_site.gaps(ids.start, ids.end));
                     claimed = kept.map(|(from, to)| from..to).collect();
                 }
                 RecordOutcome::Lost => claimed.extend(end.lost_with_site.ranges()),

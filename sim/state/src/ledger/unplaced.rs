@@ -145,7 +145,7 @@ impl Ledger {
         if unplaced.records.is_empty() {
             return;
         }
-        self.enter(RecordOutcome::InLog, kept.iter().cloned(), end.at);
+        self.in_log.extend(kept.iter().cloned());
         found.extend(kept);
         found.extend(end.logs.values().flat_map(|log| log.runs(0..Offset::MAX)).map(|(_, ids)| ids));
         let (found, above) = (RangeSet::from_iter(found), RangeSet::from_iter(above));

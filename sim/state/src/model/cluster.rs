@@ -193,6 +193,9 @@ impl Model {
             self.end_startup();
             self.record_evidence(event, None, format!("{description} ({id})"));
         }
+        if let WorldEvent::RecordsBatched { detailed_at, .. } = data {
+            self.detailed_at = *detailed_at;
+        }
         let Some(id) = host else { return };
         let Some(host) = self.hosts.get_mut(id.0 as usize) else { return };
         match data {

@@ -155,6 +155,8 @@ pub struct Model {
     external: external::ExternalModel,
     /// The time of the last event.
     now: Instant,
+    /// The time from which the records that were batched under steady load are committed.
+    detailed_at: Instant,
     recent_events: VecDeque<(Option<usize>, EvidenceStep)>,
     /// Whether the workload has started or a fault has fired.
     is_past_startup: bool,
@@ -211,6 +213,7 @@ impl Model {
             partial_metadata: Default::default(),
             external: Default::default(),
             now: Instant::ZERO,
+            detailed_at: Instant::ZERO,
             recent_events: VecDeque::new(),
             is_past_startup: false,
             is_settling: false,
@@ -366,6 +369,11 @@ impl Model {
     /// Returns the first offset of the oldest transaction that is open in the leader's log.
     pub fn first_unstable_offset(&self, log: &LogModel) -> Option<Offset> {
         log.replica(self.leader_of(log)?)?.first_unstable_offset
+    }
+
+    /// Returns whether records are batched under steady load, so that a reader's lag is not the real one.
+    pub fn is_batched(&self) -> bool {
+        self.now < self.detailed_at
     }
 
     /// Returns the time of the last event.

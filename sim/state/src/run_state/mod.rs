@@ -596,6 +596,12 @@ impl ClusterState {
         self.caught_up.get(partition).and_then(|readers| readers.get(&host)).copied().unwrap_or(0)
     }
 
+    /// Returns the highest offset that a consumer has reached in a partition.
+    pub fn reached_offset(&self, host: HostId, partition: &TopicPartition) -> Offset {
+        let polled = self.farthest.get(partition).and_then(|readers| readers.get(&host));
+        self.caught_up_offset(host, partition).max(polled.copied().unwrap_or(0))
+    }
+
     /// Returns whether the log's topic has been re-created with another id.
     fn is_replaced(&self, log: &LogId) -> bool {
         self.partitions.get(&log.partition).is_some_and(|known| known.log.topic_id != log.topic_id)
@@ -643,6 +649,7 @@ impl ClusterState {
             | WorldEvent::DroppedConnectionUsed { .. }
             | WorldEvent::InitProducerIdArrived { .. }
             | WorldEvent::ErrorReceived(_)
+            | WorldEvent::RecordsBatched { .. }
             | WorldEvent::DroppedConnectionClosed { .. } => return Change::NONE,
             WorldEvent::Stopped { .. } => host.into_iter().for_each(|host| self.on_host_down(host)),
             WorldEvent::FaultFired { id, n: 1, .. } => {

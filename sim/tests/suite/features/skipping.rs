@@ -1,5 +1,13 @@
-//! Tests long runs: skipping steady state, and the budgets for events and memory.
+//! Tests long runs: skipping steady state, batching steady load, and the budgets for events and memory.
 
+use std::ops::Range;
+
+use broker::trace::Observation;
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::Plan;
+use kafkasim::run::{RunOptions, RunSetup, simulate};
+use kafkasim::seed::Seed;
+use kafkasim::trace::{EventData, WorldEvent};
 use reports::model::{EndReason, Report};
 
 use crate::support::{CommandOutput, assert_has, command, directory, kafkasim, run};
@@ -113,4 +121,93 @@ fn a_run_stops_at_the_memory_budget() {
     let ended: CommandOutput = limited.env("KAFKASIM_MEMORY_MB", "1").output().unwrap().into();
     assert_eq!(ended.code, Some(2), "{ended:?}");
     assert_has(&ended.out, &["INCONCLUSIVE", &EndReason::MemoryBudget.to_string(), "KAFKASIM_MEMORY_MB"]);
+}
+
+/// Returns a scenario with three minutes of steady load before a fault.
+fn loaded(fault: &str) -> String {
+    format!(
+        "format = 1
+         name = 'a'
+         cluster = {{ brokers = 3 }}
+         broker.config.offsets.topic.num.partitions = 1
+         topic = [{{ name = 't', partitions = 2, replication_factor = 3, config.min.insync.replicas = 2 }}]
+         producer = [{{ name = 'p', topic = 't', rate = '10/s', keys = {{ dist = 'uniform', n = 9 }} }}]
+         group = [{{ id = 'g', members = 1, topics = ['t'], config.auto.offset.reset = 'earliest' }}]
+         fault = [{{ at = '3m', for = '20s', {fault} }}]
+         phase = [{{ name = 'run', for = '205s' }}]"
+    )
+}
+
+/// Returns the periods in which records were held, in seconds, and the most records in a batch of `t`.
+fn batched(text: &str) -> (Vec<Range<u64>>, i64) {
+    let plan = Plan::build(&LANGUAGE.parse("a.toml", text).unwrap(), Seed(1)).unwrap();
+    let options = RunOptions { trace_until: Some(u64::MAX), ..RunOptions::default() };
+    let (mut periods, mut largest) = (Vec::<Range<u64>>::new(), 0);
+    for event in simulate(&plan, &RunSetup::kafka(), options).trace.unwrap() {
+        let second = event.at.0 / 1_000_000;
+        match event.data {
+            EventData::World(WorldEvent::RecordsBatched { until, .. }) => match periods.last_mut() {
+                Some(last) if last.end >= second => last.end = until.0 / 1_000_000,
+                _ => periods.push(second..until.0 / 1_000_000),
+            },
+            EventData::Node(Observation::Appended { log, batch, .. }) if *log.partition.topic == *"t" => {
+                largest = largest.max(batch.last_offset - batch.base_offset + 1);
+            }
+            _ => {}
+        }
+    }
+    (periods, largest)
+}
+
+#[test]
+fn batching_steady_load_changes_no_count_lag_or_latency() {
+    let text = loaded("crash = 'client(g-0)'");
+    let with = report(&text, &["--determinism-check"]);
+    let without = report(&text, &["--set", "skip_steady_state=false"]);
+    assert!(with.time.batched_us > 150_000_000 && without.time.batched_us == 0, "{:?}", with.time);
+    assert!(with.fingerprint.events * 2 < without.fingerprint.events);
+    let answers = |report: &Report| {
+        let (group, latency) = (&report.groups["g"], report.clients.ack_latency_us.unwrap());
+        (report.verdict, report.clients.acked, group.duplicates, group.max_lag.records, latency.p50 / 2_000)
+    };
+    assert_eq!(answers(&with), answers(&without));
+    assert!(with.groups["g"].duplicates > 0);
+}
+
+#[test]
+fn detail_returns_in_time_for_commits_writeback_and_preferred_elections() {
+    let (periods, records) = batched(&loaded("crash = 'leader(t/0)'"));
+    assert!(
+        matches!(periods[..], [Range { start: ..20, end: 172 }]) && records > 100,
+        "{periods:?} {records}"
+    );
+    let (periods, _) = batched(&loaded("crash = { target = 'leader(t/0)', mode = 'power' }"));
+    assert!(matches!(periods[..], [Range { end: 112, .. }]), "{periods:?}");
+    // The broker is back at 21 s, and gets its partitions again at 100 s.
+    let text = loaded("shutdown = 'leader(t/0)'").replace("'3m'", "'1s'")
+        + "\nbroker.config.leader.imbalance.check.interval.seconds = 100";
+    let (periods, _) = batched(&text);
+    assert!(
+        matches!(periods[..], [Range { end: 92..=93, .. }, Range { start: 101.., end: 196.. }]),
+        "{periods:?}"
+    );
+}
+
+#[test]
+fn nothing_is_batched_where_that_could_matter() {
+    let is_batched = |setting| {
+        report(&loaded("crash = 'leader(t/0)'"), &["--until", "20s", "--set", setting]).time.batched_us > 0
+    };
+    assert!(is_batched("group.g.processing_per_record=\"1ms\""));
+    for setting in [
+        "group.g.processing_per_record=\"60ms\"",
+        "producer.p.config.transactional.id=\"w\"",
+        "producer.p.config.batch.size=0",
+        "topic.t.config.max.message.bytes=1000",
+        "topic.t.config.retention.ms=60000",
+        "fault=[{ when = 'acked(t) >= 1800', within = '200s', crash = 'leader(t/0)', for = '20s' }]",
+        "fault=[{ at = '3m', admin.quota.producer_byte_rate = 1000 }]",
+    ] {
+        assert!(!is_batched(setting), "{setting}");
+    }
 }

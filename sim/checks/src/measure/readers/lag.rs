@@ -3,7 +3,7 @@
 use broker::ids::Offset;
 use broker::time::Instant;
 use reports::model::Lag;
-use state::LogModel;
+use state::{LogModel, Model};
 
 /// The initial sampling interval. It doubles whenever there are more than [`MAX_SAMPLES`] samples.
 const INITIAL_INTERVAL_US: u64 = 10_000_000;
@@ -47,6 +47,8 @@ impl PartitionLag {
 #[derive(Debug, Clone, Default)]
 pub struct GroupLag {
     records: u64,
+    /// The last value of `records` while no records were batched.
+    measured: u64,
     pub max: Lag,
     pub samples: Vec<Lag>,
     /// The number of times that the sampling interval has doubled.
@@ -55,21 +57,24 @@ pub struct GroupLag {
 
 impl GroupLag {
     /// Updates the lag after a partition's log or committed offset has changed.
-    pub fn update(&mut self, partition: &mut PartitionLag, log: &LogModel, now: Instant) {
-        self.sample_until(now);
+    pub fn update(&mut self, partition: &mut PartitionLag, log: &LogModel, model: &Model) {
+        self.sample_until(model.now());
         self.records -= partition.summed;
         partition.update(log);
         partition.summed = partition.records.saturating_sub(partition.finished_ahead);
         self.records += partition.summed;
-        if self.records > self.max.records {
-            self.max = Lag { t_us: now.0, records: self.records };
+        if !model.is_batched() {
+            self.measured = self.records;
+        }
+        if self.measured > self.max.records {
+            self.max = Lag { t_us: model.now().0, records: self.measured };
         }
     }
 
     /// Records that the reader has no partitions from now on.
     pub fn clear(&mut self, now: Instant) {
         self.sample_until(now);
-        self.records = 0;
+        (self.records, self.measured) = (0, 0);
     }
 
     /// Takes the samples that are due up to `now`.
@@ -80,7 +85,7 @@ impl GroupLag {
             if t_us > now.0 {
                 return;
             }
-            self.samples.push(Lag { t_us, records: self.records });
+            self.samples.push(Lag { t_us, records: self.measured });
             if self.samples.len() > MAX_SAMPLES {
                 self.doublings += 1;
                 self.samples.retain(|sample| sample.t_us.is_multiple_of(2 * interval));

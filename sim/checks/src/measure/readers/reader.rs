@@ -226,7 +226,7 @@ impl Reader {
         } else if !self.planned.is_share_group {
             position.committed.expect(log, position.processed.next, now);
         }
-        self.lag.update(&mut position.lag, log, now);
+        self.lag.update(&mut position.lag, log, model);
     }
 
     /// Records that a log lost its records from offset `from` on. Records that reuse those offsets count as unread.
@@ -243,7 +243,7 @@ impl Reader {
     /// Forgets the partitions of deleted topics.
     pub(super) fn on_topic_deleted(&mut self, model: &Model) {
         self.positions.retain(|log, position| {
-            self.lag.update(&mut position.lag, model.log(*log), model.now());
+            self.lag.update(&mut position.lag, model.log(*log), model);
             !model.log(*log).is_deleted
         });
     }

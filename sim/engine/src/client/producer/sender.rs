@@ -110,6 +110,8 @@ pub struct Producer {
     seen_metadata: u64,
     is_closed: bool,
     pub(super) is_flushing: bool,
+    /// How long ago the application would have sent the next record, if it has held it.
+    pub held_for: Duration,
     now: Instant,
 }
 
@@ -151,6 +153,7 @@ impl Producer {
             seen_metadata: 0,
             is_closed: false,
             is_flushing: false,
+            held_for: Duration::ZERO,
             now,
             config,
         }
@@ -252,7 +255,7 @@ impl Producer {
         let known = known.ok_or(SendError::NoMetadata)?;
         let is_keyed = key.is_some() && self.config.key_hash().is_some();
         let number = number
-            .or_else(|| self.partitioner.choose(topic, known, key, now))
+            .or_else(|| self.partitioner.choose(topic, known, key, now.saturating_sub(self.held_for)))
             .ok_or(SendError::NoMetadata)?;
         let partition = TopicPartition::new(topic.clone(), number);
         let is_full = self.accumulator.append(&partition, record, now).ok_or(SendError::BufferFull)?;
@@ -309,6 +312,11 @@ impl Producer {
     /// Returns a topic's partition count, if it is known.
     pub fn partition_count(&self, topic: &str) -> Option<i32> {
         self.cluster.metadata().topic(topic).map(|topic| topic.partitions.len() as i32)
+    }
+
+    /// Returns the leader of a partition, as far as the producer knows.
+    pub fn leader(&self, partition: &TopicPartition) -> Option<NodeId> {
+        self.cluster.metadata().leader(partition).map(|(node, _)| node)
     }
 
     /// Requests a topic's metadata ahead of the first record.

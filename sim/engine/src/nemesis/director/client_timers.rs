@@ -6,7 +6,7 @@ use broker::collections::VecMap;
 use broker::ids::{LogId, Offset, TopicId, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::{MetadataEvent, Observation};
-use plan::history::HistoryEvent;
+use plan::history::{Acks, HistoryEvent};
 use plan::trace::{EventData, HostState, StopKind, WorldEvent};
 use plan::{HostId, Plan, PlannedMember};
 
@@ -15,6 +15,8 @@ use crate::nemesis::ClusterView;
 
 /// The time that is allowed for a rebalance between two polls. Source: ours.
 const REBALANCE_TIME: Duration = Duration::from_secs(30);
+/// The time that is allowed for a broker to append the next request after a throttle. Source: ours.
+const UNMUTE_TIME: Duration = Duration::from_millis(100);
 
 /// The progress of a group with slow members in a partition.
 #[derive(Debug, Default)]
@@ -41,6 +43,8 @@ pub(super) struct ClientTimers {
     /// Each slow member, with the time and the number of records of its last poll.
     slow_members: VecMap<HostId, (PlannedMember, Instant, u64)>,
     progress: VecMap<(String, TopicPartition), Progress>,
+    /// When a broker reads the next request of a throttled producer with `acks=0`, which no client waits for.
+    pub unmuted_at: Instant,
 }
 
 impl ClientTimers {
@@ -119,6 +123,16 @@ impl ClientTimers {
                 }),
                 _,
             ) => self.on_partition(log, plan, view, now),
+            (
+                EventData::Node(Observation::QuotaChecked {
+                    quota: "producer_byte_rate", throttle_time, ..
+                }),
+                _,
+            ) if !throttle_time.is_zero()
+                && plan.producers.iter().any(|one| one.config.typed().acks == Acks::None) =>
+            {
+                self.unmuted_at = self.unmuted_at.max(now + *throttle_time + UNMUTE_TIME)
+            }
             (EventData::World(WorldEvent::Started { .. }), Some(host)) => _ = self.stopped_at.remove(&host),
             (EventData::World(WorldEvent::Stopped { kind }), Some(host)) => {
                 self.on_stop(host, kind, plan, now)

@@ -121,10 +121,10 @@ impl Director {
         self.last_load.1.map_or(end, |loaded| end.max(loaded + TIME_AFTER_LOAD))
     }
 
-    /// Returns until when the phase waits for slow members to commit.
+    /// Returns until when the phase waits for slow members to commit, and for throttled requests with `acks=0`.
     fn processing_end(&self) -> Instant {
-        let due = self.timers.slow_polls().map(|poll| poll.due).max();
-        due.map_or(Instant::ZERO, |due| due.min(self.latest_wait_end()))
+        let due = self.timers.slow_polls().map(|poll| poll.due).fold(self.timers.unmuted_at, Instant::max);
+        due.min(self.latest_wait_end())
     }
 
     /// Returns the latest end of a wait that leaves time to settle before the time limit.

@@ -1,33 +1,35 @@
-//! When steady state may be skipped: in a long wait of a run phase, between events that are not routine.
+//! When steady state may be skipped: in a long wait of a phase, between events that are not routine.
 
-use broker::time::{Duration, Instant};
+use broker::collections::VecMap;
+use broker::ids::{Offset, TopicPartition};
+use broker::time::Instant;
 use broker::trace::Observation;
 use plan::history::HistoryEvent;
-use plan::trace::EventData;
-use plan::{Plan, PlannedTrigger};
-use scenarios::model::PhaseKind;
+use plan::trace::{EventData, WorldEvent};
+use plan::{Batching, Plan, PlannedTrigger};
+use scenarios::model::{PhaseEnd, PhaseKind};
 
 use super::Director;
 use super::timeouts::{may_time_out, may_wait_for_fetch};
-use crate::world::SkipWindow;
-
-/// How long before a fault or the end of a phase skipping stops, so that the fault can meet heartbeats in flight.
-const LEAD_TIME: Duration = Duration::from_secs(2);
+use crate::nemesis::{Change, ClusterView};
+use crate::world::{Leaders, SkipWindow};
 
 /// The director's state for skipping.
 #[derive(Debug, Default)]
 pub(super) struct Skipping {
-    /// The end of the current wait less [`LEAD_TIME`], if steady state may be skipped in it.
-    until: Option<Instant>,
-    /// The time of the last event in this wait that was not routine.
-    quiet_since: Instant,
+    /// The current wait, if steady state may be skipped in it.
+    window: Option<SkipWindow>,
+    /// The log end offsets at the last call of [`Director::steady_leaders`] in this wait.
+    ends: Option<VecMap<TopicPartition, Offset>>,
 }
 
 impl Skipping {
     #[inline]
     pub fn observe(&mut self, now: Instant, data: &EventData) {
-        if self.until.is_some() && !is_routine(data) {
-            self.quiet_since = now;
+        if let Some(window) = &mut self.window
+            && !is_routine(data)
+        {
+            window.quiet_since = now;
         }
     }
 }
@@ -36,23 +38,47 @@ impl Director {
     /// Returns the period in which steady state may be skipped, if there is one now.
     #[inline]
     pub fn skip_window(&self) -> Option<SkipWindow> {
-        self.skipping.until.map(|until| SkipWindow { quiet_since: self.skipping.quiet_since, until })
+        self.skipping.window
+    }
+
+    /// Returns the leader of each partition, if all replicas and readers have kept up with the load since the last call,
+    /// and only time can make the next fault due.
+    pub fn steady_leaders(&mut self, view: &ClusterView) -> Option<Leaders> {
+        let ends = view
+            .expected
+            .keys()
+            .map(|partition| (partition.clone(), view.log_end(partition, None).unwrap_or(0)));
+        let earlier = self.skipping.ends.replace(ends.collect())?;
+        let mut faults = self.plan.faults.iter().zip(&self.triggers);
+        let is_steady = faults.all(|(fault, trigger)| trigger.interest(fault) == Change::NONE)
+            && self.rolling.iter().all(|rolling| rolling.wake().is_some())
+            && !self.is_operator_busy()
+            && view.is_replicated_to(&earlier)
+            && (self.first_run.is_none() || view.is_read_up_to(&earlier));
+        let leader =
+            |partition: &TopicPartition| Some((partition.clone(), view.partition(partition)?.leader?));
+        earlier.keys().map(leader).collect::<Option<Leaders>>().filter(|_| is_steady)
     }
 
     /// Decides whether steady state may be skipped in the wait from `now` until the next timed action.
     pub(super) fn plan_skipping(&mut self, now: Instant, end: Option<Instant>) {
-        let is_allowed = |end: &Instant| {
-            *end - now >= Plan::MIN_QUIET_TIME
-                && self.current().is_some_and(|phase| phase.kind == PhaseKind::Run)
-                && !self.awaits_node_event()
-                && !self.plan.simulates_steady_state
-                && self.plan.served.is_none()
-                && self.plan.external_hosts.is_empty()
-                && !may_time_out(&self.plan)
-                && !may_wait_for_fetch(&self.plan)
-        };
-        let until = end.filter(is_allowed).map(|end| Instant(end.0 - LEAD_TIME.as_micros() as u64));
-        self.skipping = Skipping { until, quiet_since: now };
+        self.skipping = Skipping { window: end.and_then(|end| self.window_until(now, end)), ends: None };
+    }
+
+    fn window_until(&self, now: Instant, end: Instant) -> Option<SkipWindow> {
+        let (phase, length) = (self.current()?, end - now);
+        let is_timed = phase.kind != PhaseKind::Settle && !matches!(phase.end, PhaseEnd::Until { .. });
+        let batching =
+            (is_timed && length >= Batching::MIN_STEADY_TIME).then(|| Batching::of(&self.plan)).flatten();
+        let is_allowed = (batching.is_some()
+            || phase.kind == PhaseKind::Run && length >= Plan::MIN_QUIET_TIME)
+            && !self.awaits_node_event()
+            && !self.plan.simulates_steady_state
+            && self.plan.served.is_none()
+            && self.plan.external_hosts.is_empty()
+            && !may_time_out(&self.plan)
+            && !may_wait_for_fetch(&self.plan);
+        is_allowed.then_some(SkipWindow { quiet_since: now, end, batching })
     }
 
     /// Returns whether a fault or a condition waits for a node event, which may be one of steady state.
@@ -108,6 +134,6 @@ fn is_routine(data: &EventData) -> bool {
                 | Client::TransactionCheckpointed
                 | Client::TransactionEnded { .. }
         ),
-        EventData::World(_) => false,
+        EventData::World(event) => matches!(event, WorldEvent::RecordsBatched { .. }),
     }
 }

@@ -2,6 +2,7 @@
 
 mod distance;
 mod settled;
+mod steady;
 
 use plan::Plan;
 use state::run_state::ClusterState;

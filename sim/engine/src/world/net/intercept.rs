@@ -150,10 +150,15 @@ impl SimNet {
         id
     }
 
-    /// Returns whether no fault affects a link or a kind of message, and no message is undelivered.
+    /// Returns whether no message is undelivered.
     pub(crate) fn is_quiet(&self) -> bool {
         let mut flows = self.connections.iter().filter(|one| !one.is_over()).flat_map(|one| &one.flows);
-        !self.links.has_fault() && self.intercepts.rules.is_empty() && flows.all(|flow| flow.fifo.is_empty())
+        flows.all(|flow| flow.fifo.is_empty())
+    }
+
+    /// Returns whether a fault affects any link or message.
+    pub(crate) fn has_fault(&self) -> bool {
+        self.links.has_fault() || !self.intercepts.rules.is_empty()
     }
 
     /// Removes a rule and releases the messages that it held. Returns `false` if there is no such rule.

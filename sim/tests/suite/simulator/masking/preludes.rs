@@ -97,6 +97,7 @@ pub const ALONE: &[Prelude] = &[
     of("false-duplicate", 5, &[(SendFailed, 1)], Needs::Topic),
     of("expired-offsets", 78, &[(StateExpired, 0)], Needs::Coordinator),
     of("expired-tombstones", 18, &[(StateExpired, 2)], Needs::Coordinator),
+    of("steady-load", 160, &[], Needs::Topic),
     of("member-stays-down", 4, &[(Blocked, 6)], Needs::Coordinator),
 ];
 

@@ -1,0 +1,187 @@
+//! Whether a plan's records may travel in large batches under steady load, and for how long they are collected.
+//!
+//! Differs from Kafka (affects results): records that were batched under steady load have fewer batch headers. Their logs
+//! are smaller, so log recovery and the replication of a whole log take less time.
+
+use broker::replica::WRITEBACK_INTERVAL;
+use broker::time::Duration;
+use scenarios::model::{CrashMode, DiskMode, FaultAction, Operation, Processing, RollingMode};
+
+use crate::config::Acks;
+use crate::{Plan, PlannedMember, PlannedProducer, PlannedTopic};
+
+/// The times for which producers may collect their records. The longest one that fits is used.
+const INTERVALS: [Duration; 4] =
+    [Duration::from_secs(30), Duration::from_secs(10), Duration::from_secs(3), Duration::from_secs(1)];
+/// The time allowed for writing and fetching the collected records, and again for processing them. Both together are
+/// below the second from which a wait counts as an outage.
+const TRANSFER_TIME: Duration = Duration::from_millis(450);
+/// The most round trips that the collected records may take.
+const MAX_ROUNDS: u64 = 8;
+/// The messages of one round trip: a Produce request, its replication, and the response.
+const MESSAGES_PER_ROUND: u64 = 4;
+/// The lowest total rate that is worth batching, in records per minute.
+const MIN_RECORDS_PER_MINUTE: u64 = 300;
+/// An upper bound on the size of a generated record without its value, and on that of one field of a JSON value.
+const RECORD_OVERHEAD: u64 = 64;
+
+/// How a plan's records are batched under steady load. Source: ours.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Batching {
+    /// The time for which producers collect their records.
+    pub interval: Duration,
+    /// The time after the last batch until its offsets are committed and checkpointed.
+    pub commit_time: Duration,
+    /// The time after the last batch until no fault of the plan can find a trace of it.
+    pub recovery_time: Duration,
+}
+
+impl Batching {
+    /// The shortest time without a fault or a change of phase in which records are batched.
+    pub const MIN_STEADY_TIME: Duration = Duration::from_secs(120);
+
+    /// Returns the batching of a plan; `None` if batching could change an answer, or would save nothing.
+    pub fn of(plan: &Plan) -> Option<Batching> {
+        let per_minute = plan.producers.iter().map(|producer| producer.records_in(Duration::from_secs(60)));
+        let is_allowed = per_minute.fold(0, u64::saturating_add) >= MIN_RECORDS_PER_MINUTE
+            && plan.producers.iter().all(is_plain_producer)
+            && plan.members.iter().all(is_plain_member)
+            && plan.share_groups.is_empty()
+            && plan.topics.iter().all(|topic| keeps_one_segment(plan, topic))
+            && !plan.has_tiered_storage()
+            && keeps_idle_producers(plan)
+            && plan.faults.iter().all(|fault| ignores_sizes(&fault.action));
+        let interval = INTERVALS.into_iter().find(|interval| is_allowed && fits(plan, *interval))?;
+        let commits = plan.members.iter().map(|member| member.config.typed().consumer.auto_commit_interval);
+        let checkpoint = plan.first_broker_config().high_watermark_checkpoint_interval;
+        let commit_time = commits.fold(checkpoint, Duration::max).saturating_add(TRANSFER_TIME * 2);
+        let loses_data = plan.faults.iter().any(|fault| loses_unsynced_data(&fault.action));
+        let sync_time = if loses_data { WRITEBACK_INTERVAL } else { Duration::ZERO };
+        Some(Batching { interval, commit_time, recovery_time: commit_time.saturating_add(sync_time) })
+    }
+}
+
+impl PlannedProducer {
+    /// Returns the most records that the producer sends in this time.
+    fn records_in(&self, time: Duration) -> u64 {
+        (time.as_micros() as u64).div_ceil(self.interval_us.max(1))
+    }
+
+    /// Returns an upper bound on the size of those records.
+    fn bytes_in(&self, time: Duration) -> u64 {
+        let fields = self.values.as_ref().map_or(0, |fields| fields.len() as u64);
+        self.records_in(time).saturating_mul(u64::from(self.value_bytes.max) + (1 + fields) * RECORD_OVERHEAD)
+    }
+}
+
+/// Returns whether a producer sends at a fixed rate, outside of transactions, and waits long enough for its responses.
+fn is_plain_producer(producer: &PlannedProducer) -> bool {
+    let config = producer.config.typed();
+    producer.interval_us > 0
+        && producer.transactions.is_none()
+        && producer.timestamps.is_none()
+        && config.acks != Acks::None
+        && config.request_timeout.min(config.delivery_timeout)
+            >= config.linger.saturating_add(TRANSFER_TIME * 4)
+}
+
+/// Returns whether a member only reads, and processes each poll before the next without failures.
+fn is_plain_member(member: &PlannedMember) -> bool {
+    let is_plain = |work: &Processing| {
+        let plain = Processing::taking(work.time.clone());
+        *work
+            == Processing { per_record: work.per_record, on_commit_failure: work.on_commit_failure, ..plain }
+    };
+    member.number().is_none() && member.processing.as_ref().is_none_or(is_plain)
+}
+
+/// Returns whether no segment of a topic is rolled or deleted in the run. Nothing is compacted then either.
+fn keeps_one_segment(plan: &Plan, topic: &PlannedTopic) -> bool {
+    let (config, length) = (plan.topic_config(topic), Duration::from_micros(plan.time_limit_us));
+    let producers = plan.producers.iter().filter(|producer| producer.topic == topic.name);
+    let bytes = producers.map(|producer| producer.bytes_in(length)).fold(0, u64::saturating_add);
+    let is_within = |amount: u64, limit: i64| u64::try_from(limit).ok().is_none_or(|limit| amount <= limit);
+    let times = [
+        config.retention_ms,
+        config.segment_ms,
+        config.max_compaction_lag_ms,
+        config.timestamp_before_max_ms,
+    ];
+    let sizes = [config.retention_bytes, config.segment_bytes.into()];
+    times.into_iter().all(|limit| is_within(length.as_millis() as u64, limit))
+        && sizes.into_iter().all(|limit| is_within(bytes / u64::from(topic.partitions.max(1)), limit))
+}
+
+/// Returns whether a producer keeps its connections and its id between two batches.
+fn keeps_idle_producers(plan: &Plan) -> bool {
+    let is_short = |ms: &String| ms.parse().is_ok_and(|ms| Duration::from_millis(ms) < INTERVALS[0] * 2);
+    let limits = ["connections.max.idle.ms", "producer.id.expiration.ms"];
+    plan.network.idle.is_none()
+        && !plan
+            .hosts
+            .iter()
+            .any(|host| limits.iter().any(|name| host.config.get(*name).is_some_and(is_short)))
+}
+
+/// Returns whether the effect of a fault is independent of the sizes of batches and logs.
+fn ignores_sizes(action: &FaultAction) -> bool {
+    use FaultAction::*;
+    match action {
+        Crash { .. } | Restart { .. } | Shutdown { .. } | RollingRestart { .. } | Pause { .. } => true,
+        Partition { .. } | Reset { .. } | HalfOpen { .. } | Hold { .. } | Drop { .. } | Error(_) => true,
+        MetadataLag { .. } | Fence { .. } | ExpireSession { .. } | Expire(_) | Heal { .. } => true,
+        Link { bandwidth, .. } => bandwidth.is_none(),
+        Disk(fault) => fault.mode != DiskMode::Full,
+        Operate { operation, .. } => matches!(
+            operation,
+            Operation::Elect { .. }
+                | Operation::MoveLeader { .. }
+                | Operation::Reassign { throttle: None, .. }
+                | Operation::UpdateFeature { .. }
+                | Operation::Finalize { .. }
+        ),
+        _ => false,
+    }
+}
+
+fn loses_unsynced_data(action: &FaultAction) -> bool {
+    matches!(
+        action,
+        FaultAction::Crash { mode: CrashMode::Power, .. }
+            | FaultAction::RollingRestart { mode: RollingMode::Power, .. }
+            | FaultAction::Disk(_)
+    )
+}
+
+/// Returns whether the records of an interval are written, fetched and processed in time, even if all belong to one
+/// partition.
+fn fits(plan: &Plan, interval: Duration) -> bool {
+    let round_us = plan.max_latency().as_micros() as u64 * MESSAGES_PER_ROUND;
+    let rounds = (TRANSFER_TIME.as_micros() as u64 / round_us.max(1)).min(MAX_ROUNDS);
+    let fetch_limits = plan
+        .consumer_configs()
+        .map(|(_, config)| config.max_partition_fetch_bytes.min(config.fetch_max_bytes));
+    let fetch_bytes =
+        fetch_limits.fold(plan.first_broker_config().replica_fetch_max_bytes.unsigned_abs(), u32::min);
+    let is_written = |producer: &PlannedProducer| {
+        let (config, Some(topic)) = (producer.config.typed(), plan.topic(&producer.topic)) else {
+            return false;
+        };
+        let (batch_bytes, bytes) = (u64::from(config.batch_size), producer.bytes_in(interval));
+        let in_flight = u64::from(config.max_in_flight_requests_per_connection.min(5));
+        config.batch_size <= plan.topic_config(topic).max_message_bytes.unsigned_abs()
+            && bytes <= rounds * (in_flight * batch_bytes).min(fetch_bytes.into())
+            && 2 * bytes + batch_bytes * u64::from(topic.partitions) <= config.buffer_memory
+            && (config.queue_max_messages == 0
+                || 2 * producer.records_in(interval) <= config.queue_max_messages.into())
+    };
+    let is_processed = |member: &PlannedMember| {
+        let producers = plan.producers.iter().filter(|producer| member.topics.contains(&producer.topic));
+        let records: u64 = producers.map(|producer| producer.records_in(interval)).sum();
+        let polls = MAX_ROUNDS + records / u64::from(member.config.typed().consumer.max_poll_records);
+        let time_us =
+            member.processing_us(0).saturating_mul(polls).saturating_add(member.processing_us(records));
+        Duration::from_micros(time_us) <= TRANSFER_TIME
+    };
+    plan.producers.iter().all(is_written) && plan.members.iter().all(is_processed)
+}
