@@ -5,7 +5,7 @@
 
 use broker::replica::WRITEBACK_INTERVAL;
 use broker::time::Duration;
-use scenarios::model::{CrashMode, DiskMode, FaultAction, Operation, Processing, RollingMode};
+use scenarios::model::{CrashMode, DiskMode, FaultAction, Keys, Operation, Processing, RollingMode};
 
 use crate::config::Acks;
 use crate::{Plan, PlannedMember, PlannedProducer, PlannedTopic};
@@ -20,6 +20,10 @@ const TRANSFER_TIME: Duration = Duration::from_millis(450);
 const MAX_ROUNDS: u64 = 8;
 /// The messages of one round trip: a Produce request, its replication, and the response.
 const MESSAGES_PER_ROUND: u64 = 4;
+/// The longest `linger.ms`. Records that wait longer would be mistaken for those that wait for an outage.
+const MAX_LINGER: Duration = Duration::from_secs(1);
+/// The number of equally likely keys for each partition from which none gets twice its share of the records.
+const KEYS_PER_PARTITION: u32 = 20;
 /// The lowest total rate that is worth batching, in records per minute.
 const MIN_RECORDS_PER_MINUTE: u64 = 300;
 /// An upper bound on the size of a generated record without its value, and on that of one field of a JSON value.
@@ -30,7 +34,8 @@ const RECORD_OVERHEAD: u64 = 64;
 pub struct Batching {
     /// The time for which producers collect their records.
     pub interval: Duration,
-    /// The time after the last batch until its offsets are committed and checkpointed.
+    /// The time after the last batch until its offsets are committed and checkpointed. Batching also begins only this
+    /// long after the last change, so that the lag of a whole commit interval is measured.
     pub commit_time: Duration,
     /// The time after the last batch until no fault of the plan can find a trace of it.
     pub recovery_time: Duration,
@@ -47,6 +52,7 @@ impl Batching {
             && plan.producers.iter().all(is_plain_producer)
             && plan.members.iter().all(is_plain_member)
             && plan.share_groups.is_empty()
+            && plan.expect.max_lag.is_none()
             && plan.topics.iter().all(|topic| keeps_one_segment(plan, topic))
             && !plan.has_tiered_storage()
             && keeps_idle_producers(plan)
@@ -54,7 +60,8 @@ impl Batching {
         let interval = INTERVALS.into_iter().find(|interval| is_allowed && fits(plan, *interval))?;
         let commits = plan.members.iter().map(|member| member.config.typed().consumer.auto_commit_interval);
         let checkpoint = plan.first_broker_config().high_watermark_checkpoint_interval;
-        let commit_time = commits.fold(checkpoint, Duration::max).saturating_add(TRANSFER_TIME * 2);
+        let linger = plan.producers.iter().map(|producer| producer.config.typed().linger).max()?;
+        let commit_time = commits.fold(checkpoint, Duration::max).saturating_add(linger + TRANSFER_TIME * 2);
         let loses_data = plan.faults.iter().any(|fault| loses_unsynced_data(&fault.action));
         let sync_time = if loses_data { WRITEBACK_INTERVAL } else { Duration::ZERO };
         Some(Batching { interval, commit_time, recovery_time: commit_time.saturating_add(sync_time) })
@@ -72,6 +79,13 @@ impl PlannedProducer {
         let fields = self.values.as_ref().map_or(0, |fields| fields.len() as u64);
         self.records_in(time).saturating_mul(u64::from(self.value_bytes.max) + (1 + fields) * RECORD_OVERHEAD)
     }
+
+    /// Returns an upper bound on the part of that size that belongs to one partition of the producer's topic.
+    fn partition_bytes_in(&self, time: Duration, topic: &PlannedTopic) -> u64 {
+        let is_spread = matches!(self.keys, Keys::Uniform { n } if n / KEYS_PER_PARTITION >= topic.partitions)
+            && !self.config.typed().partitioner_ignore_keys;
+        self.bytes_in(time) / if is_spread { u64::from(topic.partitions / 2).max(1) } else { 1 }
+    }
 }
 
 /// Returns whether a producer sends at a fixed rate, outside of transactions, and waits long enough for its responses.
@@ -81,8 +95,8 @@ fn is_plain_producer(producer: &PlannedProducer) -> bool {
         && producer.transactions.is_none()
         && producer.timestamps.is_none()
         && config.acks != Acks::None
-        && config.request_timeout.min(config.delivery_timeout)
-            >= config.linger.saturating_add(TRANSFER_TIME * 4)
+        && config.linger <= MAX_LINGER
+        && config.request_timeout.min(config.delivery_timeout) >= config.linger + TRANSFER_TIME * 4
 }
 
 /// Returns whether a member only reads, and processes each poll before the next without failures.
@@ -99,7 +113,8 @@ fn is_plain_member(member: &PlannedMember) -> bool {
 fn keeps_one_segment(plan: &Plan, topic: &PlannedTopic) -> bool {
     let (config, length) = (plan.topic_config(topic), Duration::from_micros(plan.time_limit_us));
     let producers = plan.producers.iter().filter(|producer| producer.topic == topic.name);
-    let bytes = producers.map(|producer| producer.bytes_in(length)).fold(0, u64::saturating_add);
+    let bytes =
+        producers.map(|producer| producer.partition_bytes_in(length, topic)).fold(0, u64::saturating_add);
     let is_within = |amount: u64, limit: i64| u64::try_from(limit).ok().is_none_or(|limit| amount <= limit);
     let times = [
         config.retention_ms,
@@ -109,7 +124,7 @@ fn keeps_one_segment(plan: &Plan, topic: &PlannedTopic) -> bool {
     ];
     let sizes = [config.retention_bytes, config.segment_bytes.into()];
     times.into_iter().all(|limit| is_within(length.as_millis() as u64, limit))
-        && sizes.into_iter().all(|limit| is_within(bytes / u64::from(topic.partitions.max(1)), limit))
+        && sizes.into_iter().all(|limit| is_within(bytes, limit))
 }
 
 /// Returns whether a producer keeps its connections and its id between two batches.
@@ -131,7 +146,10 @@ fn ignores_sizes(action: &FaultAction) -> bool {
         Partition { .. } | Reset { .. } | HalfOpen { .. } | Hold { .. } | Drop { .. } | Error(_) => true,
         MetadataLag { .. } | Fence { .. } | ExpireSession { .. } | Expire(_) | Heal { .. } => true,
         Link { bandwidth, .. } => bandwidth.is_none(),
-        Disk(fault) => fault.mode != DiskMode::Full,
+        Disk(fault) => {
+            use DiskMode::*;
+            matches!(fault.mode, Slow | SlowSync | Stall | Error | Lost | Wipe)
+        }
         Operate { operation, .. } => matches!(
             operation,
             Operation::Elect { .. }
@@ -153,8 +171,7 @@ fn loses_unsynced_data(action: &FaultAction) -> bool {
     )
 }
 
-/// Returns whether the records of an interval are written, fetched and processed in time, even if all belong to one
-/// partition.
+/// Returns whether the records of an interval are written, fetched and processed in time, even if one member gets all.
 fn fits(plan: &Plan, interval: Duration) -> bool {
     let round_us = plan.max_latency().as_micros() as u64 * MESSAGES_PER_ROUND;
     let rounds = (TRANSFER_TIME.as_micros() as u64 / round_us.max(1)).min(MAX_ROUNDS);
@@ -170,7 +187,8 @@ fn fits(plan: &Plan, interval: Duration) -> bool {
         let (batch_bytes, bytes) = (u64::from(config.batch_size), producer.bytes_in(interval));
         let in_flight = u64::from(config.max_in_flight_requests_per_connection.min(5));
         config.batch_size <= plan.topic_config(topic).max_message_bytes.unsigned_abs()
-            && bytes <= rounds * (in_flight * batch_bytes).min(fetch_bytes.into())
+            && producer.partition_bytes_in(interval, topic) <= rounds * in_flight * batch_bytes
+            && bytes <= rounds * u64::from(fetch_bytes)
             && 2 * bytes + batch_bytes * u64::from(topic.partitions) <= config.buffer_memory
             && (config.queue_max_messages == 0
                 || 2 * producer.records_in(interval) <= config.queue_max_messages.into())
@@ -178,9 +196,11 @@ fn fits(plan: &Plan, interval: Duration) -> bool {
     let is_processed = |member: &PlannedMember| {
         let producers = plan.producers.iter().filter(|producer| member.topics.contains(&producer.topic));
         let records: u64 = producers.map(|producer| producer.records_in(interval)).sum();
-        let polls = MAX_ROUNDS + records / u64::from(member.config.typed().consumer.max_poll_records);
-        let time_us =
-            member.processing_us(0).saturating_mul(polls).saturating_add(member.processing_us(records));
+        let config = &member.config.typed().consumer;
+        let polls = MAX_ROUNDS + records / u64::from(config.max_poll_records);
+        let poll_us =
+            member.processing_us(0).saturating_add(if config.enable_auto_commit { 0 } else { round_us });
+        let time_us = poll_us.saturating_mul(polls).saturating_add(member.processing_us(records));
         Duration::from_micros(time_us) <= TRANSFER_TIME
     };
     plan.producers.iter().all(is_written) && plan.members.iter().all(is_processed)

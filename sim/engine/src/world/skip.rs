@@ -170,6 +170,7 @@ impl Core {
             .saturating_sub(batching.recovery_time);
         let until = last.min(now + batching.interval);
         if self.skipper.is_confirmed(window.quiet_since)
+            && now >= window.quiet_since + batching.commit_time
             && until >= now + BATCHING_INTERVAL
             && self.hold_records(until, window, &leaders)
         {

@@ -175,6 +175,17 @@ fn batching_steady_load_changes_no_count_lag_or_latency() {
 }
 
 #[test]
+fn the_lag_of_a_whole_commit_interval_is_measured_before_batching() {
+    let setting = "group.g.config.auto.commit.interval.ms=30000";
+    let report = report(&loaded("crash = 'leader(t/0)'"), &["--until", "80s", "--set", setting]);
+    assert!(
+        report.time.batched_us > 0 && report.groups["g"].max_lag.records >= 300,
+        "{:?}",
+        report.groups["g"]
+    );
+}
+
+#[test]
 fn detail_returns_in_time_for_commits_writeback_and_preferred_elections() {
     let (periods, records) = batched(&loaded("crash = 'leader(t/0)'"));
     assert!(
@@ -202,10 +213,14 @@ fn nothing_is_batched_where_that_could_matter() {
     for setting in [
         "group.g.processing_per_record=\"60ms\"",
         "producer.p.config.transactional.id=\"w\"",
+        "group.g.config={ enable.auto.commit = false, max.poll.records = 1 }",
+        "expect.max_lag=1000",
+        "producer.p.config.linger.ms=20000",
         "producer.p.config.batch.size=0",
         "topic.t.config.max.message.bytes=1000",
         "topic.t.config.retention.ms=60000",
         "fault=[{ when = 'acked(t) >= 1800', within = '200s', crash = 'leader(t/0)', for = '20s' }]",
+        "fault=[{ at = '3m', disk = { target = 'broker(0)', mode = 'bit_rot' }, for = '20s' }]",
         "fault=[{ at = '3m', admin.quota.producer_byte_rate = 1000 }]",
     ] {
         assert!(!is_batched(setting), "{setting}");

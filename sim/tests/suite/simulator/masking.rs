@@ -45,6 +45,8 @@ const PREVENTED: &[(&[&str], &[&str])] = &[
     // The bug needs a stopped group at the first copied record. One prelude deletes that record, and after the other
     // no fault can stop the group.
     (&["mirror-restart", "groups-fail-over"], &["M03"]),
+    // The transform copies the backlog in batches that are larger than a segment of its output.
+    (&["steady-load"], &["S06"]),
     // The bug needs controllers that started together.
     (&["controller-disk"], &["K07"]),
     // The bug needs a log that begins in leader epoch 0. With R22 `replicas-converge` fails instead, and with
@@ -400,6 +402,18 @@ fn all_preludes_in_sequence_hide_no_museum_bug() {
 #[ignore = "a campaign"]
 fn no_single_prelude_hides_a_museum_bug() {
     museum_bugs_are_caught(rotated(museum_files()), false);
+}
+
+/// Museum scenarios with transactions, small segments or triggers on events do not allow batching.
+#[test]
+#[ignore = "a campaign"]
+fn the_steady_load_is_batched_before_many_museum_bugs() {
+    let mut cases = Vec::from_iter(museum_files().flat_map(|file| cases_of(&file, false)));
+    cases.retain(|case| case.title.contains("steady-load"));
+    let results = run(&cases, 1, |outcome| outcome.stats.batched.as_secs());
+    let batched = results.iter().filter(|seconds| **seconds >= 60).count();
+    println!("{batched} of {} runs have batched records", results.len());
+    assert!(batched >= 20);
 }
 
 fn museum_files() -> impl Iterator<Item = String> {
