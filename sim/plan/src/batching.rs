@@ -5,10 +5,12 @@
 
 use broker::replica::WRITEBACK_INTERVAL;
 use broker::time::Duration;
-use scenarios::model::{CrashMode, DiskMode, FaultAction, Keys, Operation, Processing, RollingMode};
+use scenarios::model::{
+    CrashMode, DiskMode, Distribution, FaultAction, Keys, Operation, Processing, RollingMode,
+};
 
 use crate::config::Acks;
-use crate::{Plan, PlannedMember, PlannedProducer, PlannedTopic};
+use crate::{Plan, PlannedMember, PlannedProducer, PlannedTopic, usual_range};
 
 /// The times for which producers may collect their records. The longest one that fits is used.
 const INTERVALS: [Duration; 4] =
@@ -171,9 +173,20 @@ fn loses_unsynced_data(action: &FaultAction) -> bool {
     )
 }
 
+/// Returns the time of a round trip on the slowest link, in microseconds. The rare outliers of a log-normal latency
+/// do not add up over several.
+fn round_trip_us(plan: &Plan) -> u64 {
+    let own = plan.network.links.iter().filter_map(|link| link.latency.as_ref());
+    let highest = |latency: &Distribution| match latency {
+        Distribution::LogNormal { p99, .. } => p99.0,
+        _ => usual_range(latency).1,
+    };
+    own.chain([&plan.network.latency]).map(highest).fold(0, u64::max).saturating_mul(MESSAGES_PER_ROUND)
+}
+
 /// Returns whether the records of an interval are written, fetched and processed in time, even if one member gets all.
 fn fits(plan: &Plan, interval: Duration) -> bool {
-    let round_us = plan.max_latency().as_micros() as u64 * MESSAGES_PER_ROUND;
+    let round_us = round_trip_us(plan);
     let rounds = (TRANSFER_TIME.as_micros() as u64 / round_us.max(1)).min(MAX_ROUNDS);
     let fetch_limits = plan
         .consumer_configs()

@@ -186,6 +186,12 @@ fn the_lag_of_a_whole_commit_interval_is_measured_before_batching() {
 }
 
 #[test]
+fn the_pings_of_zookeeper_do_not_prevent_batching() {
+    let options = ["--until", "60s", "--set", "cluster.coordination=zookeeper"];
+    assert!(report(&loaded("crash = 'leader(t/0)'"), &options).time.batched_us > 30_000_000);
+}
+
+#[test]
 fn detail_returns_in_time_for_commits_writeback_and_preferred_elections() {
     let (periods, records) = batched(&loaded("crash = 'leader(t/0)'"));
     assert!(
@@ -209,7 +215,9 @@ fn nothing_is_batched_where_that_could_matter() {
     let is_batched = |setting| {
         report(&loaded("crash = 'leader(t/0)'"), &["--until", "20s", "--set", setting]).time.batched_us > 0
     };
-    assert!(is_batched("group.g.processing_per_record=\"1ms\""));
+    for setting in ["group.g.processing_per_record=\"1ms\"", "group.g.config.enable.auto.commit=false"] {
+        assert!(is_batched(setting), "{setting}");
+    }
     for setting in [
         "group.g.processing_per_record=\"60ms\"",
         "producer.p.config.transactional.id=\"w\"",

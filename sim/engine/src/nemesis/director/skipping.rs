@@ -4,6 +4,7 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use broker::trace::Observation;
+use broker::zookeeper::ZooKeeperEvent;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, WorldEvent};
 use plan::{Batching, Plan, PlannedTrigger};
@@ -118,6 +119,7 @@ fn is_routine(data: &EventData) -> bool {
                 | Node::OffsetCommitAccepted { .. }
                 | Node::TransactionChanged { .. }
                 | Node::TransactionAborted { .. }
+                | Node::ZooKeeper(ZooKeeperEvent::SessionRenewed { .. })
         ),
         EventData::Client(event) => matches!(
             event,
