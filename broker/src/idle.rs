@@ -93,6 +93,11 @@ impl IdleTimers {
         }
     }
 
+    /// Lists the time from which a metric counts an age that heartbeats reset. It moves by the skipped time.
+    pub fn start_of_age(&mut self, at: &mut Instant) {
+        *at += self.resume_at.map_or(Duration::ZERO, |end| end - self.now);
+    }
+
     /// Lists a connection that idle timers keep in use, so that `connections.max.idle.ms` does not close it.
     pub fn connection(&mut self, connection: ConnectionId) {
         self.connections.extend(self.resume_at.map(|_| connection));

@@ -15,6 +15,7 @@
 //! | [`disk`] | an in-memory disk with power loss, for simulations, tests and models |
 //! | [`testing`] | configs and metadata for tests |
 //! | [`trace`] | typed events for checkers and traces |
+//! | [`metrics`] | the table of Kafka's metrics |
 //! | [`wire`] | the Kafka protocol: frames, headers, requests, responses |
 //! | [`log`] | record batches, segments, leader epochs, producer state, truncation, recovery |
 //! | [`replica`] | partitions, ISR, follower fetching, Produce and Fetch |
@@ -77,6 +78,7 @@ pub mod ids;
 pub mod io;
 pub mod log;
 pub mod metadata;
+pub mod metrics;
 pub mod node;
 pub mod quota;
 pub mod raft;

@@ -8,18 +8,21 @@
 //! Each module may use only the modules to its left; `tests/suite/repository/architecture.rs` enforces the order.
 //!
 //! ```text
-//! console < language < promises < remedies < soak < explore < report < triage < page < suite < sweep < serve < harness < remote < init < drive < confirm < cli
+//! console < yaml < language < promises < remedies < soak < explore < report < metrics < alerts < triage < page < suite < sweep < serve < harness < remote < init < drive < confirm < cli
 //! ```
 //!
 //! | module | purpose |
 //! |---|---|
 //! | [`console`] | standard output and standard error |
+//! | [`yaml`] | loads YAML files |
 //! | [`language`] | the scenario language, with the names that the simulator implements |
 //! | [`promises`] | the guarantees of a configuration, derived without running it |
 //! | [`remedies`] | tests the remedies that a run prints |
 //! | [`soak`] | generates random plans and records their notable results |
 //! | [`explore`] | branches runs to inject short fault sequences during state transitions |
 //! | [`report`] | builds a report from an outcome |
+//! | [`metrics`] | Kafka's metrics as Prometheus series |
+//! | [`alerts`] | evaluates Prometheus alert rules on them, with promtool |
 //! | [`triage`] | shrinks, explains, compares and saves failing runs |
 //! | [`page`] | builds the data of a run's HTML page from its trace |
 //! | [`suite`] | runs suites across machines and commits: shards, journal, merge |
@@ -73,6 +76,7 @@ pub use plan::{self, config, history, seed, trace};
 pub use run;
 pub use state;
 
+pub mod alerts;
 pub mod cli;
 pub mod confirm;
 pub mod console;
@@ -82,6 +86,7 @@ pub mod explore;
 pub mod harness;
 pub mod init;
 pub mod language;
+pub mod metrics;
 pub mod page;
 pub mod promises;
 pub mod remedies;
@@ -92,3 +97,4 @@ pub mod soak;
 pub mod suite;
 pub mod sweep;
 pub mod triage;
+pub mod yaml;

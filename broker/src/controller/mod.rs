@@ -50,6 +50,7 @@ mod events;
 mod features;
 mod legacy_configs;
 mod log_dirs;
+mod metrics;
 mod migration;
 pub(crate) mod not_controller;
 mod partitions;
@@ -67,6 +68,7 @@ mod unclean;
 mod unregister;
 
 pub use events::apply_committed;
+pub(crate) use metrics::scrape_image;
 pub use producer_ids::PRODUCER_ID_BLOCK;
 pub use quorum_controller::Controller;
 pub use topics::MAX_PARTITIONS_PER_REQUEST;

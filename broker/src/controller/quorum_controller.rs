@@ -1,6 +1,7 @@
 //! The controller's interface to the node that hosts it.
 
 use super::events;
+use super::metrics::{ElectionCounts, elr_before, scrape_image};
 use super::not_controller;
 use super::term::Term;
 use crate::config::NodeConfig;
@@ -11,6 +12,7 @@ use crate::io::ExitReason;
 use crate::metadata::{
     CommittedBatch, MetadataDelta, MetadataImage, MetadataLog, MetadataRecord, MetadataSnapshot,
 };
+use crate::metrics::{Metric, Scrape, Subject};
 use crate::rpc::{Outbox, Outgoing, ReplyTo};
 use crate::time::Instant;
 use crate::trace::Observation;
@@ -24,6 +26,8 @@ pub struct Controller {
     seed: u64,
     committed: MetadataImage,
     term: Option<Term>,
+    /// The elections since this controller caught up after its start.
+    elections: Option<ElectionCounts>,
     /// Used only by injected bug K12: the metadata image from when this controller was last active, including
     /// its uncommitted records, plus everything committed since.
     unreverted: Option<MetadataImage>,
@@ -38,6 +42,7 @@ impl Controller {
             seed,
             committed: MetadataImage::default(),
             term: None,
+            elections: None,
             unreverted: None,
         }
     }
@@ -64,15 +69,45 @@ impl Controller {
                 kept.apply(*offset, &record, &mut MetadataDelta::default());
             }
             let (settings, defects) = (&self.config.broker, &self.config.defects);
+            let elr = elr_before(&self.committed, &record);
             let observation =
                 events::apply_committed(&mut self.committed, *offset, &record, &mut delta, settings, defects);
             if let Some(observation) = observation {
+                self.elections.iter_mut().for_each(|elections| elections.count(&observation, &elr));
                 out.emit(Observation::MetadataCommitted { offset: *offset, record: observation });
             }
         }
         self.committed.advance_applied(batch.last_offset, batch.epoch);
         if let Some(term) = &mut self.term {
             term.complete_up_to(batch.last_offset, out);
+        }
+    }
+
+    /// Starts to count elections. Call it when the records that were committed before the start have been applied.
+    pub fn on_caught_up(&mut self) {
+        self.elections.get_or_insert_default();
+    }
+
+    /// Adds the controller's metrics. A standby reports the same metadata as the active controller.
+    pub fn scrape(&self, now: Instant, scrape: &mut Scrape) {
+        let (behaviour, elections) =
+            (self.config.broker.release.behaviour(), self.elections.unwrap_or_default());
+        scrape.add(Metric::ActiveControllerCount, self.is_active());
+        scrape_image(&self.committed, scrape);
+        if behaviour.counts_unclean_elections {
+            scrape.add(Metric::UncleanLeaderElections, elections.unclean);
+        }
+        if !behaviour.has_broker_state_metrics {
+            return;
+        }
+        scrape.add(Metric::ElectionFromEligibleLeaderReplicas, elections.from_elr);
+        let stopping = self.committed.brokers.values().filter(|broker| broker.in_controlled_shutdown);
+        scrape.add(Metric::ControlledShutdownBrokerCount, stopping.count());
+        if let Some(term) = &self.term {
+            for broker in self.committed.brokers.keys() {
+                let ms = term.time_since_heartbeat(*broker, now).as_millis();
+                scrape.add_for(Metric::TimeSinceLastHeartbeatReceivedMs, Subject::Broker(*broker), ms);
+            }
         }
     }
 

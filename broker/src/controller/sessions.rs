@@ -57,6 +57,11 @@ impl Sessions {
             && self.expiry.deadline(&broker).is_some_and(|at| at > now)
     }
 
+    /// Returns the time until a broker's session expires; zero if it has none.
+    pub(super) fn time_left(&self, broker: NodeId, now: Instant) -> Duration {
+        self.expiry.deadline(&broker).map_or(Duration::ZERO, |at| at - now)
+    }
+
     /// Records a broker registration. The session of a new broker epoch starts with its first heartbeat.
     pub(super) fn register(&mut self, broker: NodeId, epoch: BrokerEpoch) {
         let state = HeartbeatState { broker_epoch: epoch, metadata_offset: -1, shutdown_offset: None };

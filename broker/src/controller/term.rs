@@ -18,7 +18,7 @@ use super::{
 use crate::config::{BrokerConfig, NodeConfig};
 use crate::defects::{Defect, DefectSet};
 use crate::idle::IdleTimers;
-use crate::ids::{LeaderEpoch, Offset};
+use crate::ids::{LeaderEpoch, NodeId, Offset};
 use crate::invariant;
 use crate::metadata::{
     METADATA_VERSION, MetadataDelta, MetadataImage, MetadataLog, MetadataRecord, NoOpRecord, NotLeader,
@@ -119,6 +119,11 @@ impl Term {
     /// Returns the KRaft leader epoch in which this controller is active.
     pub(super) fn epoch(&self) -> LeaderEpoch {
         self.epoch
+    }
+
+    /// Returns the time since a broker's last heartbeat, at most the session timeout.
+    pub(super) fn time_since_heartbeat(&self, broker: NodeId, now: Instant) -> Duration {
+        self.settings.session_timeout.saturating_sub(self.sessions.time_left(broker, now))
     }
 
     /// Returns the metadata image including uncommitted records.

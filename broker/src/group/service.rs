@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::GroupOffsets;
 use super::consumer::membership_snapshot;
 use super::context::{CoordinatorContext, OFFSETS_TOPIC};
 use super::groups::Groups;
@@ -14,6 +15,7 @@ use crate::config::NodeConfig;
 use crate::defects::Defect;
 use crate::idle::IdleTimers;
 use crate::ids::{LeaderEpoch, Offset};
+use crate::metadata::MetadataImage;
 use crate::rpc::{CallResult, Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
 use crate::trace::Observation;
@@ -210,6 +212,20 @@ impl GroupCoordinator {
         (self.members.topics_version, self.topic_count) =
             (context.image.applied_offset, context.image.topics.len());
         retention::on_topics_deleted(&mut self.groups, deleted, context);
+    }
+
+    /// Returns each group, with the members that DescribeGroups lists and its committed offsets.
+    pub fn list(&self, image: &MetadataImage) -> Vec<(Arc<str>, usize, Option<&GroupOffsets>)> {
+        let mut all = Vec::new();
+        for id in self.groups.group_ids() {
+            let partition = self.groups.coordinator_partition(&id, image);
+            let Ok(shard) = partition.and_then(|partition| self.groups.runtime.shard(partition)) else {
+                continue;
+            };
+            let members = self.groups.classic.get(&id).map_or(0, |loaded| loaded.group.members().len());
+            all.push((id.clone(), members, shard.committed.offsets.get(&id)));
+        }
+        all
     }
 
     /// Returns the number of topics at the last notification of a topic change.

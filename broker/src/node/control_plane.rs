@@ -6,6 +6,7 @@ use crate::config::NodeConfig;
 use crate::idle::IdleTimers;
 use crate::ids::NodeId;
 use crate::io::{Address, Disk, DiskError, ExitReason, Input, SyncToken};
+use crate::metrics::Scrape;
 use crate::rpc::{Outbox, ReplyTo};
 use crate::time::Instant;
 use crate::wire::{Component, Request};
@@ -63,6 +64,9 @@ pub(super) trait ControlPlane: Send {
 
     /// Lists the timers that only run in steady state.
     fn idle_timers(&mut self, idle: &mut IdleTimers);
+
+    /// Adds the metrics of the controller and of the broker's lifecycle.
+    fn scrape(&self, broker: Option<&BrokerRole>, now: Instant, scrape: &mut Scrape);
 
     /// Returns whether the broker has started, so that it accepts clients.
     fn has_started(&self, broker: &BrokerRole) -> bool;

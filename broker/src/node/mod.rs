@@ -29,6 +29,7 @@
 //! | `describe_client_quotas.rs` | DescribeClientQuotas |
 //! | `api.rs` | ApiVersions, Metadata, DescribeCluster |
 //! | `metadata_cache.rs` | the cache of the last Metadata response |
+//! | `metrics.rs` | the node's metrics |
 //! | `describe_topics.rs`, `describe_producers.rs` | DescribeTopicPartitions, DescribeProducers |
 //! | `security.rs` | DescribeAcls, DescribeUserScramCredentials |
 //!
@@ -51,6 +52,7 @@ mod groups;
 mod kraft;
 mod log_recovery;
 mod metadata_cache;
+mod metrics;
 #[expect(clippy::module_inception, reason = "the file is named for its main type")]
 mod node;
 mod producer_ids;

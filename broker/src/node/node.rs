@@ -8,6 +8,7 @@ use super::broker_role::BrokerRole;
 use super::channels::{Channels, CompletedCall};
 use super::control_plane::{Context, ControlPlane};
 use super::kraft::KRaftPlane;
+use super::metrics::ProduceErrors;
 use super::server::{NextRequest, Server};
 use super::slow_appends::SlowAppends;
 use super::zk_mode::ZooKeeperPlane;
@@ -46,9 +47,10 @@ pub struct Node {
     pub(super) slow_appends: SlowAppends,
     /// The source of SCRAM nonces.
     pub(super) nonces: ChaCha8Rng,
+    pub(super) produce_errors: ProduceErrors,
     is_halted: bool,
     /// Whether the broker has not started yet. Until then it does not serve clients.
-    is_booting: bool,
+    pub(super) is_booting: bool,
 }
 
 impl Node {
@@ -88,6 +90,7 @@ impl Node {
             outbox,
             slow_appends: SlowAppends::default(),
             nonces,
+            produce_errors: ProduceErrors::default(),
             is_halted: false,
         };
         node.drain(now, disk, out);
@@ -309,6 +312,7 @@ impl Node {
             Outgoing::Effect(effect) => out.push(effect),
             Outgoing::Reply { to, mut response } => {
                 self.amend(to, &mut response);
+                self.produce_errors.count(&response);
                 self.throttle(to, Some(&mut response), now, out);
                 self.server.reply(to, &response, out);
                 let next = self.server.next(to.connection, out);

@@ -17,6 +17,10 @@ pub struct Behaviour {
     pub reassignment_awaits_all_replicas: bool,
     /// Whether raising `kraft.version` makes a static quorum dynamic. Otherwise the request succeeds without an effect.
     pub upgrades_static_quorum: bool,
+    /// Whether KRaft controllers have the metric `UncleanLeaderElectionsPerSec`.
+    pub counts_unclean_elections: bool,
+    /// Whether they have the metrics of heartbeats and controlled shutdowns (KIP-1131), and of elections from the ELR.
+    pub has_broker_state_metrics: bool,
     /// Whether brokers can run in ZooKeeper mode in the simulator.
     pub has_zookeeper_mode: bool,
 }
@@ -34,13 +38,16 @@ const V3_7: Behaviour = Behaviour {
     session_outlasts_fencing: false,
     reassignment_awaits_all_replicas: false,
     upgrades_static_quorum: false,
+    counts_unclean_elections: false,
+    has_broker_state_metrics: false,
     has_zookeeper_mode: false,
 };
 const V3_8: Behaviour = Behaviour { reassignment_awaits_all_replicas: true, ..V3_7 };
-const V3_9: Behaviour = Behaviour { elects_uncleanly: true, has_zookeeper_mode: true, ..V3_8 };
+const V3_9: Behaviour =
+    Behaviour { elects_uncleanly: true, counts_unclean_elections: true, has_zookeeper_mode: true, ..V3_8 };
 const V4_0: Behaviour =
     Behaviour { has_pre_vote: true, session_outlasts_fencing: true, has_zookeeper_mode: false, ..V3_9 };
-const V4_1: Behaviour = Behaviour { upgrades_static_quorum: true, ..V4_0 };
+const V4_1: Behaviour = Behaviour { upgrades_static_quorum: true, has_broker_state_metrics: true, ..V4_0 };
 const V4_3: Behaviour = Behaviour { reassignment_awaits_all_replicas: false, ..V4_1 };
 
 /// The releases, oldest first.

@@ -10,6 +10,7 @@ use crate::ids::{BrokerEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId
 use crate::io::{ConnectionId, Disk, DiskError, SyncToken};
 use crate::log::{LogDir, LogError, PartitionLog};
 use crate::metadata::{MetadataDelta, MetadataImage};
+use crate::metrics::{Metric, Scrape};
 use crate::release::Coordination;
 use crate::replica::alter_partition::AlterPartitionManager;
 use crate::replica::apply::Reconciler;
@@ -22,6 +23,7 @@ use crate::replica::follower::ReplicaFetcherManager;
 use crate::replica::internal::{CoordinatorUpdate, InternalTopics};
 use crate::replica::leader_hint::leader_hint;
 use crate::replica::log_dirs::{self, AssignmentsManager, LogDirIds, LogDirMoves};
+use crate::replica::metrics::{IsrChanges, scrape_partitions};
 use crate::replica::partition::{IsrOutcome, Partition};
 use crate::replica::partitions::{PartitionEvent, Partitions};
 use crate::replica::produce::AppendOrigin;
@@ -87,6 +89,7 @@ pub struct ReplicaManager {
     is_caught_up: bool,
     fetchers: ReplicaFetcherManager,
     proposals: AlterPartitionManager,
+    isr_changes: IsrChanges,
     reads: FetchManager,
     produces: DelayedProduces,
     deletes: DelayedDeletes,
@@ -141,6 +144,7 @@ impl ReplicaManager {
             fetchers: ReplicaFetcherManager::default(),
             proposals: AlterPartitionManager::new(&config.defects)
                 .keeping_controller(!config.zookeeper.is_empty()),
+            isr_changes: IsrChanges::default(),
             reads: FetchManager::new(&config.broker, now),
             produces: DelayedProduces::default(),
             deletes: DelayedDeletes::default(),
@@ -689,6 +693,13 @@ impl ReplicaManager {
         }
     }
 
+    /// Adds the metrics of the partitions and the fetchers.
+    pub fn scrape(&self, image: &MetadataImage, scrape: &mut Scrape) {
+        scrape_partitions(&self.partitions, image, scrape);
+        self.isr_changes.scrape(scrape);
+        scrape.add(Metric::MaxLag, self.fetchers.max_lag());
+    }
+
     fn reconciler(&mut self) -> Reconciler<'_> {
         let ReplicaManager { partitions, fetchers, proposals, reads, moves, .. } = self;
         Reconciler { partitions, fetchers, proposals, reads, moves }
@@ -696,10 +707,13 @@ impl ReplicaManager {
 
     fn on_alter_partition_response(&mut self, id: u64, result: CallResult, scope: &mut Scope<'_>) {
         for (key, number, response) in self.proposals.completed(id, result, scope.now) {
-            let outcome = match self.partitions.get_mut(&key) {
-                Some(partition) => partition.on_isr_response(number, response, scope.out),
-                None => IsrOutcome::Ignored,
-            };
+            let mut outcome = IsrOutcome::Ignored;
+            if let Some(partition) = self.partitions.get_mut(&key) {
+                let is_shrink =
+                    partition.leadership().is_some_and(|leadership| leadership.isr.is_shrinking());
+                outcome = partition.on_isr_response(number, response, scope.out);
+                self.isr_changes.count(is_shrink, outcome);
+            }
             match outcome {
                 IsrOutcome::Retry => self.proposals.back_off(scope.now),
                 IsrOutcome::Ignored | IsrOutcome::RolledBack | IsrOutcome::StaysPending => {

@@ -66,6 +66,7 @@ mod leader_hint;
 mod log_dirs;
 mod manager;
 mod markers;
+mod metrics;
 mod offsets;
 mod partition;
 mod partitions;

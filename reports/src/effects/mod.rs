@@ -1,7 +1,8 @@
 //! Derives the effects of a run from the measurements in its report, and ranks them.
 //!
-//! `sources.rs` converts each kind of measurement.
+//! `sources.rs` converts each kind of measurement, and `periods.rs` finds the times of an effect.
 
+mod periods;
 mod sources;
 
 use std::cmp::Reverse;
@@ -11,6 +12,7 @@ use crate::model::{
     PermittedAnomaly, Report, RunEffect, WaitReason,
 };
 
+pub use periods::periods_of;
 use sources::of_anomaly;
 
 /// The length of a stall, an outage or a backlog above which it is a warning, unless the scenario sets a limit.

@@ -48,7 +48,7 @@ impl RunEffect {
 }
 
 /// Removes the index from `topic/index` or `topic/index@cluster`.
-fn topic_of(partition: &str) -> String {
+pub(super) fn topic_of(partition: &str) -> String {
     let (topic, rest) = partition.split_once('/').unwrap_or((partition, ""));
     format!("{topic}{}", rest.trim_start_matches(|c: char| c.is_ascii_digit()))
 }

@@ -56,6 +56,11 @@ impl Report {
                 ));
             }
         }
+        for expectation in self.alerts.iter().flat_map(|alerts| &alerts.expectations) {
+            if self.outcome == Outcome::AsExpected && expectation.outcome != Outcome::AsExpected {
+                out.push(format!("outcome {}, but {}", self.outcome, expectation.description));
+            }
+        }
         out.extend(self.outcome_contradiction());
         out
     }

@@ -25,6 +25,7 @@
 //! | `cause.rs` | [`CauseKind`] | what can explain an anomaly |
 //! | `advice.rs` | [`AdvisedChange`], [`Risk`] | advice, and the results of reruns |
 //! | `effect.rs` | [`RunEffect`] | the rows of the summary |
+//! | `alert.rs` | [`AlertResults`] | what Prometheus alert rules did |
 //! | `wait.rs` | [`WaitReason`] | why a client makes no progress |
 //! | `check.rs` | [`Check`], [`Witness`], [`Anomaly`], [`PermittedAnomaly`] | the results of the checks |
 //! | `operations.rs` | [`Operations`], [`ProcessExit`] | process exits; faults that were kept, undone or cut short |
@@ -43,6 +44,7 @@
 //! | `number.rs` | [`Seed`], [`Offset`] | integers that are strings in JSON |
 
 mod advice;
+mod alert;
 mod application;
 mod bench;
 mod cause;
@@ -78,6 +80,9 @@ mod verdict;
 mod wait;
 
 pub use advice::{Advice, AdvisedChange, ChangeStatus, Reduction, Risk};
+pub use alert::{
+    Alert, AlertDelay, AlertExpectation, AlertResults, AlertState, FirstAlert, Harm, Period, ResolvedAlert,
+};
 pub use application::{
     DropKind, DroppedRecords, Notice, NoticeKind, Stall, StallKind, Truncation, WITHIN_LIMITS,
 };

@@ -44,6 +44,9 @@ pub struct Report {
     /// A risk that the faults of the run could have realised; null if there is none, or if the run has an anomaly.
     #[serde(default)]
     pub risk: Option<super::Risk>,
+    /// What the rules of `--alerts` did. Omitted without that option.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alerts: Option<Box<super::AlertResults>>,
     /// What the scenario expects.
     pub expected: Expected,
     /// The result of comparing the verdict with the expectation.
@@ -155,6 +158,7 @@ impl Report {
             effects: Vec::new(),
             changes: Vec::new(),
             risk: None,
+            alerts: None,
             expected,
             outcome: Outcome::Inconclusive,
             exit_code: 2,

@@ -114,6 +114,9 @@ pub struct SuiteItem {
     /// The configs that are set but not simulated, each as `section: name`. Omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unmodelled: Vec<String>,
+    /// What the rules of `--alerts` did. Omitted without that option.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alerts: Option<Box<super::AlertResults>>,
     /// The failure details; null if the exit code is 0.
     #[serde(default)]
     pub failure: Option<Box<FailureDetails>>,
@@ -191,6 +194,7 @@ impl SuiteItem {
             report_digest: None,
             input_digest: None,
             unmodelled: Vec::new(),
+            alerts: None,
             failure: None,
         }
     }
@@ -226,6 +230,7 @@ impl SuiteItem {
             failovers: RunFailovers::from(&report.failover_summary),
             report_digest: Some(report_digest),
             unmodelled: report.config.unmodelled.clone(),
+            alerts: report.alerts.clone(),
             ..SuiteItem::new(&report.scenario.name, report.scenario.variant.as_deref(), report.seed)
         }
     }

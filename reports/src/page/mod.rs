@@ -27,7 +27,7 @@ use serde::Serialize;
 
 pub use perfetto::perfetto;
 pub use recording::{
-    Consumer, Machine, Partition, PartitionState, Recording, Replica, State, TimeAxis, TraceLine, Track,
+    Consumer, Machine, Partition, PartitionState, Plot, Recording, Replica, State, TimeAxis, TraceLine, Track,
 };
 
 use self::findings::{ClusterEvent, Finding};

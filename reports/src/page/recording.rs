@@ -20,6 +20,20 @@ pub struct Recording {
     /// microseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resolution_us: Option<u64>,
+    /// The main metrics, if they were sampled.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub metrics: Vec<Plot>,
+}
+
+/// A metric of the whole cluster over time.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct Plot {
+    /// A short name.
+    pub name: String,
+    /// The PromQL expression that gives the same values.
+    pub query: String,
+    /// The times at which the value changes, in microseconds, with the new value; null while no series exists.
+    pub changes: Vec<(u64, Option<i64>)>,
 }
 
 /// The ids and times of the events at which a series changed. An event's index in this list is called a

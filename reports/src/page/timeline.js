@@ -1,12 +1,13 @@
-/** The heights of a machine row, the offset chart and the time axis, in pixels. */
+/** The heights of a machine row, the offset chart, a metric and the time axis, in pixels. */
 const LANE = 24;
 const OFFSETS = 220;
+const METRIC = 40;
 const AXIS = 26;
 
 /** The maximum number of fault rows with labels. */
 const FAULT_ROWS = 8;
 
-/** The timeline chart: faults, a row for each machine, and the offsets of the selected partition. */
+/** The timeline chart: faults, a row for each machine, the offsets of the selected partition, and metrics. */
 class Timeline {
   constructor(run) {
     this.run = run;
@@ -59,7 +60,7 @@ class Timeline {
     const width = Math.max(this.element.clientWidth, 280);
     this.margin = width < 640 ? 112 : 148;
     this.plotWidth = width - this.margin - 8;
-    const rows = [this.findings(), ...this.faults(), ...this.machines(), this.offsets(), this.axis()];
+    const rows = [this.findings(), ...this.faults(), ...this.machines(), this.offsets(), ...this.metrics(), this.axis()];
     let y = 4;
     const drawn = rows.filter(Boolean).map(row => {
       const group = make('svg:g', { class: row.kind, transform: `translate(0 ${y})` }, this.name(row), row.content);
@@ -82,11 +83,14 @@ class Timeline {
       const value = track.get(this.run.cursor.point, -1);
       element.textContent = value < 0 ? '–' : value;
     }
+    for (const { element, changes } of this.metricValues) {
+      element.textContent = changes.findLast(([at]) => at <= this.run.cursor.time)?.[1] ?? 'absent';
+    }
   }
 
   name({ name, height, kind }) {
     if (!name) return null;
-    return make('svg:text', { class: 'name', x: 0, y: kind === 'offsets' ? 14 : height / 2 + 4 },
+    return make('svg:text', { class: 'name', x: 0, y: ['offsets', 'metric'].includes(kind) ? 14 : height / 2 + 4 },
       shortened(name, (this.margin - 8) / 7),
       make('svg:title', {}, name));
   }
@@ -268,6 +272,26 @@ class Timeline {
         figures.map((figure, index) => this.figure(figure, 34 + index * 17)),
       ],
     };
+  }
+
+  /** Draws a step chart for each metric, with its value at the cursor. The line has a gap while the metric is absent. */
+  metrics() {
+    this.metricValues = [];
+    return this.run.recording.metrics.map(({ name, query, changes }) => {
+      const highest = changes.reduce((high, [, value]) => Math.max(high, value ?? 0), 0);
+      const y = value => METRIC - 5 - Math.max(value, 0) / Math.max(highest, 1) * (METRIC - 14);
+      let path = '';
+      changes.forEach(([at, value], index) => {
+        const end = changes[index + 1]?.[0] ?? this.run.report.time.end_us;
+        if (value === null || !this.isVisible(at, end)) return;
+        const isJoined = path !== '' && changes[index - 1][1] !== null;
+        path += `${isJoined ? 'V' : `M${this.x(at).toFixed(1)} `}${y(value).toFixed(1)}H${this.x(end).toFixed(1)}`;
+      });
+      const element = make('svg:text', { class: 'value', x: 0, y: 29 });
+      this.metricValues.push({ element, changes });
+      const line = make('svg:path', { class: 'line metric-line', d: path }, make('svg:title', {}, `${query}; at most ${highest}`));
+      return { kind: 'metric', name, height: METRIC, content: [line, element] };
+    });
   }
 
   /** Draws one legend entry, with the value at the cursor. */

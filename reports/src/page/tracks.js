@@ -78,7 +78,7 @@ function read(recording) {
       .sort((a, b) => a.machine - b.machine),
     consumers: partition.consumers.map(({ machine, position }) => ({ machine, position: track(position) })),
   }));
-  return { event, time, machines, partitions, controller: track(recording.controller), lines: recording.lines };
+  return { event, time, machines, partitions, controller: track(recording.controller), lines: recording.lines, metrics: recording.metrics ?? [] };
 }
 
 /** Returns the partition state that was committed at a point. */

@@ -28,6 +28,7 @@
 //! | `rows.rs` | fits rows into a number of lines |
 //! | `details.rs` | the sections that `-v` adds |
 //! | `witness.rs` | the events that show a violation |
+//! | `alerts.rs` | what alert rules did, in a run and in a suite |
 //! | `changes.rs` | advised changes, and the results of reruns |
 //! | `operations.rs` | process exits, permanent faults, and faults that the settle phase undid |
 //! | `failovers.rs` | the duration of each failover, and totals |
@@ -38,6 +39,7 @@
 //!
 //! HTML output is in [`crate::page`].
 
+mod alerts;
 mod certificate;
 pub(crate) mod changes;
 mod cluster_state;

@@ -20,6 +20,7 @@ pub fn suite(report: &SuiteReport, out: &str, style: &Style) -> String {
     text.push_str(&table(report, style));
     text.push_str(&found_by_other_seed(report));
     text.push_str(&failovers(&report.failovers, style));
+    text.push_str(&super::alerts::of_suite(report, style));
     text.push_str(&not_as_expected(report, out, style));
     text
 }
@@ -29,12 +30,14 @@ pub fn suite(report: &SuiteReport, out: &str, style: &Style) -> String {
 pub fn failure_details(report: &Report, line: u64) -> FailureDetails {
     let (word, reason) = super::verdict_line(report);
     let text = super::run_start(report, None, &Style { width: 100, ..Style::default() });
+    // `replay` evaluates no alert rules.
+    let command = if report.alerts.is_some() { "kafkasim run" } else { "kafkasim replay" };
     FailureDetails {
         file: report.scenario.path.clone(),
         line,
         headline: printable(&format!("{word}: {reason}")),
         text: text.trim_end().lines().take(FIRST_LINES).collect::<Vec<_>>().join("\n"),
-        command: printable(&report.reproduce.command.replacen("kafkasim run", "kafkasim replay", 1)),
+        command: printable(&report.reproduce.command.replacen("kafkasim run", command, 1)),
         has_real_processes: false,
     }
 }
@@ -194,6 +197,8 @@ fn not_as_expected(report: &SuiteReport, out: &str, style: &Style) -> String {
         }
         if let Some(failure) = item.failure.as_ref().filter(|failure| failure.has_real_processes) {
             text.push_str(&format!("    = output: {}/{}\n", out.trim_end_matches('/'), printable(&item.key)));
+            text.push_str(&format!("    = rerun: {}\n", failure.command));
+        } else if let Some(failure) = item.failure.as_ref().filter(|_| item.alerts.is_some()) {
             text.push_str(&format!("    = rerun: {}\n", failure.command));
         } else if item.report_digest.is_some() {
             let command = format!("kafkasim replay {}/{}/report.json", out.trim_end_matches('/'), item.key);

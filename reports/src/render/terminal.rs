@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use super::rows::{Row, fit, shortened};
 use super::style::{Style, Tone, columns, counted, printable, right};
 use super::verdict::VerdictLine;
-use super::{changes, details, measurements, notes, timeline, witness};
+use super::{alerts, changes, details, measurements, notes, timeline, witness};
 use crate::model::{ChangeStatus, EffectLevel, EffectSubject, Report, RunEffect, Verdict, scenario_key};
 use crate::time::{rounded_seconds, seconds};
 
@@ -69,6 +69,10 @@ pub fn run_rest(report: &Report, path: Option<&str>, style: &Style) -> String {
         |count| counted(count, "more result"),
         style,
     );
+    // These were requested, so they are not cut to fit the screen.
+    if let Some(results) = &report.alerts {
+        out += &alerts::of_run(results, style);
+    }
     if style.has_details {
         for section in details::sections(report, style).iter().filter(|section| !section.is_empty()) {
             out += &format!("\n{section}");

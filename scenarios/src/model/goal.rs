@@ -98,6 +98,9 @@ table! {
         max_lag: Option<u64> = int(0, 1 << 53) as Int, "no limit";
         /// The most records that may be lost in producers' buffers or deleted early by retention.
         max_dropped: Option<u64> = int(0, 1 << 53) as Int, "no limit";
+        /// By alert name, or `*` for any other: the time after the first fault within which it must fire, or "silent".
+        /// They need the rule file of `--alerts`.
+        alerts: BTreeMap<String, ExpectedAlert> = alerts() as Map, "{}", BTreeMap::new();
         rule expect_rules();
     }
 }
@@ -112,6 +115,25 @@ impl Expect {
         ];
         all.into_iter().filter_map(|(name, limit)| Some((name, limit?)))
     }
+}
+
+/// What an alert must do, in every scrape phase.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ExpectedAlert {
+    /// It must begin to fire within this time after the first fault.
+    Within(Micros),
+    /// It must never fire.
+    Silent,
+}
+
+impl ExpectedAlert {
+    /// The key of `[expect] alerts` that stands for all alerts without a key of their own.
+    pub const ANY: &str = "*";
+
+    /// The name under which `[expect] alerts` is among the checks that a plan requires. The checker has no such check, so
+    /// a run is inconclusive unless its command evaluates the alerts and removes the name.
+    pub const CHECK: &str = "alerts";
 }
 
 /// The expected verdict of a run. A violation other than the named one still fails the run.

@@ -78,8 +78,8 @@ pub use data::Data;
 pub use fault::{Fault, Point, Trigger};
 pub use fault_type::FaultType;
 pub use goal::{
-    Bound, CheckConfig, ChecksConfig, Comparison, Expect, ExpectedVerdict, Level, SeedQuantifier, Sweep,
-    Variant,
+    Bound, CheckConfig, ChecksConfig, Comparison, Expect, ExpectedAlert, ExpectedVerdict, Level,
+    SeedQuantifier, Sweep, Variant,
 };
 pub use hardware::{ClockFault, DiskFault, DiskMode};
 pub use library::{CLASSIC_CONSUMER_CONFIGS, CLASSIC_STREAMS_CONFIGS, ClientLibrary};

@@ -6,7 +6,7 @@ use super::{Fields, Walk};
 use crate::CheckName;
 use crate::diagnostic::Diagnostic;
 use crate::model::tables::{EXPECT, LEVELS, UNFIRED};
-use crate::model::{Bound, CheckConfig, ChecksConfig, Comparison, Expect, Level};
+use crate::model::{Bound, CheckConfig, ChecksConfig, Comparison, Expect, ExpectedAlert, Level};
 use crate::names::CHECKS_NOT_YET;
 use crate::syntax::tree::{Entry, Node, Val};
 use crate::syntax::{print, toml};
@@ -108,6 +108,35 @@ impl Walk<'_> {
             }
             _ => {}
         }
+        if let (Some(entry), Some("violation" | "inconclusive")) = (fields.table.get("alerts"), verdict) {
+            let message = "`alerts` requires `verdict = \"pass\"` or `\"permitted-loss\"`";
+            self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
+        }
+    }
+
+    /// Reads the expected alerts. Their names are validated against the rule file, when that is known.
+    pub(crate) fn alerts(&mut self, node: &Node) -> Option<BTreeMap<String, ExpectedAlert>> {
+        let Some(table) = node.as_table() else {
+            self.wrong_type(node, "`alerts` is a table of alert names, each with a duration or \"silent\"");
+            return None;
+        };
+        let mut alerts = BTreeMap::new();
+        for entry in &table.entries {
+            let expected = match entry.node.as_str() {
+                Some("silent") => Some(ExpectedAlert::Silent),
+                Some(text) if text.starts_with(|first: char| first.is_ascii_digit()) => {
+                    self.duration(&entry.node).map(ExpectedAlert::Within)
+                }
+                _ => {
+                    let message =
+                        "expected a time within which the alert fires, such as \"2m\", or \"silent\"";
+                    self.bad_value(entry.node.span, message);
+                    None
+                }
+            };
+            alerts.extend(expected.map(|expected| (entry.key.clone(), expected)));
+        }
+        Some(alerts)
     }
 
     pub(crate) fn anomalies(&mut self, node: &Node) -> Option<BTreeSet<String>> {

@@ -10,8 +10,9 @@ use broker::ids::NodeId;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use scenarios::Parsed;
 use scenarios::model::{
-    Bound, ClientLibrary, CommitPoint, ConfigMap, CrashMode, FaultAction, Level, Micros, Mode, Operation,
-    Phase, PhaseEnd, PhaseKind, Producer, RollingMode, Scenario, Topic, Trigger, default_controller_count,
+    Bound, ClientLibrary, CommitPoint, ConfigMap, CrashMode, ExpectedAlert, FaultAction, Level, Micros, Mode,
+    Operation, Phase, PhaseEnd, PhaseKind, Producer, RollingMode, Scenario, Topic, Trigger,
+    default_controller_count,
 };
 
 use super::application::{PlannedTransactions, ProducerExit, processing};
@@ -669,6 +670,9 @@ fn named_checks(scenario: &Scenario) -> Vec<String> {
     let listed = scenario.checks.checks.iter().filter(|(_, check)| check.level != Level::Off);
     let mut named: Vec<String> = listed.map(|(name, _)| name.clone()).collect();
     named.extend(scenario.expect.check.clone());
+    if !scenario.expect.alerts.is_empty() {
+        named.push(ExpectedAlert::CHECK.to_owned());
+    }
     sort(&mut named);
     named.dedup();
     named

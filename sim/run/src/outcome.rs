@@ -4,7 +4,7 @@ use broker::time::Instant;
 use checks::{CheckResults, Measurements, PermittedLoss};
 use diagnosis::{Diagnosis, ExplainQuery};
 use engine::nemesis::PhaseRecord;
-use engine::world::Traffic;
+use engine::world::{SampledMetrics, Traffic};
 use plan::Plan;
 use plan::trace::{Checkpoint, TraceEvent};
 use reports::model::{EndReason, Goal, Operations, UnfiredFault};
@@ -62,6 +62,8 @@ pub struct Outcome {
     pub warnings: Vec<String>,
     /// All events in order, if a trace was requested.
     pub trace: Option<Vec<TraceEvent>>,
+    /// The metrics of all clusters, if they were requested.
+    pub metrics: SampledMetrics,
     /// The outcome of each further cluster, with its own plan, trace and measurements. The other results include theirs.
     pub other_clusters: Vec<Outcome>,
 }

@@ -51,6 +51,10 @@ impl Machine for NodeMachine {
         self.0.step(now, input, disk, &mut out.effects);
     }
 
+    fn as_node(&self) -> Option<&Node> {
+        Some(&self.0)
+    }
+
     fn set_wall_clock_lag(&mut self, behind: Duration) {
         self.0.set_wall_clock_lag(behind);
     }

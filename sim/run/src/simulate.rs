@@ -12,7 +12,7 @@ use checks::{CheckResults, Finding};
 use diagnosis::{Diagnosis, ExplainedExit};
 use engine::host;
 use engine::world::{Observer, Traffic, WorldSpec};
-use plan::Plan;
+use plan::{HostId, Plan};
 use reports::model::{EndReason, Goal, ProcessExit};
 use scenarios::model::PhaseKind;
 use state::ranges::RangeSet;
@@ -48,6 +48,8 @@ pub struct RunOptions {
     pub shows_progress: bool,
     /// The time that a node needs to restart, instead of that of the plan's `machine`.
     pub restart_time: Option<Delay>,
+    /// Whether Kafka's metrics are sampled.
+    pub samples_metrics: bool,
 }
 
 impl Default for RunOptions {
@@ -62,6 +64,7 @@ impl Default for RunOptions {
             wall_watchdog,
             shows_progress: false,
             restart_time: None,
+            samples_metrics: false,
         }
     }
 }
@@ -143,6 +146,7 @@ fn run_recorded(
     let spec = match world_spec(&plan, setup.factory, options.wall_watchdog) {
         Ok(mut spec) => {
             spec.timing.boot = options.restart_time.unwrap_or(spec.timing.boot);
+            spec.sampled_clusters = options.samples_metrics.then(|| hosts_by_cluster(&plan));
             spec
         }
         Err(error) => {
@@ -181,19 +185,28 @@ fn run_recorded(
         disks,
     };
     let observer: Box<dyn Any> = run.observer;
-    match observer.downcast::<Recorder>().map_err(|other| other.downcast::<ClusterSet>()) {
-        Ok(recorder) => build_outcome(*recorder, end, options),
-        Err(Ok(clusters)) => clusters.build_outcome(end, options),
-        Err(Err(_)) => {
-            let message = "the simulation did not return the recorder".to_owned();
-            let recorder =
-                Recorder::new(plan.clone(), false, (setup.checker)(&plan), RecorderOptions::default());
-            build_outcome(
-                recorder,
-                SimulationEnd { reason: host::EndReason::Failed { message }, ..end },
-                options,
-            )
-        }
+    let (outcome, lines) =
+        match observer.downcast::<Recorder>().map_err(|other| other.downcast::<ClusterSet>()) {
+            Ok(recorder) => build_outcome(*recorder, end, options),
+            Err(Ok(clusters)) => clusters.build_outcome(end, options),
+            Err(Err(_)) => {
+                let message = "the simulation did not return the recorder".to_owned();
+                let recorder =
+                    Recorder::new(plan.clone(), false, (setup.checker)(&plan), RecorderOptions::default());
+                build_outcome(
+                    recorder,
+                    SimulationEnd { reason: host::EndReason::Failed { message }, ..end },
+                    options,
+                )
+            }
+        };
+    (Outcome { metrics: run.metrics, ..outcome }, lines)
+}
+
+fn hosts_by_cluster(plan: &Plan) -> Vec<Vec<HostId>> {
+    match &plan.sites {
+        Some(sites) => sites.all.iter().map(|site| site.hosts.clone()).collect(),
+        None => vec![plan.hosts().map(|(host, _)| host).collect()],
     }
 }
 
@@ -325,6 +338,7 @@ pub(super) fn conclude(
         conclusion: Conclusion::UNDECIDED,
         warnings,
         trace: None,
+        metrics: Default::default(),
         other_clusters,
         plan,
     };

@@ -181,7 +181,9 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
     let error_level = evidence.findings.iter().filter(|finding| finding.level == Level::Error);
     missing.extend(error_level.flat_map(|finding| &finding.unverified).cloned());
     for name in evidence.named_checks {
-        if !evidence.findings.iter().any(|finding| finding.check == *name) {
+        if name == scenarios::model::ExpectedAlert::CHECK {
+            missing.push("[expect] alerts needs `run` or `suite` with --alerts FILE".to_owned());
+        } else if !evidence.findings.iter().any(|finding| finding.check == *name) {
             missing
                 .push(format!("check {name} is named by the scenario and is not evaluated by this checker"));
         }

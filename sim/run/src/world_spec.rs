@@ -35,6 +35,7 @@ pub(super) fn world_spec(
         disk: DiskSpec { write: LatencyDist::of(&plan.disk.write), fsync: LatencyDist::of(&plan.disk.fsync) },
         event_budget: plan.event_budget,
         wall_watchdog,
+        sampled_clusters: None,
     })
 }
 

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
+use crate::metrics::{NameStyle, Naming};
+
 /// The placeholder, in help, of an argument that names one run.
 pub const RUN_NAME: &str = "SCENARIO[@VARIANT][:SEED]";
 
@@ -92,6 +94,38 @@ pub struct PageArgs {
     /// Open the HTML page in a browser.
     #[arg(long, requires = "html")]
     pub open: bool,
+}
+
+/// The options that name and label metrics.
+#[derive(Debug, Clone, Args)]
+pub struct MetricArgs {
+    /// How the JMX exporter names counters.
+    #[arg(long, value_enum, value_name = "STYLE", default_value_t = NameStyle::Total)]
+    metric_names: NameStyle,
+    /// Add a label to every series, e.g. `namespace=kafka`. Repeatable.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = metric_label)]
+    metric_label: Vec<(String, String)>,
+}
+
+impl MetricArgs {
+    /// Returns the naming that the options select.
+    pub fn naming(&self) -> Naming {
+        Naming { style: self.metric_names, labels: self.metric_label.iter().cloned().collect() }
+    }
+}
+
+fn metric_label(text: &str) -> Result<(String, String), String> {
+    let (name, value) =
+        text.split_once('=').filter(|(_, value)| !value.is_empty()).ok_or("expected NAME=VALUE")?;
+    let is_name = name.starts_with(|first: char| first.is_ascii_alphabetic())
+        && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
+    if !is_name {
+        return Err("expected a name of letters, digits and `_` that begins with a letter".to_owned());
+    }
+    if Naming::RESERVED_LABELS.contains(&name) {
+        return Err(format!("`{name}` tells series apart, so it cannot have one value; choose another name"));
+    }
+    Ok((name.to_owned(), value.to_owned()))
 }
 
 /// A range of seeds, both ends included: `1..20`.

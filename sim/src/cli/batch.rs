@@ -11,10 +11,12 @@ use reports::write;
 use super::Stopwatch;
 use super::impact::Impact;
 use super::progress::Progress;
-use super::{Exit, Failure, page, select};
+use super::{Exit, Failure, alerts, page, select};
+use crate::alerts::AlertRules;
+use crate::metrics::{Metrics, Naming};
 use crate::plan::Plan;
 use crate::remedies::Candidate;
-use crate::report::{ScenarioSource, report_with_candidates};
+use crate::report::{ScenarioSource, report_with_candidates, without_alerts};
 use crate::run::determinism::{self, Comparison, Divergence};
 use crate::run::{Outcome, RunOptions, RunSetup, simulate_and_explain, suite};
 use crate::suite::{Entry, Journal};
@@ -50,6 +52,10 @@ pub struct Batch<'a> {
     pub out: &'a Path,
     /// The journal that records each run after its report is written.
     pub journal: Option<&'a Journal>,
+    /// The rules of `--alerts`. They need options that sample the metrics.
+    pub alerts: Option<&'a AlertRules>,
+    /// How to name the metrics of the results, if they are wanted.
+    pub naming: Option<&'a Naming>,
     /// The flag that Ctrl-C sets.
     pub interrupted: &'a AtomicBool,
 }
@@ -65,6 +71,8 @@ pub struct RunResult {
     pub report: Option<Report>,
     /// The data for the HTML page, if the run has a trace.
     pub recording: Option<Recording>,
+    /// The metrics, if the batch has a naming.
+    pub metrics: Option<Metrics>,
     /// The changes that the report advises, if the caller requested the report.
     pub candidates: Vec<Candidate>,
 }
@@ -106,10 +114,13 @@ impl Batch<'_> {
         }
     }
 
-    /// Validates the report paths and creates the output directory before anything runs.
+    /// Validates the report paths and the expected alerts, and creates the output directory before anything runs.
     fn prepare(&self, items: &[Item]) -> Result<(), Failure> {
         for item in items {
             let scenario = &item.origin.parsed.scenario;
+            if let Some(rules) = self.alerts {
+                rules.verify_names(scenario)?;
+            }
             let named = reports::model::Scenario {
                 name: scenario.name.clone(),
                 variant: scenario.variant.clone(),
@@ -123,7 +134,7 @@ impl Batch<'_> {
 
     fn run_item(&self, item: &Item, keeps_report: bool) -> Result<RunResult, Failure> {
         let clock = Stopwatch::start();
-        let (outcome, report, candidates) = self.simulate(item);
+        let (outcome, report, candidates) = self.simulate(item)?;
         let dir = write::run_dir(self.out, &report.scenario, report.seed)?;
         let (_, digest) = write::write_document(&dir, &report)?;
         write::write_document(&dir, &self.meta(&clock))?;
@@ -142,16 +153,21 @@ impl Batch<'_> {
             impact: Impact::of(&report),
             report: keeps_report.then_some(report),
             recording,
+            metrics: self.naming.map(|naming| Metrics::of(&outcome, naming)),
             candidates: if keeps_report { candidates } else { Vec::new() },
         })
     }
 
-    fn simulate(&self, item: &Item) -> (Outcome, Report, Vec<Candidate>) {
+    fn simulate(&self, item: &Item) -> Result<(Outcome, Report, Vec<Candidate>), Failure> {
         let setup = RunSetup::kafka();
-        let comparison =
-            self.checks_determinism.then(|| determinism::check(&item.plan, &setup, self.options));
-        let outcome = simulate_and_explain(&item.plan, &setup, self.options);
-        let (report, candidates) = report_with_candidates(&outcome, &item.origin);
+        let changed = self.alerts.map(|_| without_alerts(item.plan.clone()));
+        let plan = changed.as_ref().unwrap_or(&item.plan);
+        let comparison = self.checks_determinism.then(|| determinism::check(plan, &setup, self.options));
+        let outcome = simulate_and_explain(plan, &setup, self.options);
+        let (mut report, candidates) = report_with_candidates(&outcome, &item.origin);
+        if let Some(rules) = self.alerts {
+            alerts::add(rules, &item.plan, &outcome, &mut report)?;
+        }
         let mut report = verify_consistency(report);
         match comparison {
             Some(Comparison::Differs(divergence)) => {
@@ -165,7 +181,7 @@ impl Batch<'_> {
             }
             _ => {}
         }
-        (outcome, report, candidates)
+        Ok((outcome, report, candidates))
     }
 
     fn meta(&self, clock: &Stopwatch) -> RunMeta {

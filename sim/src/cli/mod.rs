@@ -1,6 +1,6 @@
 //! The command line.
 //!
-//! Code that touches the real world (files, terminal, signals, threads) is here or in `suite`, `serve`,
+//! Code that touches the real world (files, terminal, signals, threads) is here or in `alerts`, `suite`, `serve`,
 //! `remote`, `drive` or `reports`. Results go to standard output; progress and errors go to standard
 //! error. With `--format json`, standard output is exactly one document. A command that cannot finish
 //! returns a `Failure`: an exit code and a message.
@@ -11,6 +11,7 @@
 //! |---|---|
 //! | `command.rs` | the list of commands, their groups, the top-level help |
 //! | `args.rs` | arguments that several commands share |
+//! | `alerts.rs` | `--alerts`: its options, and its part in a run |
 //! | `exit.rs` | [`Exit`]: the exit codes |
 //! | `failure.rs` | the error type of commands |
 //! | `select.rs` | resolves `SCENARIO@VARIANT:SEED` to a scenario and a plan |
@@ -34,6 +35,7 @@
 //! | `interrupt.rs` | Ctrl-C handling |
 //! | `reference.rs` | the test that generates `docs/reference/` |
 
+mod alerts;
 pub mod args;
 mod batch;
 mod built_in;

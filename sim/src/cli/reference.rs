@@ -21,6 +21,7 @@ fn the_reference_pages_are_current() {
         ("causes", causes()),
         ("configs", configs()),
         ("differences", differences()),
+        ("metrics", METRICS.to_owned() + &crate::metrics::reference()),
         ("releases", releases()),
         ("client-errors", client_errors()),
         ("client-libraries", client_libraries(&dir)),
@@ -36,6 +37,46 @@ fn the_reference_pages_are_current() {
         assert!(is_current, "docs/reference/{name}.md is missing or out of date; run `{UPDATE}`");
     }
 }
+
+const METRICS: &str = "\
+# Metrics
+
+Nodes report Kafka's metrics under the names that the JMX exporter gives them. Each computes them from its own view, and one that is down, paused
+or cut off from most servers and most clients of its site reports none. [Testing alerts](../guides/alerts.md) is the guide.
+
+| command | result |
+|---|---|
+| `run --metrics FILE` | An OpenMetrics file, with a sample at each `--scrape-interval`. `promtool tsdb create-blocks-from openmetrics FILE` imports it. |
+| `run --html FILE` | Plots of the main metrics under the timeline |
+| `run --alerts FILE` | The alerts that your rules fire on these series |
+| `serve --metrics [PORT]` | An endpoint for each node, on consecutive ports from 9404. Run the real kafka_exporter against `serve` for its series. |
+
+Metrics are sampled once per simulated second, and only on request. That does not change the run or its fingerprint.
+
+## Names and labels
+
+Counters end in `_total`, as with Strimzi's configuration of the JMX exporter. With `--metric-names persec` they end in `persec`, as with Grafana's
+and Confluent's; the value is still the count.
+
+In a run, every series has the labels `job` (`kafka`, `kafka-client` or `kafka-exporter`), `instance` and `pod`, and `cluster` if there are several.
+`--metric-label NAME=VALUE` adds or replaces a label.
+
+## kafka_exporter
+
+The series from `kafka_brokers` on are those of kafka_exporter 1.9. It caches metadata for 30 s, and refreshes it when a leader fails. Its scrape
+fails, so that all its series disappear, for 30 s after a broker has stopped responding without refusing connections, and while a topic has five or more
+offline partitions. The number five is an estimate: on Kafka, scrapes succeeded with one such partition and mostly timed out with seven.
+
+## Limits
+
+- While records are [batched under steady load](../concepts/long-runs.md), lags keep their last value and offsets rise in steps. In skipped periods,
+  the ages of heartbeats and metadata are 0. `--set skip_steady_state=false` turns both off.
+- There are no metrics of throughput, latency, the JVM, the operating system or ZooKeeper. Errors are counted only in Produce responses.
+- In ZooKeeper mode, the controller's gauges come from its broker's metadata. They were not compared with Kafka.
+
+## All metrics
+
+";
 
 const LIBRARIES: &str = "\
 # Client libraries

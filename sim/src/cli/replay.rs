@@ -63,8 +63,12 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
     let plan = select::plan(&origin, seed)?;
     let has_trace = args.trace != TraceLevel::Off && args.format == Format::Human;
     let is_kept = has_trace || args.page.html.is_some() || args.perfetto.is_some() || at.is_some();
-    let options =
-        RunOptions { until: stop, trace_until: is_kept.then_some(u64::MAX), ..RunOptions::default() };
+    let options = RunOptions {
+        until: stop,
+        trace_until: is_kept.then_some(u64::MAX),
+        samples_metrics: args.page.html.is_some(),
+        ..RunOptions::default()
+    };
     let outcome = simulate_and_explain(&plan, &RunSetup::kafka(), options);
     let mut new = batch::verify_consistency(report(&outcome, &origin));
     if args.until.is_none()

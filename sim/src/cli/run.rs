@@ -8,11 +8,13 @@ use clap::Args;
 use reports::json::Document;
 use reports::{Report, render, write};
 
-use super::args::{Format, Jobs, PageArgs, SeedRange, Selection};
-use super::batch::{self, Batch, Item};
+use super::alerts::AlertArgs;
+use super::args::{Format, Jobs, MetricArgs, PageArgs, SeedRange, Selection};
+use super::batch::{self, Batch, Item, RunResult};
 use super::publish::Publish;
 use super::screen::Screen;
 use super::{Exit, Failure, impact, interrupt, page, until};
+use crate::metrics::open_metrics;
 use crate::report::{Reruns, tool};
 use crate::run::RunOptions;
 use crate::suite::{SuiteHeader, keys_digest};
@@ -21,6 +23,7 @@ const HELP: &str = "\
 Examples:
   kafkasim run scenarios/quickstart.toml
   kafkasim run quickstart --seeds 1..20
+  kafkasim run incidents/broker-down --alerts rules.yml
   kafkasim run recipes/P05-unclean-election@safe:7 --format json";
 
 /// The arguments of `run`.
@@ -43,6 +46,13 @@ pub struct RunArgs {
     format: Format,
     #[command(flatten)]
     page: PageArgs,
+    #[command(flatten)]
+    alerts: AlertArgs,
+    #[command(flatten)]
+    naming: MetricArgs,
+    /// Write Kafka's metrics in the OpenMetrics format, with a sample at each --scrape-interval.
+    #[arg(long, value_name = "FILE", conflicts_with = "seeds")]
+    metrics: Option<PathBuf>,
     /// Print everything that does not fit on one screen.
     #[arg(short = 'v', long)]
     verbose: bool,
@@ -70,12 +80,16 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     origin.until.clone_from(&args.until);
     let origin = Arc::new(origin);
     page::validate_output("--html", args.page.html.as_deref())?;
+    page::validate_output("--metrics", args.metrics.as_deref())?;
+    let naming = args.naming.naming();
     let has_page = args.page.html.is_some() && args.seeds.is_none();
+    let rules = args.alerts.load(naming.clone())?;
     let options = RunOptions {
         until: stop,
         inert_faults: args.inert_faults,
         shows_progress: args.seeds.is_none(),
         trace_until: has_page.then_some(u64::MAX),
+        samples_metrics: has_page || args.metrics.is_some() || rules.is_some(),
         ..RunOptions::default()
     };
     let never = AtomicBool::new(false);
@@ -85,6 +99,8 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
         workers: if args.seeds.is_some() { args.jobs.count() } else { 1 },
         out: &args.out,
         journal: None,
+        naming: args.metrics.as_ref().map(|_| &naming),
+        alerts: rules.as_ref(),
         interrupted: if args.seeds.is_some() { interrupt::listen() } else { interrupt::stop_at_once(&never) },
     };
     let Some(range) = args.seeds else {
@@ -116,10 +132,14 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
 
 fn run_single_seed(batch: &Batch<'_>, item: Item, args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     let results = batch.run(std::slice::from_ref(&item), true)?;
-    let done =
-        results.into_iter().flatten().find_map(|done| Some((done.report?, done.recording, done.candidates)));
-    let (mut report, recording, candidates) =
-        done.expect("a single run always completes and keeps its report");
+    let Some(Some(RunResult { report: Some(mut report), recording, metrics, candidates, .. })) =
+        results.into_iter().next()
+    else {
+        unreachable!("a single run always completes and keeps its report")
+    };
+    if let (Some(file), Some(metrics), Some(naming)) = (&args.metrics, &metrics, batch.naming) {
+        page::write(file, &open_metrics(metrics, naming, args.alerts.scrape_interval * 1_000_000))?;
+    }
     let (style, directory) = (screen.style(args.verbose), args.out.join(report.key()));
     let path = directory.join(Report::FILE_NAME).display().to_string();
     if args.format == Format::Human {

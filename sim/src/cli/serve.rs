@@ -9,7 +9,7 @@ use scenarios::load::Overrides;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 
-use super::args::{Modifiers, PageArgs, RUN_NAME};
+use super::args::{MetricArgs, Modifiers, PageArgs, RUN_NAME};
 use super::batch::verify_consistency;
 use super::screen::Screen;
 use super::security::SecurityArgs;
@@ -70,6 +70,11 @@ pub struct ServeArgs {
     /// The token that the control port requires. It must be set unless the port is on a loopback address.
     #[arg(long, value_name = "SECRET", env = "KAFKASIM_TOKEN", hide_env_values = true)]
     token: Option<String>,
+    /// Serve each node's metrics to Prometheus, on this and the following ports, and print metrics.targets [default: 9404].
+    #[arg(long, value_name = "PORT", num_args = 0..=1, default_missing_value = "9404")]
+    metrics: Option<u16>,
+    #[command(flatten)]
+    naming: MetricArgs,
     /// Stop when standard input is closed, which happens when the parent process ends.
     #[arg(long)]
     watch_stdin: bool,
@@ -110,6 +115,11 @@ pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
         let reporter = Box::new(move |outcome: &Outcome| served_report(outcome, &source));
         let address = cluster.open_control(options, origin.parsed.clone(), reporter)?;
         addresses.push_str(&format!("control.url=http://{address}\n"));
+    }
+    if let Some(port) = args.metrics {
+        let targets = cluster.open_metrics(&args.bind, port, &args.naming.naming())?;
+        let targets = Vec::from_iter(targets.iter().map(SocketAddr::to_string));
+        addresses.push_str(&format!("metrics.targets={}\n", targets.join(",")));
     }
     if let Some(bound) = cluster.bound() {
         print_exposure(bound, security.as_ref());

@@ -8,6 +8,10 @@ use scenarios::shipped;
 use super::screen::Screen;
 use super::{Exit, Failure, built_in, select};
 
+/// The name and the text of the alert rules for the shipped incidents.
+const ALERT_RULES: (&str, &str) =
+    ("incidents/alerts.yml", include_str!("../../../scenarios/incidents/alerts.yml"));
+
 /// The arguments of `show`.
 #[derive(Debug, Args)]
 #[command(
@@ -16,7 +20,7 @@ use super::{Exit, Failure, built_in, select};
 )]
 pub struct ShowArgs {
     /// The name of a built-in scenario, as `kafkasim list scenarios` prints it, or of a random one: `soak/KIND-SEED`,
-    /// with a kind of `explore --kind`.
+    /// with a kind of `explore --kind`. `incidents/alerts.yml` is a file of alert rules.
     scenario: String,
 }
 
@@ -24,6 +28,9 @@ pub struct ShowArgs {
 /// has already created an empty one.
 pub fn show(args: &ShowArgs, screen: &Screen) -> Result<Exit, Failure> {
     let name = args.scenario.as_str();
+    if name == ALERT_RULES.0 {
+        return screen.print(ALERT_RULES.1);
+    }
     if let Some(text) = crate::soak::file_named(name) {
         return screen.print(&text);
     }

@@ -9,12 +9,14 @@ use reports::model::Shard;
 use scenarios::load::Overrides;
 use scenarios::shipped::ScenarioFile;
 
-use super::args::{Jobs, SeedRange};
+use super::alerts::{self, AlertArgs};
+use super::args::{Jobs, MetricArgs, SeedRange};
 use super::batch::{Batch, Item};
 use super::publish::Publish;
 use super::screen::Screen;
 use super::sharding::{COUNT_MAX, parse_shard};
 use super::{Exit, Failure, interrupt, regress, select};
+use crate::alerts::AlertRules;
 use crate::report::ScenarioSource;
 use crate::run::RunOptions;
 use crate::suite::{
@@ -28,6 +30,7 @@ Examples:
   kafkasim suite ./scenarios --seeds 1..3 --junit junit.xml
   kafkasim suite ./scenarios --seeds 1..100 --shard 3/16
   kafkasim suite ./scenarios --changed-since kafkasim-out/suite.json
+  kafkasim suite scenarios/incidents --alerts rules.yml
   kafkasim suite --regressions";
 
 /// The arguments of `suite`.
@@ -57,6 +60,10 @@ pub struct SuiteArgs {
     changed_since: Option<PathBuf>,
     #[command(flatten)]
     publish: Publish,
+    #[command(flatten)]
+    alerts: AlertArgs,
+    #[command(flatten)]
+    naming: MetricArgs,
     /// Execute every run twice and compare the fingerprints.
     #[arg(long)]
     determinism_check: bool,
@@ -74,7 +81,8 @@ pub struct SuiteArgs {
 }
 
 /// The options that have no meaning with `--regressions`.
-const NOT_FOR_REGRESSIONS: [&str; 10] = [
+const NOT_FOR_REGRESSIONS: [&str; 11] = [
+    "alerts",
     "seeds",
     "shard",
     "times",
@@ -112,18 +120,25 @@ pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
     remove_journal_if_complete(out, args.shard)?;
     args.publish.prepare()?;
     let times = args.times.as_deref().map_or_else(|| Times::of_last_run(out), Times::read)?;
-    let assignment = assignment(args, origins(args, screen)?, &times)?;
+    let rules = args.alerts.load(args.naming.naming())?;
+    let assignment = assignment(args, origins(args, screen)?, rules.as_ref(), &times)?;
     let unchanged =
         args.changed_since.as_deref().map(PreviousResults::of_report).transpose()?.unwrap_or_default();
     let (journal, done) = Journal::open(out, &assignment.head)?;
     let (mut entries, items) =
         reuse_results(args, &assignment, &journal, PreviousResults::of_journal(done, out), unchanged)?;
     let batch = Batch {
-        options: RunOptions { inert_faults: args.inert_faults, ..RunOptions::default() },
+        naming: None,
+        options: RunOptions {
+            inert_faults: args.inert_faults,
+            samples_metrics: rules.is_some(),
+            ..RunOptions::default()
+        },
         checks_determinism: args.determinism_check,
         workers: args.jobs.count(),
         out,
         journal: Some(&journal),
+        alerts: rules.as_ref(),
         interrupted: interrupt::listen(),
     };
     entries.extend(batch.run(&items, false)?.into_iter().flatten().map(|done| done.entry));
@@ -143,6 +158,7 @@ pub fn suite(args: &SuiteArgs, screen: &Screen) -> Result<Exit, Failure> {
 fn assignment(
     args: &SuiteArgs,
     origins: Vec<Arc<ScenarioSource>>,
+    rules: Option<&AlertRules>,
     times: &Times,
 ) -> Result<ShardAssignment, Failure> {
     let count =
@@ -157,7 +173,10 @@ fn assignment(
         (origin, args.seeds.map_or(own..=own, SeedRange::seeds))
     };
     let scenarios: Vec<_> = origins.into_iter().map(with_seeds).collect();
-    let options = format!("{} {}", args.determinism_check, args.inert_faults);
+    let mut options = format!("{} {}", args.determinism_check, args.inert_faults);
+    if let Some(rules) = rules {
+        options += &format!("{} {}", alerts::arguments(rules), rules.digest);
+    }
     Ok(ShardAssignment::new(&scenarios, (&build()?, &options), args.shard, times))
 }
 

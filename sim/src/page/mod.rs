@@ -38,7 +38,8 @@ pub fn record(
 pub fn recording(outcome: &Outcome) -> Option<Recording> {
     let mut printer = TracePrinter::new(&outcome.plan, TraceLevel::Info);
     let trace = outcome.trace.as_deref()?;
-    Some(record(&outcome.plan, trace, |event| printer.describe(event)).downsampled())
+    let recording = record(&outcome.plan, trace, |event| printer.describe(event)).downsampled();
+    Some(Recording { metrics: crate::metrics::plots(outcome), ..recording })
 }
 
 struct Recorder {
@@ -298,6 +299,7 @@ impl Recorder {
             partitions: self.partitions.into_values().collect(),
             lines: self.lines,
             resolution_us: None,
+            metrics: Vec::new(),
         }
     }
 }

@@ -85,7 +85,7 @@ pub fn quoted(word: &str) -> String {
 
 /// Returns `path` relative to `directory`. A relative path is kept, except that `./` is dropped and `/` is
 /// the separator.
-fn relative(path: &Path, directory: &Path) -> String {
+pub(crate) fn relative(path: &Path, directory: &Path) -> String {
     let path = if path.is_absolute() { from(path, directory) } else { path.to_owned() };
     let parts = path.components().filter(|part| *part != Component::CurDir);
     let parts: Vec<String> = parts.map(|part| part.as_os_str().to_string_lossy().into_owned()).collect();

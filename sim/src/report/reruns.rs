@@ -13,7 +13,7 @@ use reports::model::{
 use scenarios::Parsed;
 use scenarios::draft::Draft;
 
-use super::{ScenarioSource, report_with_candidates};
+use super::{ScenarioSource, report_with_candidates, without_alerts};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::remedies::Candidate;
@@ -172,7 +172,7 @@ impl Reruns<'_> {
 
     /// Runs a scenario for at most a few times the events of the original run.
     fn run(&self, parsed: Parsed, seed: u64, original: &Report) -> Option<(Report, Vec<Candidate>)> {
-        let plan = Plan::build(&parsed, Seed(seed)).ok()?;
+        let plan = without_alerts(Plan::build(&parsed, Seed(seed)).ok()?);
         let until =
             Some(crate::run::Until::Event(original.fingerprint.events * 5 + DEFAULT_EVENTS / DEFAULT_RUNS));
         let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions { until, ..RunOptions::default() });

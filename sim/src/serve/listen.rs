@@ -38,8 +38,8 @@ pub fn listen(plan: &Plan, options: ServeOptions<'_>) -> Result<(Vec<Endpoint>, 
     Ok((endpoints, first))
 }
 
-/// Returns the port of the broker at `offset`, if `option` gives the first one `first`.
-fn nth_port(option: &str, first: u16, offset: u16) -> Result<u16, ServeError> {
+/// Returns the port of the node at `offset`, if `option` gives the first one `first`.
+pub(super) fn nth_port(option: &str, first: u16, offset: u16) -> Result<u16, ServeError> {
     let message =
         || format!("{option} {first}: there are not enough ports above this number for all listeners");
     first.checked_add(offset).ok_or_else(|| ServeError::InvalidAddress(message()))

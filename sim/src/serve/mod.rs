@@ -8,6 +8,8 @@
 //! | `listen.rs` | binds a port for each broker |
 //! | `sockets.rs` | client connections over real sockets |
 //! | `control/` | the control port |
+//! | `metrics.rs` | the endpoints that Prometheus scrapes |
+//! | `http.rs` | the HTTP server of both |
 //! | `security.rs`, `tls.rs` | the settings of TLS, SASL and the authorizer |
 //! | `data_dir.rs` | the directory in which a cluster persists its data |
 //! | `objects.rs` | a directory as the object store of tiered storage |
@@ -17,7 +19,9 @@
 pub mod control;
 mod data_dir;
 mod files;
+mod http;
 mod listen;
+mod metrics;
 mod objects;
 mod security;
 mod sockets;

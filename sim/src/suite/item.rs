@@ -12,9 +12,11 @@ use crate::run::{Outcome, worst_exit_code};
 /// Builds the suite's summary of one run. `digest` is the digest of its `report.json`.
 pub fn item(parsed: &Parsed, outcome: &Outcome, report: &Report, digest: String) -> SuiteItem {
     let complaint = || Box::new(reports::render::failure_details(report, line(parsed, report)));
+    let mut expected_alerts = report.alerts.iter().flat_map(|alerts| &alerts.expectations);
     SuiteItem {
         lacks_expected_finding: outcome.plan.expect.seeds == SeedQuantifier::Some
-            && outcome.conclusion.lacks_expected_finding,
+            && outcome.conclusion.lacks_expected_finding
+            && expected_alerts.all(|alert| alert.outcome == Word::AsExpected),
         failure: (report.exit_code != 0).then(complaint),
         ..SuiteItem::of(report, digest)
     }

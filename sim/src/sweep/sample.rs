@@ -3,7 +3,7 @@
 use broker::collections::VecMap;
 use reports::model::{Anomaly, CellState, Measure, Report, Unit, Verdict};
 use reports::render::counts_records;
-use scenarios::model::Expect;
+use scenarios::model::{Expect, ExpectedAlert};
 use serde::{Deserialize, Serialize};
 
 use crate::plan::{HostId, Plan};
@@ -35,7 +35,7 @@ impl Sample {
         let Expect { accepts_unfired, max_unavailable, max_lag, max_dropped, .. } = plan.expect;
         plan.expect =
             Expect { accept, accepts_unfired, max_unavailable, max_lag, max_dropped, ..Expect::default() };
-        plan.named_checks.clear();
+        plan.named_checks.retain(|name| name == ExpectedAlert::CHECK);
         let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
         let report = report(&outcome, origin);
         let state = match report.verdict {

@@ -15,6 +15,7 @@ use crate::idle::IdleTimers;
 use crate::ids::{BrokerEpoch, NodeId, Offset, Uuid};
 use crate::io::{ExitReason, Listener};
 use crate::metadata::{CORDONED_TAG, Endpoint};
+use crate::metrics::BrokerState;
 use crate::records::tagged;
 use crate::release::Release;
 use crate::replica::LogDirIds;
@@ -199,6 +200,16 @@ impl LifecycleManager {
     /// Approval may never come if there is no controller or the broker was unregistered.
     pub fn take_shutdown_due(&mut self, now: Instant) -> bool {
         self.shutdown_deadline.take_if(|at| *at <= now).is_some()
+    }
+
+    /// Returns the state that the broker reports as a metric.
+    pub(crate) fn broker_state(&self) -> BrokerState {
+        match self.state {
+            State::Starting => BrokerState::Starting,
+            State::Recovery | State::Unfencing => BrokerState::Recovery,
+            State::Running => BrokerState::Running,
+            State::ShuttingDown => BrokerState::PendingControlledShutdown,
+        }
     }
 
     /// Returns when the next request to the controller is due or a timeout expires.

@@ -18,6 +18,8 @@ pub(super) struct BrokerLink {
     pub node_id: NodeId,
     pub lifecycle: LifecycleManager,
     pub backlog: MetadataBacklog,
+    /// When a metadata record was last applied, or the process started.
+    pub applied_at: Instant,
     /// The changes to the broker's image that have not been published yet, if a batch has been loaded.
     unpublished: Option<MetadataDelta>,
 }
@@ -30,6 +32,7 @@ impl BrokerLink {
             node_id: config.node_id,
             lifecycle: LifecycleManager::new(config, broker.incarnation_id, previous_epoch, log_dirs, now),
             backlog: MetadataBacklog::new(config.delays.metadata, rng),
+            applied_at: now,
             unpublished: None,
         }
     }
@@ -51,6 +54,7 @@ impl BrokerLink {
     /// batches committed together.
     pub fn publish(&mut self, broker: &mut BrokerRole, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         let Some(delta) = self.unpublished.take() else { return };
+        self.applied_at = now;
         if !delta.is_empty() {
             broker.with_replica(now, disk, out, |replica, scope| replica.apply(&delta, scope));
             self.report_log_dirs(broker, now);

@@ -26,6 +26,7 @@ use crate::idle::IdleTimers;
 use crate::ids::NodeId;
 use crate::io::{Address, Disk, DiskError, Input, SyncToken};
 use crate::metadata::{MetadataImage, MetadataLog, NotLeader};
+use crate::metrics::{Metric, Scrape};
 use crate::raft::{Raft, RaftEvent};
 use crate::rpc::{Caller, Outbox, Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
@@ -222,9 +223,11 @@ impl ControlPlane for KRaftPlane {
         if is_quiet && events.is_empty() && !self.driver.as_ref().is_some_and(|driver| driver.has_work()) {
             return false;
         }
+        let has_records = events.iter().any(|event| matches!(event, RaftEvent::Committed(_)));
         for event in events {
             self.handle_raft_event(event, cx);
         }
+        self.controller.iter_mut().filter(|_| has_records).for_each(Controller::on_caught_up);
         self.with_link(cx, BrokerLink::publish);
         if let (Some(driver), Some(controller)) = (&mut self.driver, &mut self.controller) {
             driver.poll(controller, &mut self.raft, cx.now, cx.out);
@@ -243,7 +246,22 @@ impl ControlPlane for KRaftPlane {
         idle.prevent_if(self.driver.is_some());
         self.raft.idle_timers(idle);
         self.controller.iter_mut().for_each(|controller| controller.idle_timers(idle));
-        self.link.iter_mut().for_each(|link| link.lifecycle.idle_timers(idle));
+        if let Some(link) = &mut self.link {
+            link.lifecycle.idle_timers(idle);
+            idle.start_of_age(&mut link.applied_at);
+        }
+    }
+
+    /// Differs from Kafka: `last-applied-record-lag-ms` counts from when the broker applied the last record, not from
+    /// that record's timestamp.
+    fn scrape(&self, _: Option<&BrokerRole>, now: Instant, scrape: &mut Scrape) {
+        if let Some(controller) = &self.controller {
+            controller.scrape(now, scrape);
+        }
+        if let Some(link) = &self.link {
+            scrape.add(Metric::BrokerState, link.lifecycle.broker_state() as i64);
+            scrape.add(Metric::LastAppliedRecordLagMs, (now - link.applied_at).as_millis());
+        }
     }
 
     /// A broker has started once it has seen itself unfenced. Before that, it could report existing topics as

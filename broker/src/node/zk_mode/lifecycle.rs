@@ -13,6 +13,7 @@ use crate::config::NodeConfig;
 use crate::defects::Defect;
 use crate::ids::{BrokerEpoch, NodeId};
 use crate::io::ExitReason;
+use crate::metrics::BrokerState;
 use crate::node::SHUTTING_DOWN;
 use crate::node::broker_role::BrokerRole;
 use crate::node::control_plane::{Context, exit_reason};
@@ -223,6 +224,16 @@ impl Lifecycle {
             None => cx.config.cluster_id.clone(),
         };
         State::Joining(Task::new(join_cluster(self.zk.clone(), proposed)))
+    }
+
+    /// Returns the state that the broker reports as a metric.
+    pub fn broker_state(&self) -> BrokerState {
+        match self.state {
+            State::Connecting(_) | State::Joining(_) => BrokerState::Starting,
+            State::Recovering | State::Registering => BrokerState::Recovery,
+            State::Running => BrokerState::Running,
+            _ => BrokerState::PendingControlledShutdown,
+        }
     }
 
     pub fn next_deadline(&self) -> Option<Instant> {

@@ -24,10 +24,12 @@ use super::control_plane::{Context, ControlPlane};
 use super::node::BootError;
 use crate::config::NodeConfig;
 use crate::controller::not_controller::not_controller;
+use crate::controller::scrape_image;
 use crate::idle::IdleTimers;
 use crate::ids::NodeId;
 use crate::io::{Address, Disk, DiskError, ExitReason, Input, SyncToken};
-use crate::metadata::MetadataDelta;
+use crate::metadata::{MetadataDelta, MetadataImage};
+use crate::metrics::{Metric, Scrape};
 use crate::rpc::{Caller, Outbox, Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
 use crate::wire::{ApiKey, Component, Request};
@@ -297,6 +299,17 @@ impl ControlPlane for ZooKeeperPlane {
     fn idle_timers(&mut self, idle: &mut IdleTimers) {
         idle.prevent_if(self.quorum.is_some());
         idle.change(self.controller.next_rebalance(), || true);
+    }
+
+    /// Every broker has the controller's metrics. Its gauges are 0 unless it is the controller.
+    fn scrape(&self, broker: Option<&BrokerRole>, _: Instant, scrape: &mut Scrape) {
+        scrape.add(Metric::BrokerState, self.lifecycle.broker_state() as i64);
+        scrape.add(Metric::ActiveControllerCount, self.controller.is_active());
+        scrape.add(Metric::UncleanLeaderElections, self.controller.unclean_elections());
+        match broker.filter(|_| self.controller.is_active()) {
+            Some(broker) => scrape_image(&broker.image, scrape),
+            None => scrape_image(&MetadataImage::default(), scrape),
+        }
     }
 
     /// A broker accepts clients as soon as it has registered, before it has any metadata.

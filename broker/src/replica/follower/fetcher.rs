@@ -16,8 +16,9 @@ struct FetchState {
     pause: Pause,
     /// Whether the leader has confirmed in this leader epoch that the log does not diverge.
     is_validated: bool,
-    /// Whether the log had reached the leader's high watermark at the last response in this leader epoch.
-    is_in_sync: bool,
+    /// The number of records below the leader's high watermark that the log lacked at the last response in this leader
+    /// epoch.
+    lag: Option<i64>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,7 +72,7 @@ impl Fetcher {
             generation: self.generations,
             pause: Pause::None,
             is_validated: false,
-            is_in_sync: false,
+            lag: None,
         };
         self.partitions.insert(key, state);
         self.changed.insert(key);
@@ -187,7 +188,7 @@ impl Fetcher {
     /// idle partitions cost nothing per fetch. The others may be throttled.
     pub fn mark_rest_validated(&mut self) {
         for key in std::mem::take(&mut self.awaiting_response) {
-            if !self.partitions.get(&key).is_some_and(|state| state.is_validated && state.is_in_sync) {
+            if !self.partitions.get(&key).is_some_and(|state| state.is_validated && state.lag == Some(0)) {
                 self.mark_validated(key, false);
             }
         }
@@ -226,17 +227,22 @@ impl Fetcher {
         self.partitions.get(key).is_some_and(|state| state.is_validated)
     }
 
-    /// Records whether the partition's log has reached the high watermark in the leader's response.
-    pub fn set_in_sync(&mut self, key: &PartitionKey, is_in_sync: bool) {
+    /// Records how far the partition's log is below the high watermark in the leader's response.
+    pub fn set_lag(&mut self, key: &PartitionKey, lag: i64) {
         if let Some(state) = self.partitions.get_mut(key) {
-            state.is_in_sync = is_in_sync;
+            state.lag = Some(lag.max(0));
         }
+    }
+
+    /// Returns the highest lag of any partition, in records.
+    pub fn max_lag(&self) -> i64 {
+        self.partitions.values().filter_map(|state| state.lag).max().unwrap_or(0)
     }
 
     /// Returns whether the partition is due to be fetched and may lag, so that a throttle applies to it
     /// (`RemoteLeaderEndPoint.shouldFollowerThrottle`).
     pub fn may_throttle(&self, key: &PartitionKey, now: Instant) -> bool {
-        self.ready(key, now).is_some() && !self.partitions[key].is_in_sync
+        self.ready(key, now).is_some() && self.partitions[key].lag != Some(0)
     }
 
     /// Leaves the partition out of fetches until `at`.
@@ -344,11 +350,11 @@ mod tests {
 
     #[test]
     fn an_omitted_partition_is_recomputed_only_while_it_may_lag() {
-        for (is_in_sync, expected) in [(false, vec![A]), (true, vec![])] {
+        for (lag, expected) in [(1, vec![A]), (0, vec![])] {
             let mut fetcher = Fetcher::default();
             fetcher.add(A, 3);
             fetcher.mark_validated(A, false);
-            fetcher.set_in_sync(&A, is_in_sync);
+            fetcher.set_lag(&A, lag);
             assert_eq!(changed(&mut fetcher, 0), [A]);
             set_partition_request(&mut fetcher, 1);
             fetcher.mark_rest_validated();

@@ -31,6 +31,11 @@ pub(in crate::replica) struct ReplicaFetcherManager {
 }
 
 impl ReplicaFetcherManager {
+    /// Returns the highest lag of any fetched partition, in records.
+    pub fn max_lag(&self) -> i64 {
+        self.by_leader.values().map(Fetcher::max_lag).max().unwrap_or(0)
+    }
+
     /// Returns the leaders that have a fetcher.
     pub fn sources(&self) -> Vec<NodeId> {
         self.by_leader.keys().copied().collect()
@@ -310,7 +315,7 @@ impl ReplicaFetcherManager {
         match process_partition_data(&mut partition.log, data, rules, scope) {
             ReplicationOutcome::Progress { has_records } => {
                 fetcher.mark_validated(key, has_records);
-                fetcher.set_in_sync(&key, partition.log.log_end_offset() >= data.high_watermark);
+                fetcher.set_lag(&key, data.high_watermark.saturating_sub(partition.log.log_end_offset()));
             }
             ReplicationOutcome::Truncated => {}
             ReplicationOutcome::Backoff => fetcher.pause(requested, scope.now + backoff),

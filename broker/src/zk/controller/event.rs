@@ -107,6 +107,8 @@ pub(super) struct Host {
     pub(super) defects: DefectSet,
     /// The broker's current default of `unclean.leader.election.enable`.
     pub(super) is_unclean_by_default: Shared<bool>,
+    /// The number of unclean elections that this process has attempted.
+    pub(super) unclean_elections: Shared<usize>,
     pub(super) outputs: Shared<Vec<Output>>,
 }
 

@@ -10,6 +10,7 @@ use super::store::States;
 use super::term::Term;
 use crate::collections::VecSet;
 use crate::ids::TopicPartition;
+use crate::metadata::LeaderRecoveryState;
 use crate::zk::znodes::{self, EntityConfig, PartitionState};
 
 /// The state of a partition in the controller's memory.
@@ -127,6 +128,9 @@ impl Term {
             let elected = leaders::elect(&self.context, &id, &leadership, Strategy::Unclean);
             next.extend(elected.map(|elected| (id, elected)));
         }
+        let recovering = LeaderRecoveryState::Recovering.code();
+        let unclean = next.iter().filter(|(_, elected)| elected.state.leader_recovery_state == recovering);
+        self.host.unclean_elections.with(|count| *count += unclean.count());
         Ok(next)
     }
 

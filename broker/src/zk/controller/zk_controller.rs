@@ -57,6 +57,7 @@ impl ZkController {
             settings: Arc::new(config.broker.clone()),
             defects: config.defects.clone(),
             is_unclean_by_default: Shared::default(),
+            unclean_elections: Shared::default(),
             outputs: Shared::default(),
         };
         host.is_unclean_by_default.with(|default| *default = config.broker.unclean_leader_election);
@@ -209,6 +210,11 @@ impl ZkController {
     /// Returns whether this broker believes that it is the controller. Several brokers may at the same time.
     pub fn is_active(&self) -> bool {
         self.epoch.is_some()
+    }
+
+    /// Returns the number of unclean elections that this process has attempted.
+    pub fn unclean_elections(&self) -> usize {
+        self.host.unclean_elections.with(|count| *count)
     }
 
     /// Resigns and stops for good. `/controller` stays until the broker's session ends.

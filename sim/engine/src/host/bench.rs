@@ -60,6 +60,7 @@ pub fn messages(n: u64) -> BenchResult {
         disk: DiskSpec { write: LatencyDist::Constant(0), fsync: LatencyDist::Constant(0) },
         event_budget: n,
         wall_watchdog: Duration::from_secs(3_600),
+        sampled_clusters: None,
     };
     let start = ProcessTime::now();
     let end = run(spec, Box::new(NullObserver));

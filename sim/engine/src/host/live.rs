@@ -165,6 +165,7 @@ impl<'a> Live<'a> {
             frames,
             traffic: self.sim.core.net.traffic(),
             disks: Vec::new(),
+            metrics: Default::default(),
         }
     }
 

@@ -15,7 +15,7 @@ use super::scheduler::Scheduler;
 use crate::world::core::{Core, EndReason};
 use crate::world::panics::install_hook;
 use crate::world::plugin::{Shared, Sim, WorldPlugin};
-use crate::world::{Observer, Outputs, Traffic, WorldSpec};
+use crate::world::{Observer, Outputs, SampledMetrics, Traffic, WorldSpec};
 
 /// The wall-clock time between two calls of a run's monitor.
 const MONITOR_INTERVAL: Duration = Duration::from_millis(100);
@@ -40,6 +40,8 @@ pub struct RunEnd {
     pub traffic: Vec<Traffic>,
     /// The disk of each machine, by host id; empty if the world could not be run.
     pub disks: Vec<Box<dyn Disk>>,
+    /// The metrics, if they were sampled.
+    pub metrics: SampledMetrics,
 }
 
 impl RunEnd {
@@ -156,6 +158,7 @@ impl World {
                 frames: 0,
                 traffic: Vec::new(),
                 disks: Vec::new(),
+                metrics: SampledMetrics::new(),
             };
             return Err(Box::new(end));
         }
@@ -198,6 +201,7 @@ fn finish(shared: &Shared, result: Result<(), String>) -> RunEnd {
         frames,
         traffic: sim.core.net.traffic(),
         disks,
+        metrics: sim.core.metrics.take().map(|sampler| sampler.series).unwrap_or_default(),
     }
 }
 

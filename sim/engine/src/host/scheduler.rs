@@ -57,7 +57,9 @@ impl Scheduler {
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Sim> {
         let mut sim = self.shared.lock();
-        sim.core.now = u64::try_from(self.time.elapsed().as_micros()).unwrap_or(u64::MAX);
+        let now = u64::try_from(self.time.elapsed().as_micros()).unwrap_or(u64::MAX);
+        sim.core.sample_metrics(Instant(now));
+        sim.core.now = now;
         self.shared.now.store(sim.core.now, Ordering::Relaxed);
         sim
     }

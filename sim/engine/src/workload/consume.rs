@@ -9,7 +9,7 @@ use broker::time::Instant;
 
 use crate::client::{Consumer, ConsumerConfig};
 use crate::host::{Boot, Machine, Outputs, Program};
-use crate::world::StartError;
+use crate::world::{FetchLag, StartError};
 
 /// The program of a consumer machine. It keeps reading when asked to shut down, because a run drains its
 /// producers and then waits for consumers to catch up.
@@ -55,5 +55,9 @@ impl Machine for ConsumeMachine {
 
     fn idle_timers(&mut self, idle: &mut IdleTimers) {
         self.consumer.idle_timers(false, idle);
+    }
+
+    fn take_fetch_lag(&mut self) -> Option<FetchLag> {
+        Some(self.consumer.fetch_lag.take())
     }
 }

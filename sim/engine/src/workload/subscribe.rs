@@ -9,7 +9,7 @@ use scenarios::model::Processing;
 use super::application::Application;
 use crate::client::{ConsumerConfig, GroupConsumer, GroupMember, SlowRecordsSeen};
 use crate::host::{Boot, Machine, Outputs, Program};
-use crate::world::StartError;
+use crate::world::{FetchLag, StartError};
 
 /// The program of a group member's machine. On shutdown it finishes processing, leaves the group and halts.
 #[derive(Debug, Clone)]
@@ -33,13 +33,14 @@ impl Program for SubscribeLoad {
         let mut consumer =
             GroupConsumer::new(self.member.clone(), self.config.clone(), &self.bootstrap, boot.seed);
         application.run(&mut consumer, boot.now, boot.out);
-        Ok(Box::new(SubscribeMachine { consumer, application }))
+        Ok(Box::new(SubscribeMachine { consumer, application, is_java: self.member.library.is_java() }))
     }
 }
 
 struct SubscribeMachine {
     consumer: GroupConsumer,
     application: Application,
+    is_java: bool,
 }
 
 impl Machine for SubscribeMachine {
@@ -60,5 +61,9 @@ impl Machine for SubscribeMachine {
 
     fn idle_timers(&mut self, idle: &mut IdleTimers) {
         self.consumer.idle_timers(idle);
+    }
+
+    fn take_fetch_lag(&mut self) -> Option<FetchLag> {
+        self.is_java.then(|| self.consumer.take_fetch_lag())
     }
 }

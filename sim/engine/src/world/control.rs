@@ -150,6 +150,10 @@ pub trait Control {
     fn now(&self) -> Instant;
     /// Returns the run state of a machine.
     fn state(&self, host: HostId) -> HostState;
+    /// Returns the metrics of a node; `None` if it is down, paused or isolated.
+    fn scrape(&self, _host: HostId) -> Option<broker::metrics::Scrape> {
+        None
+    }
     /// Returns all messages in flight, sorted.
     fn in_flight_messages(&self) -> Vec<InFlightMessage>;
     /// Crashes a machine. Returns `false` if it is already down, except that a wipe also applies to a machine

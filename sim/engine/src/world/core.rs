@@ -21,6 +21,7 @@ use super::disk::SimDisk;
 use super::event_queue::{ConnectionHandle, Event, EventQueue, NetEvent};
 use super::host_slot::HostSlot;
 use super::latency::Sampler;
+use super::metrics::MetricSampler;
 use super::net::{Links, NetContext, SimNet, Termination};
 use super::panics::catch_panic;
 use super::skip::Skipper;
@@ -77,6 +78,7 @@ pub(crate) struct Core {
     pub(crate) pump: TaskWaker,
     pub(crate) pump_until: u64,
     pub(crate) skipper: Skipper,
+    pub(crate) metrics: Option<Box<MetricSampler>>,
 }
 
 impl Core {
@@ -104,6 +106,9 @@ impl Core {
                 hosts[thread.0 as usize].process = Some(HostId(process as u32));
             }
         }
+        for (site, own) in spec.sampled_clusters.iter().flatten().enumerate() {
+            own.iter().for_each(|host| hosts[host.0 as usize].site = site);
+        }
         let mut core = Core {
             now: 0,
             seed: spec.seed,
@@ -120,6 +125,7 @@ impl Core {
             pump: TaskWaker::default(),
             pump_until: 0,
             skipper: Skipper::default(),
+            metrics: spec.sampled_clusters.map(|clusters| Box::new(MetricSampler::new(clusters))),
         };
         for host in starting {
             core.start_incarnation(host.0);
@@ -307,6 +313,10 @@ impl Control for Core {
             Some(slot) => slot.runs_at.map_or(slot.state, |_| HostState::Starting),
             None => HostState::Down,
         }
+    }
+
+    fn scrape(&self, host: HostId) -> Option<broker::metrics::Scrape> {
+        self.scrape_node(host, Instant(self.now))
     }
 
     fn in_flight_messages(&self) -> Vec<InFlightMessage> {

@@ -28,6 +28,8 @@ pub(crate) struct HostSlot {
     pub(crate) name: String,
     pub(crate) program: Box<dyn Program>,
     pub(crate) is_node: bool,
+    /// The index of the cluster in whose site the machine is. It is set only if metrics are sampled.
+    pub(crate) site: usize,
     /// The hosts that stand for its further threads.
     pub(crate) threads: Vec<HostId>,
     /// The machine that runs this host, if it stands for a thread.
@@ -67,6 +69,7 @@ impl HostSlot {
             process: None,
             program,
             is_node,
+            site: 0,
             mode: None,
             new_release: None,
             clock,

@@ -8,7 +8,7 @@ use broker::time::{Duration, Instant};
 use plan::history::{HistoryEvent, Value};
 use plan::{HostId, NodeMode};
 
-use super::Leaders;
+use super::{FetchLag, Leaders};
 
 /// The output of one step of a machine: effects for the world, and history events for the checker.
 #[derive(Debug, Default)]
@@ -51,6 +51,16 @@ pub trait Machine: Send {
     /// last period, whose records are sent at once. Returns whether the machine holds records now.
     fn hold_records(&mut self, _period: Range<Instant>, _leaders: &Leaders) -> bool {
         false
+    }
+
+    /// Returns the Kafka node that the machine is, to read its metrics.
+    fn as_node(&self) -> Option<&broker::node::Node> {
+        None
+    }
+
+    /// Returns the lag of a Java consumer since the last call; `None` for any other machine.
+    fn take_fetch_lag(&mut self) -> Option<FetchLag> {
+        None
     }
 
     /// Sets how far the wall clock lags the monotonic clock. Needed only by machines that write timestamps.

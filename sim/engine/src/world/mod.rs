@@ -14,6 +14,7 @@
 //! | `clock.rs` | `NodeClock`: offset and drift |
 //! | `latency.rs` | [`LatencyDist`]: latency distributions, integers only |
 //! | `skip.rs` | skips steady state, and batches the records of steady load |
+//! | `metrics/` | samples Kafka's metrics on request |
 //! | `panics.rs` | converts panics of machines to values |
 //! | `task_waker.rs` | `TaskWaker`: wakes the task of a machine or of the event queue |
 //! | `plugin.rs` | the world as a madsim plugin |
@@ -27,6 +28,7 @@ mod event_queue;
 mod host_slot;
 mod latency;
 mod machine;
+mod metrics;
 mod net;
 pub(crate) mod panics;
 pub(crate) mod plugin;
@@ -46,6 +48,7 @@ pub use self::machine::{Boot, Machine, Outputs, Program, StartError};
 pub use self::spec::{
     ClockSpec, DiskSpec, HostSpec, IdleLimits, IdleSpec, LinkSpec, NetSpec, Timing, WorldSpec,
 };
+pub use metrics::{FetchLag, SAMPLE_INTERVAL, SampledMetrics, ScrapeTarget};
 pub use net::Traffic;
 pub use plan::trace::HostState;
 pub use skip::{Leaders, SkipWindow};

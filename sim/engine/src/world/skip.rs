@@ -74,6 +74,8 @@ pub(crate) struct Skipper {
     held: Option<(SkipWindow, Instant)>,
     /// The earliest time of the next attempt to batch records.
     pub(crate) next_batching: Instant,
+    /// The time from which the batched records are committed.
+    pub(super) detailed_at: Instant,
 }
 
 /// A host, and the time of one of its timers by its own clock.
@@ -189,7 +191,8 @@ impl Core {
             }
         }
         if let Some(batching) = window.batching.filter(|_| is_held) {
-            let event = WorldEvent::RecordsBatched { until, detailed_at: until + batching.commit_time };
+            self.skipper.detailed_at = until + batching.commit_time;
+            let event = WorldEvent::RecordsBatched { until, detailed_at: self.skipper.detailed_at };
             self.events.push((None, EventData::World(event)));
         }
         is_held

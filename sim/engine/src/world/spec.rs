@@ -28,6 +28,8 @@ pub struct WorldSpec {
     pub event_budget: u64,
     /// The real-time limit of the run, so that a livelock in the system under test cannot hang a test suite.
     pub wall_watchdog: Duration,
+    /// The hosts of each cluster, if metrics are sampled.
+    pub sampled_clusters: Option<Vec<Vec<HostId>>>,
 }
 
 /// The delays that no Kafka config determines.

@@ -15,19 +15,15 @@ mod client;
 mod sent;
 mod state;
 
-use std::convert::Infallible;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
-use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
-use hyper_util::rt::{TokioIo, TokioTimer};
 use serde::Serialize;
 use tokio::runtime::Runtime;
 
@@ -96,31 +92,15 @@ pub(super) fn open(
     api: Arc<Api>,
     runtime: &Runtime,
 ) -> io::Result<()> {
-    let _here = runtime.enter();
-    listener.set_nonblocking(true)?;
-    let listener = tokio::net::TcpListener::from_std(listener)?;
     let token = token.filter(|token| !token.is_empty()).map(|token| blake3::hash(token.as_bytes()));
-    runtime.spawn(async move {
-        loop {
-            let Ok((stream, _)) = listener.accept().await else {
-                // Usually out of file descriptors, which are freed when a client disconnects.
-                tokio::time::sleep(Duration::from_millis(100)).await;
-                continue;
-            };
-            let (api, _) = (api.clone(), stream.set_nodelay(true));
-            let service = service_fn(move |request| respond(request, token, api.clone()));
-            let mut server = hyper::server::conn::http1::Builder::new();
-            tokio::spawn(server.timer(TokioTimer::new()).serve_connection(TokioIo::new(stream), service));
-        }
-    });
-    Ok(())
+    super::http::serve(listener, runtime, move |request| respond(request, token, api.clone()))
 }
 
 async fn respond(
     request: Request<Incoming>,
     token: Option<blake3::Hash>,
     api: Arc<Api>,
-) -> Result<Response<Full<Bytes>>, Infallible> {
+) -> io::Result<Response<Full<Bytes>>> {
     let Reply { status, content_type, body } =
         reply(request, token, &api).await.unwrap_or_else(|error| error);
     let response = Response::builder().status(status).header(CONTENT_TYPE, content_type);

@@ -1,5 +1,6 @@
 //! The commands: their arguments, exit codes, output and files.
 
+mod alerts;
 mod arguments;
 mod certify;
 mod confirm;

@@ -5,6 +5,7 @@ mod control;
 mod disks;
 mod external;
 mod limits;
+mod metrics;
 mod security;
 mod share_groups;
 

@@ -7,6 +7,7 @@ mod fencing;
 mod further_clusters;
 mod idle_connections;
 mod long_waits;
+mod metrics;
 mod migration;
 mod mirroring;
 mod notices;

@@ -109,6 +109,7 @@ impl Consumer {
         if position.fetched.is_empty() {
             self.changed.insert(number);
         }
+        self.fetch_lag = self.fetch_lag.max(Some((position.end - position.offset).max(0)));
         let polled = records.first().map(|(first, _)| Polled {
             partition: partition.clone(),
             first: *first,

@@ -75,6 +75,8 @@ pub struct Consumer {
     pub(super) corrupt_responses: u64,
     pub(super) defects: DefectSet,
     pub(super) assigned: Option<Vec<i32>>,
+    /// The highest lag after a poll since the metrics were last sampled.
+    pub fetch_lag: crate::world::FetchLag,
     topic_id: Option<TopicId>,
     /// The version of the metadata that was last applied.
     pub(super) version: u64,
@@ -108,6 +110,7 @@ impl Consumer {
             retries: VecSet::new(),
             fetched: VecDeque::new(),
             is_polled: false,
+            fetch_lag: None,
             fetch_states: VecMap::new(),
             retry,
             rng: Seed(seed).stream("consumer/retry"),

@@ -600,6 +600,11 @@ impl GroupConsumer {
         )
     }
 
+    /// Returns the highest lag after a poll since the last call.
+    pub fn take_fetch_lag(&mut self) -> crate::world::FetchLag {
+        self.readers.values_mut().filter_map(|reader| reader.fetch_lag.take()).max()
+    }
+
     /// Lists the heartbeats and fetches of a stable member, and its automatic commit if no offset has changed.
     pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
         idle.prevent_if(

@@ -32,6 +32,8 @@ pub struct Served {
     pub ports: Vec<u16>,
     /// `control.url`, or nothing without `--control`.
     pub url: String,
+    /// `metrics.targets`, or nothing without `--metrics`.
+    pub targets: Vec<String>,
 }
 
 impl Served {
@@ -55,10 +57,13 @@ impl Served {
         let first = lines.next().unwrap_or_default();
         let url = more.contains(&"--control").then(|| lines.next()).flatten().unwrap_or_default();
         let url = url.trim_start_matches("control.url=").to_owned();
+        let targets = more.contains(&"--metrics").then(|| lines.next()).flatten().unwrap_or_default();
+        let targets =
+            targets.trim_start_matches("metrics.targets=").split_terminator(',').map(str::to_owned).collect();
         let servers = first.trim_end().strip_prefix("bootstrap.servers=");
         let servers = servers.unwrap_or_else(|| panic!("the first line is {first:?}")).split(',');
         let port = |server: &str| server.strip_prefix("127.0.0.1:").expect("it is local").parse().unwrap();
-        Served { process: Some(process), ports: servers.map(port).collect(), url }
+        Served { process: Some(process), ports: servers.map(port).collect(), url, targets }
     }
 
     /// Starts three brokers with a control port and the topic `orders`, whose one partition broker 0 leads.

@@ -188,6 +188,7 @@ pub fn world(seed: u64, hosts: Vec<HostSpec>) -> WorldSpec {
         disk: DiskSpec { write: LatencyDist::Constant(0), fsync: LatencyDist::Constant(5 * MS) },
         event_budget: 1_000_000,
         wall_watchdog: Duration::from_secs(60),
+        sampled_clusters: None,
     }
 }
 

@@ -1,0 +1,99 @@
+//! Finds the times at which an effect occurred, in the measurements that it was derived from.
+
+use std::cmp::Reverse;
+
+use super::sources::{of_stall, of_window, topic_of};
+use super::{NOTABLE_US, anomalies_of};
+use crate::model::{Anomaly, EffectKind, EffectSubject, Period, Report, RunEffect};
+
+/// Returns the periods of an effect, the longest first, without further ones that are part of any failover. An event
+/// such as a loss has a period of no length. The result is empty if the report has no times for the effect.
+pub fn periods_of(effect: &RunEffect, report: &Report) -> Vec<Period> {
+    let mut periods = match effect.kind {
+        EffectKind::NoWrites | EffectKind::Anomaly(Anomaly::Failed) => write_outages(effect, report),
+        EffectKind::NoReads => read_outages(effect, report),
+        EffectKind::NoProgress | EffectKind::NoCommits => stalls(effect, report),
+        EffectKind::Anomaly(_) => anomalies(effect, report),
+        _ => others(effect, report),
+    };
+    let length = |period: &Period| period.to_us.saturating_sub(period.from_us);
+    periods.sort_by_key(|period| (Reverse(length(period)), period.from_us));
+    let shortest = periods.first().map_or(0, length).min(NOTABLE_US);
+    periods.retain(|period| length(period) >= shortest);
+    periods
+}
+
+fn is_about(effect: &RunEffect, partition: &str) -> bool {
+    effect.subject == EffectSubject::Topic(topic_of(partition))
+}
+
+/// Returns the write outages that an effect consists of, or in which its sends may have failed.
+fn write_outages(effect: &RunEffect, report: &Report) -> Vec<Period> {
+    let mut periods = Vec::new();
+    for (partition, availability) in &report.availability {
+        for window in &availability.windows {
+            let is_part = match effect.kind {
+                EffectKind::NoWrites => of_window(partition, window).is_same(effect),
+                _ => effect.wait.is_some() && is_about(effect, partition),
+            };
+            if is_part {
+                periods.push(Period { from_us: window.from_us, to_us: window.to_us });
+            }
+        }
+    }
+    periods
+}
+
+fn read_outages(effect: &RunEffect, report: &Report) -> Vec<Period> {
+    let mut periods = Vec::new();
+    for (partition, own) in &report.availability {
+        if is_about(effect, partition) && own.unreadable_wait == effect.wait && own.unreadable_us > 0 {
+            let from_us = own.unreadable_from_us;
+            periods.push(Period { from_us, to_us: from_us + own.unreadable_us });
+        }
+    }
+    periods
+}
+
+fn stalls(effect: &RunEffect, report: &Report) -> Vec<Period> {
+    let mut periods = Vec::new();
+    for (group, stall) in report.stalls() {
+        if of_stall(group, stall).is_same(effect) {
+            periods.push(Period { from_us: stall.from_us, to_us: stall.to_us });
+        }
+    }
+    periods
+}
+
+/// An anomaly occurs at the last event that is responsible for it. What is left unavailable stays so until the end.
+fn anomalies(effect: &RunEffect, report: &Report) -> Vec<Period> {
+    let mut periods = Vec::new();
+    for (_, anomaly) in anomalies_of(effect, report) {
+        if let Some(from_us) = anomaly.responsible.iter().map(|event| event.t_us).max() {
+            let to_us = if anomaly.anomaly == Anomaly::Unavailable { report.time.end_us } else { from_us };
+            periods.push(Period { from_us, to_us });
+        }
+    }
+    periods
+}
+
+fn others(effect: &RunEffect, report: &Report) -> Vec<Period> {
+    let mut periods = Vec::new();
+    match (effect.kind, &effect.subject) {
+        (EffectKind::Exit, EffectSubject::Host(host)) => {
+            for exit in report.operations.exits.iter().filter(|exit| exit.host == *host) {
+                if let (Some(&from_us), Some(&last_us)) = (exit.times_us.first(), exit.times_us.last()) {
+                    let to_us = if exit.is_final() { report.time.end_us } else { last_us };
+                    periods.push(Period { from_us, to_us });
+                }
+            }
+        }
+        (EffectKind::Delay(kind), _) if !kind.is_latency() => {
+            for delay in report.delays.iter().filter(|delay| delay.kind == kind) {
+                periods.push(Period { from_us: delay.start_us, to_us: delay.start_us + delay.duration_us });
+            }
+        }
+        _ => {}
+    }
+    periods
+}

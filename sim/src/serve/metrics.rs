@@ -1,0 +1,65 @@
+//! The endpoints at which Prometheus scrapes the nodes, as it would their JMX exporters.
+
+use std::io;
+use std::net::{SocketAddr, TcpListener};
+use std::sync::mpsc::Sender;
+
+use bytes::Bytes;
+use http_body_util::Full;
+use hyper::Response;
+use hyper::header::CONTENT_TYPE;
+use tokio::sync::mpsc::unbounded_channel;
+
+use super::{Cluster, ServeError, http, listen};
+use crate::host::ExternalInput;
+use crate::metrics::{Naming, exposition};
+use crate::plan::HostId;
+
+impl Cluster {
+    /// Opens an endpoint for each broker and controller, on consecutive ports of the address `bind`, and returns their
+    /// addresses. Port 0 selects free ports.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a port is taken.
+    pub fn open_metrics(
+        &self,
+        bind: &str,
+        first: u16,
+        naming: &Naming,
+    ) -> Result<Vec<SocketAddr>, ServeError> {
+        let nodes = self.plan.hosts().filter(|(_, host)| host.kind.node_id().is_some());
+        let mut addresses = Vec::new();
+        for ((host, _), offset) in nodes.zip(0_u16..) {
+            let port = if first == 0 { 0 } else { listen::nth_port("--metrics", first, offset)? };
+            let failed = |error| {
+                ServeError::Socket(format!(
+                    "failed to listen on {bind}:{port}: {error}; choose other ports with --metrics"
+                ))
+            };
+            let listener = TcpListener::bind((bind, port)).map_err(failed)?;
+            addresses.push(listener.local_addr().map_err(failed)?);
+            let (arrivals, naming) = (self.arrivals.clone(), naming.clone());
+            http::serve(listener, &self.sockets.runtime, move |_| {
+                respond(host, arrivals.clone(), naming.clone())
+            })
+            .map_err(failed)?;
+        }
+        Ok(addresses)
+    }
+}
+
+/// Returns the metrics of a node. If it is down or paused, the error closes the connection without a response.
+async fn respond(
+    host: HostId,
+    arrivals: Sender<ExternalInput>,
+    naming: Naming,
+) -> io::Result<Response<Full<Bytes>>> {
+    let (responder, mut response) = unbounded_channel();
+    // If the cluster has stopped, the responder is dropped.
+    _ = arrivals
+        .send(ExternalInput::Call(Box::new(move |_, control| _ = responder.send(control.scrape(host)))));
+    let scrape = response.recv().await.flatten().ok_or(io::ErrorKind::ConnectionRefused)?;
+    let response = Response::builder().header(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8");
+    response.body(exposition(scrape, &naming).into()).map_err(io::Error::other)
+}
