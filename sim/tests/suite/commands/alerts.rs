@@ -25,7 +25,7 @@ groups:
   - {alert: LeaderGone, expr: absent(kafka_server_replicamanager_leadercount)}
   - {alert: Borderline, expr: up == 0, for: 135s}
   - {alert: Quiet, expr: kafka_server_replicamanager_underreplicatedpartitions > 0}
-  - {alert: Errors, expr: 'kafka_network_requestmetrics_errors_total{error="INVALID_RECORD"} > 0'}
+  - {alert: Errors, expr: 'kafka_network_requestmetrics_errors_total{request="Produce",error="INVALID_RECORD"} > 0'}
   - {alert: Container, expr: absent(container_last_seen)}
   - {alert: Production, expr: 'up{env="prod"} == 0'}
   - {alert: RecordedProduction, expr: 'job:down{env="prod"} > 0'}

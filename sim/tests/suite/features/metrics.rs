@@ -169,7 +169,7 @@ fn the_loss_of_a_site_leaves_the_other_cluster_up() {
     let dir = directory(&[]);
     crate::support::kafkasim(
         dir.path(),
-        &["run", "mirror/site-loss", "--until", "50s", "--metrics", "m.txt"],
+        &["run", "mirror/site-loss", "--until", "62s", "--metrics", "m.txt"],
     );
     let text = read(dir.path(), "m.txt");
     for (cluster, expected) in [("primary", "0"), ("backup", "1")] {

@@ -221,7 +221,6 @@ fn nothing_is_batched_where_that_could_matter() {
     for setting in [
         "group.g.processing_per_record=\"60ms\"",
         "producer.p.config.transactional.id=\"w\"",
-        "group.g.config={ enable.auto.commit = false, max.poll.records = 1 }",
         "expect.max_lag=1000",
         "producer.p.config.linger.ms=20000",
         "producer.p.config.batch.size=0",
@@ -232,5 +231,11 @@ fn nothing_is_batched_where_that_could_matter() {
         "fault=[{ at = '3m', admin.quota.producer_byte_rate = 1000 }]",
     ] {
         assert!(!is_batched(setting), "{setting}");
+    }
+    // A synchronous commit for each record takes too long on a slow network.
+    let slow = loaded("crash = 'leader(t/0)'") + "\nnetwork.latency = '20ms'";
+    for auto_commit in [true, false] {
+        let config = format!("group.g.config={{ enable.auto.commit = {auto_commit}, max.poll.records = 1 }}");
+        assert_eq!(report(&slow, &["--until", "20s", "--set", &config]).time.batched_us > 0, auto_commit);
     }
 }
