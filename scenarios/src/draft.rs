@@ -5,7 +5,7 @@ use std::fmt;
 use crate::model::{Micros, Span};
 use crate::syntax::tree::{Entry, Node, Table, Val};
 use crate::syntax::{print, scalar, toml};
-use crate::{Parsed, overrides};
+use crate::{Diagnostic, Parsed, overrides};
 
 /// An editable scenario file, held as a tree. `Display` writes it as TOML, without comments. Edits are not
 /// validated, so the result must be parsed again.
@@ -52,6 +52,11 @@ impl DraftValue {
         DraftValue(Node { span: Span::default(), value })
     }
 
+    /// Parses a TOML value; `None` if the text is none.
+    pub fn parse(text: &str) -> Option<Self> {
+        toml::parse_value(text).map(DraftValue)
+    }
+
     /// Creates a table with these keys and values.
     pub fn table<'a>(entries: impl IntoIterator<Item = (&'a str, DraftValue)>) -> Self {
         let entries = entries.into_iter().map(|(key, value)| Entry {
@@ -96,7 +101,20 @@ from_integers!(i16, i32, i64, u32, u64, usize);
 impl Draft {
     /// Creates an editable copy of a scenario file, with its variant, overrides and parameters applied.
     pub fn of(parsed: &Parsed) -> Draft {
-        let mut root = parsed.tree();
+        Draft::of_tree(parsed.tree())
+    }
+
+    /// Creates an editable copy of a TOML text that need not be a valid scenario, with its parameters applied.
+    ///
+    /// # Errors
+    ///
+    /// Returns the first syntax error.
+    pub fn parse(text: &str) -> Result<Draft, Diagnostic> {
+        let (root, errors) = toml::parse(text);
+        errors.into_iter().next().map_or_else(|| Ok(Draft::of_tree(root)), Err)
+    }
+
+    fn of_tree(mut root: Node) -> Draft {
         flatten_configs(&mut root);
         let mut draft = Draft { root };
         draft.remove("variant");
@@ -149,15 +167,22 @@ impl Draft {
     /// # Panics
     ///
     /// Panics if the language has no such path.
-    pub fn set_value(&mut self, path: &str, DraftValue(mut value): DraftValue) {
+    pub fn set_value(&mut self, path: &str, value: DraftValue) {
+        self.try_set(path, value).expect("the path exists in the language");
+    }
+
+    /// Replaces or adds a value.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the language has no such path, or the file has no such table.
+    pub fn try_set(&mut self, path: &str, DraftValue(mut value): DraftValue) -> Result<(), Diagnostic> {
         flatten_configs(&mut value);
-        match index_path(&self.root, path) {
-            Some(index_path) => {
-                *index_path.iter().fold(&mut self.root, |node, at| child_mut(node, *at)) = value
-            }
-            None => overrides::set(&mut self.root, path, value, Span::default())
-                .expect("the path exists in the language"),
-        }
+        let Some(index_path) = index_path(&self.root, path) else {
+            return overrides::set(&mut self.root, path, value, Span::default());
+        };
+        *index_path.iter().fold(&mut self.root, |node, at| child_mut(node, *at)) = value;
+        Ok(())
     }
 
     /// Appends an inline table to a top-level list, such as `fault`.

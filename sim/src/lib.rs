@@ -8,13 +8,14 @@
 //! Each module may use only the modules to its left; `tests/suite/repository/architecture.rs` enforces the order.
 //!
 //! ```text
-//! console < yaml < language < promises < remedies < soak < explore < report < metrics < alerts < triage < page < suite < sweep < serve < harness < remote < init < drive < confirm < cli
+//! console < yaml < http < language < promises < remedies < soak < explore < report < metrics < alerts < triage < page < suite < sweep < serve < harness < remote < init < drive < confirm < ui < cli
 //! ```
 //!
 //! | module | purpose |
 //! |---|---|
 //! | [`console`] | standard output and standard error |
 //! | [`yaml`] | loads YAML files |
+//! | [`http`] | what the HTTP servers have in common |
 //! | [`language`] | the scenario language, with the names that the simulator implements |
 //! | [`promises`] | the guarantees of a configuration, derived without running it |
 //! | [`remedies`] | tests the remedies that a run prints |
@@ -33,6 +34,7 @@
 //! | [`init`] | generates a scenario from a real cluster |
 //! | [`drive`] | runs a scenario's clients against a real cluster |
 //! | [`confirm`] | runs a scenario on Apache Kafka, and compares that with the simulation |
+//! | [`ui`] | serves the page on which a scenario is changed and run |
 //! | [`cli`] | the command line |
 //!
 //! # Example
@@ -84,6 +86,7 @@ pub mod drive;
 pub mod explore;
 #[cfg(target_os = "linux")]
 pub mod harness;
+pub mod http;
 pub mod init;
 pub mod language;
 pub mod metrics;
@@ -97,4 +100,5 @@ pub mod soak;
 pub mod suite;
 pub mod sweep;
 pub mod triage;
+pub mod ui;
 pub mod yaml;

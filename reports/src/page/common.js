@@ -15,6 +15,15 @@ function make(name, attributes = {}, ...children) {
   return element;
 }
 
+/** Calls a function that replaces elements. If one of them had the focus, the new element with its `data-key` gets it. */
+function keepingFocus(replace) {
+  const focused = document.activeElement;
+  replace();
+  if (focused?.dataset.key && !focused.isConnected) {
+    document.querySelector(`[data-key="${CSS.escape(focused.dataset.key)}"]`)?.focus({ preventScroll: true });
+  }
+}
+
 /** Formats microseconds as on the terminal, rounded down: `18.334s`. */
 function seconds(us) {
   const thousandths = Math.floor(us / 1000);
@@ -60,10 +69,15 @@ function command(label, text) {
     navigator.clipboard ? button : null);
 }
 
+/** Creates the coloured label of a verdict. */
+function verdictLabel(word) {
+  return make('span', { class: `verdict ${word.toLowerCase().replace(/\W+/g, '-')}` }, word);
+}
+
 /** Creates the page header: the verdict word, its reason and details of the run. */
 function header(word, summary, details) {
   return make('header', {},
-    make('h1', {}, make('span', { class: `verdict ${word.toLowerCase().replace(/\W+/g, '-')}` }, word), ` ${summary}`),
+    make('h1', {}, verdictLabel(word), ` ${summary}`),
     make('p', { class: 'details' }, details.filter(Boolean).map(detail => make('span', {}, detail))));
 }
 
@@ -83,10 +97,14 @@ function roundSeconds(us, step) {
   return `${(us / 1e6).toFixed(Math.min(decimals, 6))}s`;
 }
 
+/** Creates the notice about configs that are not simulated, if there are any. */
+function unmodelledNotice({ unmodelled }) {
+  return unmodelled && make('p', {}, verdictLabel('NOT SIMULATED'), ` ${unmodelled}`);
+}
+
 /** Builds the page. `show` turns the embedded data into the page's elements. */
 function begin(show) {
   const data = JSON.parse(document.getElementById('data').textContent);
-  const notice = data.unmodelled && make('p', {}, make('span', { class: 'verdict inconclusive' }, 'NOT SIMULATED'), ` ${data.unmodelled}`);
-  document.getElementById('page').append(...[notice, ...show(data)].flat().filter(Boolean));
+  document.getElementById('page').append(...[unmodelledNotice(data), ...show(data)].flat().filter(Boolean));
   document.getElementById('text').open = false;
 }

@@ -13,7 +13,9 @@
 //! | `run.js` | the page of a run |
 //! | `tracks.js` | decoding of the recording |
 //! | `timeline.js` | the chart of machines, faults and offsets over time |
-//! | `cluster_state.js` | the cluster state at the selected time |
+//! | `fault_bars.js` | its faults, and the places of their labels |
+//! | `cluster_picture.js` | the picture of the cluster at the selected time |
+//! | `cluster_state.js` | the same state as tables |
 //! | `suite.js` | the page of a suite |
 //! | `sweep.js` | the page of a sweep: a heat map, and a dot for each seed |
 
@@ -27,32 +29,44 @@ use serde::Serialize;
 
 pub use perfetto::perfetto;
 pub use recording::{
-    Consumer, Machine, Partition, PartitionState, Plot, Recording, Replica, State, TimeAxis, TraceLine, Track,
+    Consumer, CutLinks, Machine, Partition, PartitionState, Plot, Recording, Replica, State, TimeAxis,
+    TraceLine, Track,
 };
 
 use self::findings::{ClusterEvent, Finding};
-use crate::model::{Explanation, Report, Step, SuiteReport, SweepReport};
+use crate::model::{Explanation, Report, RunEffect, Step, SuiteReport, SweepReport};
 use crate::render::{self, Style};
 
-/// The data embedded in the page of a run.
+const STYLE: &str = include_str!("style.css");
+
+/// The scripts that show a [`RunData`]. They define `showRun` and the class `Run`.
+pub const RUN_SCRIPTS: [&str; 7] = [
+    include_str!("common.js"),
+    include_str!("tracks.js"),
+    include_str!("fault_bars.js"),
+    include_str!("timeline.js"),
+    include_str!("cluster_picture.js"),
+    include_str!("cluster_state.js"),
+    include_str!("run.js"),
+];
+
+/// The data that the page of a run shows.
 #[derive(Serialize)]
-struct RunData<'a> {
+pub struct RunData<'a> {
     /// The notice about configs that are not simulated.
     unmodelled: Option<String>,
     /// The verdict label, e.g. `PASS` or `EXPECTED LOSS`.
     verdict: &'a str,
     /// The reason for the verdict.
-    summary: &'a str,
+    summary: String,
     /// The description of the scenario.
     about: &'a str,
     explanation: Option<ExplanationData<'a>>,
     findings: Vec<Finding>,
     /// The subject, the description and the reason of each effect.
     effects: Vec<[String; 3]>,
-    /// The description and the result of each change.
-    changes: Vec<[String; 2]>,
-    /// What limits the meaning of the result, one sentence each.
-    notes: Vec<String>,
+    #[serde(flatten)]
+    advice: Advice,
     /// What producers and consumers experienced, one sentence each.
     client_summary: Vec<String>,
     cluster_events: Vec<ClusterEvent>,
@@ -62,6 +76,15 @@ struct RunData<'a> {
     recording: &'a Recording,
 }
 
+/// The part of [`RunData`] that reruns change.
+#[derive(Serialize)]
+pub struct Advice {
+    /// The description and the result of each change.
+    changes: Vec<[String; 2]>,
+    /// What limits the meaning of the result, one sentence each.
+    notes: Vec<String>,
+}
+
 /// The result of `kafkasim explain`, as shown on the page.
 #[derive(Serialize)]
 struct ExplanationData<'a> {
@@ -69,57 +92,60 @@ struct ExplanationData<'a> {
     experiments: String,
 }
 
+impl<'a> RunData<'a> {
+    /// Collects the data of a run. `about` is the scenario's description.
+    pub fn new(report: &'a Report, recording: &'a Recording, about: &'a str) -> RunData<'a> {
+        let (verdict, summary) = render::verdict_line(report);
+        let (cluster_events, omitted) = findings::cluster_events(report);
+        let effect = |effect: &RunEffect| {
+            [
+                effect.subject.to_string(),
+                effect.description.clone(),
+                effect.reason.clone().unwrap_or_default(),
+            ]
+        };
+        RunData {
+            unmodelled: render::unmodelled::notice(&report.config.unmodelled),
+            verdict,
+            summary,
+            about,
+            explanation: None,
+            findings: findings::collect(report),
+            effects: report.effects.iter().map(effect).collect(),
+            advice: Advice::new(report),
+            client_summary: [render::measurements::results(report), render::measurements::lines(report)]
+                .concat(),
+            cluster_events,
+            omitted,
+            report,
+            recording,
+        }
+    }
+}
+
+impl Advice {
+    /// Collects the advice of a report.
+    pub fn new(report: &Report) -> Advice {
+        let mut notes = render::operations::notes(report);
+        notes.extend(report.risk.as_ref().map(render::changes::risk));
+        let mut changes = Vec::new();
+        for change in &report.changes {
+            changes.push([change.description.clone(), render::changes::result(change, report)]);
+        }
+        Advice { changes, notes }
+    }
+}
+
 /// Renders the page of a run. `about` is the scenario's description. The same arguments give the same bytes.
 pub fn run(report: &Report, recording: &Recording, about: &str, explanation: Option<&Explanation>) -> String {
     let style = Style { has_details: true, width: 100, colour: false };
-    let explanation = explanation.map(|one| ExplanationData {
-        events: &one.events,
-        experiments: render::explanation::experiments(one, &style),
+    let explanation = explanation.map(|explanation| ExplanationData {
+        events: &explanation.events,
+        experiments: render::explanation::experiments(explanation, &style),
     });
-    let (verdict, summary) = render::verdict_line(report);
-    let (cluster_events, omitted) = findings::cluster_events(report);
-    let data = RunData {
-        unmodelled: render::unmodelled::notice(&report.config.unmodelled),
-        verdict,
-        summary: &summary,
-        about,
-        explanation,
-        findings: findings::collect(report),
-        notes: render::operations::notes(report)
-            .into_iter()
-            .chain(report.risk.as_ref().map(render::changes::risk))
-            .collect(),
-        effects: report
-            .effects
-            .iter()
-            .map(|effect| {
-                [
-                    effect.subject.to_string(),
-                    effect.description.clone(),
-                    effect.reason.clone().unwrap_or_default(),
-                ]
-            })
-            .collect(),
-        changes: report
-            .changes
-            .iter()
-            .map(|change| [change.description.clone(), render::changes::result(change, report)])
-            .collect(),
-        client_summary: [render::measurements::results(report), render::measurements::lines(report)].concat(),
-        cluster_events,
-        omitted,
-        report,
-        recording,
-    };
-    let text = render::run(report, &style);
-    let scripts = [
-        include_str!("common.js"),
-        include_str!("tracks.js"),
-        include_str!("timeline.js"),
-        include_str!("cluster_state.js"),
-        include_str!("run.js"),
-    ];
-    page(&format!("{verdict}: {}", report.key()), &data, &text, &scripts)
+    let data = RunData { explanation, ..RunData::new(report, recording, about) };
+    let scripts = [&RUN_SCRIPTS[..], &["begin(showRun);\n"]].concat();
+    page(&format!("{}: {}", data.verdict, report.key()), &data, &render::run(report, &style), &scripts)
 }
 
 /// Renders the page of a suite. `out` is the directory of its reports, for replay commands.
@@ -183,21 +209,23 @@ pub fn sweep(sweep: &SweepReport, about: &str) -> String {
     )
 }
 
-/// Fills in the page template. `text` is the fallback for browsers without JavaScript.
+/// Fills in the template of a page that may use no network. `text` is the fallback for browsers without JavaScript.
 fn page(title: &str, data: &impl Serialize, text: &str, scripts: &[&str]) -> String {
+    fill_page(title, data, scripts, [("text", &escaped(text)), ("style", STYLE), ("connect", "none")])
+}
+
+/// Fills in the template of a page that may send requests to its server. `style` is added to the style sheet.
+pub fn served(title: &str, data: &impl Serialize, scripts: &[&str], style: &str) -> String {
+    let (text, style) = ("This page needs JavaScript.", STYLE.to_owned() + style);
+    fill_page(title, data, scripts, [("text", text), ("style", &style), ("connect", "self")])
+}
+
+fn fill_page(title: &str, data: &impl Serialize, scripts: &[&str], others: [(&str, &str); 3]) -> String {
     let data = serde_json::to_string(data).expect("documents have string keys");
-    fill(
-        include_str!("page.html"),
-        &[
-            ("title", &escaped(title)),
-            ("style", include_str!("style.css")),
-            ("text", &escaped(text)),
-            // Only `<` could close the script element or open a comment, and in JSON it occurs only inside
-            // strings.
-            ("data", &data.replace('<', "\\u003c")),
-            ("script", &scripts.concat()),
-        ],
-    )
+    // Only `<` could close the script element or open a comment, and in JSON it occurs only inside strings.
+    let (title, data, script) = (escaped(title), data.replace('<', "\\u003c"), scripts.concat());
+    let values = [[("title", &*title), ("data", &data), ("script", &script)], others].concat();
+    fill(include_str!("page.html"), &values)
 }
 
 /// Escapes text for HTML.

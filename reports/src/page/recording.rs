@@ -23,6 +23,23 @@ pub struct Recording {
     /// The main metrics, if they were sampled.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub metrics: Vec<Plot>,
+    /// The links that network partitions have cut.
+    pub cuts: Vec<CutLinks>,
+}
+
+/// The links from some machines to others that were cut for a time.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct CutLinks {
+    /// The indices of the sending machines in [`Recording::machines`].
+    pub from: Vec<u32>,
+    /// The indices of the receiving machines.
+    pub to: Vec<u32>,
+    /// The affected traffic, such as `replication`; empty if all is.
+    pub traffic: Vec<&'static str>,
+    /// The start, in microseconds.
+    pub start_us: u64,
+    /// The end, in microseconds; null if the links were not healed.
+    pub end_us: Option<u64>,
 }
 
 /// A metric of the whole cluster over time.
@@ -82,6 +99,8 @@ pub struct Machine {
     pub name: String,
     /// The node id; null for a client or a ZooKeeper server.
     pub node: Option<i32>,
+    /// The rack, if the machine is in one.
+    pub rack: Option<String>,
     /// Whether the node has the broker role.
     pub is_broker: bool,
     /// Whether the node has the controller role.

@@ -1,11 +1,17 @@
 /** The number of clients shown by default. */
 const CLIENTS = 12;
 
+/** The real time in which the time window is played, and that between two frames, in milliseconds. */
+const PLAY_MS = 20000;
+const FRAME_MS = 80;
+
 /** A run and the current selection: a partition, a time window and a cursor. */
 class Run {
-  constructor(data) {
-    Object.assign(this, data);
+  /** `editor` adds the means to change faults. The selection starts as in `previous`, another run of the scenario. */
+  constructor(data, editor, previous) {
+    Object.assign(this, data, { editor });
     this.recording = read(data.recording);
+    this.resolution = data.recording.resolution_us;
     const { machines, partitions, lines } = this.recording;
     const isBusy = machine => !machine.acked.isEmpty || !machine.read.isEmpty || machine.in_flight.value.some(count => count > 0);
     this.nodes = machines.filter(machine => !machine.isClient);
@@ -15,14 +21,15 @@ class Run {
     this.linePoints = Float64Array.from(lines, line => line.at);
     const own = partitions.filter(partition => !partition.isInternal);
     const isOwn = name => own.some(partition => partition.name === name);
-    const named = [...data.findings, ...this.report.failovers].map(one => one.partition).find(isOwn);
+    const named = [previous?.partition?.name, ...[...data.findings, ...this.report.failovers].map(one => one.partition)].find(isOwn);
     this.partition = own.find(one => one.name === named) ?? busiest(own) ?? partitions[0];
     const first = data.findings[0] ?? data.cluster_events[0];
     this.cursor = { time: 0, point: 0 };
     this.timeline = new Timeline(this);
+    this.picture = new ClusterPicture(this);
     this.controls = new Controls(this);
     this.tables = make('div', { class: 'tables' });
-    this.goTo({ time: first ? first.t_us : this.end });
+    this.goTo({ time: previous?.cursor.time ?? first?.t_us ?? this.end });
   }
 
   /** Returns the machines that have a row: all nodes, and the first `CLIENTS` clients unless all are selected. */
@@ -38,8 +45,23 @@ class Run {
     const { from, to } = this.window;
     if (this.cursor.time < from || this.cursor.time > to) this.zoom(1);
     this.timeline.drawCursor();
+    this.picture.update();
     this.controls.update();
     this.tables.replaceChildren(...clusterStateTables(this).filter(Boolean));
+  }
+
+  /** Starts or stops moving the cursor through the time window. */
+  setPlaying(isPlaying) {
+    clearInterval(this.player);
+    if (isPlaying && this.cursor.time >= this.window.to) this.goTo({ time: this.window.from });
+    this.player = isPlaying ? setInterval(() => this.playFrame(), FRAME_MS) : null;
+    this.controls.update();
+  }
+
+  playFrame() {
+    const { from, to } = this.window;
+    this.goTo({ time: Math.min(this.cursor.time + (to - from) * FRAME_MS / PLAY_MS, to) });
+    if (this.cursor.time >= to || !this.tables.isConnected) this.setPlaying(false);
   }
 
   /** Moves the cursor to a finding and expands its events. */
@@ -96,10 +118,11 @@ function busiest(partitions) {
 class Controls {
   constructor(run) {
     this.run = run;
-    this.slider = make('input', { type: 'range', min: 0, max: run.end, step: 1, 'aria-label': 'time',
+    this.slider = make('input', { type: 'range', min: 0, max: run.end, step: 1, 'aria-label': 'time', 'data-key': 'time',
       input: () => run.goTo({ time: Number(this.slider.value) }), keydown: event => this.key(event) });
-    this.now = make('output', { class: 'now', 'aria-live': 'polite' });
-    const button = (text, title, click) => make('button', { type: 'button', title, 'aria-label': title, click }, text);
+    this.now = make('output', { class: 'now' });
+    const button = (text, title, click) => make('button', { type: 'button', title, 'aria-label': title, 'data-key': title, click }, text);
+    this.play = make('button', { type: 'button', class: 'play', 'data-key': 'play', click: () => run.setPlaying(!run.player) });
     const point = by => () => run.goToPoint(run.cursor.point + by);
     const partitions = run.recording.partitions.filter(one => one.committed.length > 0);
     const options = partitions.map((one, index) => make('option', { value: index, selected: one === run.partition }, one.name));
@@ -107,18 +130,20 @@ class Controls {
     const choice = (name, label) => {
       const box = make('input', { type: 'checkbox', change: () => {
         run[name] = box.checked;
+        run.picture.build();
         run.choose(run.partition);
       } });
       return make('label', {}, box, ` ${label}`);
     };
     this.element = make('div', { class: 'controls' },
-      make('label', {}, 'partition ', this.partitions),
       make('span', { class: 'buttons' },
+        this.play,
         button('«', 'previous trace line (shift ←)', () => run.goToLine(-1)),
         button('‹', 'previous state change (←)', point(-1)),
         button('›', 'next state change (→)', point(1)),
         button('»', 'next trace line (shift →)', () => run.goToLine(1))),
       this.now,
+      make('label', {}, 'partition ', this.partitions),
       make('span', { class: 'buttons' },
         button('−', 'zoom out', () => run.zoom(2)),
         button('+', 'zoom in', () => run.zoom(0.5)),
@@ -142,7 +167,9 @@ class Controls {
     this.slider.value = cursor.time;
     const label = `${seconds(cursor.time)}, event ${recording.event[cursor.point] ?? 0}`;
     this.slider.setAttribute('aria-valuetext', label);
+    this.now.setAttribute('aria-live', this.run.player ? 'off' : 'polite');
     this.now.textContent = label;
+    this.play.textContent = this.run.player ? 'Pause' : 'Play';
     this.partitions.value = this.list.indexOf(this.run.partition);
   }
 }
@@ -224,30 +251,41 @@ function legend() {
     bar('off', 'down, paused or fenced'), bar('controller', 'active controller'), bar('mark', 'high watermark'));
 }
 
-function show(data) {
-  const run = new Run(data);
-  const { report } = run;
+/** Returns the facts below the verdict. */
+function runDetails({ report }) {
   const variant = report.scenario.variant ? `@${report.scenario.variant}` : '';
-  const reproduce = report.reproduce;
+  return [`${report.scenario.name}${variant}`, `seed ${report.seed}`, `${seconds(report.time.end_us)} simulated`,
+    report.time.skipped_us && `${seconds(report.time.skipped_us)} of steady state skipped`];
+}
+
+/** Returns the parts of the page below the summary. */
+function runSections(run) {
+  const { reproduce, fingerprint } = run.report;
   return [
-    header(data.verdict, data.summary, [`${report.scenario.name}${variant}`, `seed ${report.seed}`, `${seconds(report.time.end_us)} simulated`,
-      ...(report.time.skipped_us ? [`${seconds(report.time.skipped_us)} of steady state skipped`] : [])]),
+    make('section', { class: 'run' },
+      make('h2', {}, 'Cluster'), run.editor?.hint(), run.picture.element, run.picture.legend(),
+      make('div', { class: 'player' }, run.controls.element, run.controls.slider), run.timeline.element, legend(),
+      run.resolution ? make('p', {}, `This run is long, so offsets and counts are sampled every ${seconds(run.resolution)}. Use replay --at for exact values.`) : null),
+    make('section', {}, make('h2', {}, 'Cluster state at the selected time'), run.tables),
+    explanationSection(run),
+    findingsSection(run),
+    clientsSection(run.client_summary),
+    clusterEventsSection(run),
+    failoversSection(run),
+    reproduce.command ? make('section', {}, make('h2', {}, 'Reproduce'), command('rerun', reproduce.command), reproduce.trace_command ? command('trace', reproduce.trace_command) : null,
+      fingerprint.final ? command('fingerprint', fingerprint.final) : null) : null,
+    checksSection(run),
+  ].filter(Boolean);
+}
+
+function showRun(data) {
+  return [
+    header(data.verdict, data.summary, runDetails(data)),
     make('section', { class: 'summary' },
       data.effects.length > 0 ? table('Effects, the worst first', ['subject', 'effect', 'reason'], data.effects) : null,
       data.changes.length > 0 ? table('Changes', ['change', 'result'], data.changes) : null),
     data.notes.map(note => make('p', {}, note)),
     data.about ? make('p', { class: 'about' }, data.about) : null,
-    make('section', { class: 'run' }, make('h2', {}, 'Timeline'), run.controls.element, run.timeline.element, run.controls.slider, legend(),
-      data.recording.resolution_us ? make('p', {}, `This run is long, so offsets and counts are sampled every ${seconds(data.recording.resolution_us)}. Use replay --at for exact values.`) : null),
-    make('section', {}, make('h2', {}, 'Cluster state at the selected time'), run.tables),
-    explanationSection(run),
-    findingsSection(run),
-    clientsSection(data.client_summary),
-    clusterEventsSection(run),
-    failoversSection(run),
-    reproduce.command ? make('section', {}, make('h2', {}, 'Reproduce'), command('rerun', reproduce.command), reproduce.trace_command ? command('trace', reproduce.trace_command) : null) : null,
-    checksSection(run),
+    ...runSections(new Run(data)),
   ];
 }
-
-begin(show);

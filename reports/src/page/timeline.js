@@ -4,9 +4,6 @@ const OFFSETS = 220;
 const METRIC = 40;
 const AXIS = 26;
 
-/** The maximum number of fault rows with labels. */
-const FAULT_ROWS = 8;
-
 /** The timeline chart: faults, a row for each machine, the offsets of the selected partition, and metrics. */
 class Timeline {
   constructor(run) {
@@ -15,10 +12,10 @@ class Timeline {
     this.element = make('div', { class: 'picture' }, this.svg);
     this.svg.addEventListener('pointerdown', event => this.drag(event));
     this.svg.addEventListener('wheel', event => this.wheel(event), { passive: false });
-    new ResizeObserver(() => this.draw()).observe(this.element);
+    new ResizeObserver(() => this.element.isConnected && this.element.clientWidth !== this.drawnWidth && this.draw()).observe(this.element);
   }
 
-  /** Returns the description of the chart for screen consumers. */
+  /** Returns the description of the chart for screen readers. */
   summary() {
     const { report, recording } = this.run;
     const count = recording.machines.filter(machine => !machine.isClient).length;
@@ -57,20 +54,21 @@ class Timeline {
 
   /** Redraws the chart for the current width, time window and partition. */
   draw() {
-    const width = Math.max(this.element.clientWidth, 280);
+    this.drawnWidth = this.element.clientWidth;
+    const width = Math.max(this.drawnWidth, 280);
     this.margin = width < 640 ? 112 : 148;
     this.plotWidth = width - this.margin - 8;
-    const rows = [this.findings(), ...this.faults(), ...this.machines(), this.offsets(), ...this.metrics(), this.axis()];
+    const rows = [this.axis(), this.findings(), ...faultRows(this), ...this.machines(), this.offsets(), ...this.metrics(), this.axis()];
     let y = 4;
     const drawn = rows.filter(Boolean).map(row => {
       const group = make('svg:g', { class: row.kind, transform: `translate(0 ${y})` }, this.name(row), row.content);
       y += row.height;
       return group;
     });
-    this.cursor = make('svg:line', { class: 'cursor', y1: 0, y2: y - AXIS });
+    this.cursor = make('svg:line', { class: 'cursor', y1: AXIS, y2: y - AXIS });
     this.svg.setAttribute('viewBox', `0 0 ${width} ${y}`);
     this.svg.setAttribute('height', y);
-    this.svg.replaceChildren(hatching(), this.grid(y - AXIS), ...drawn, this.cursor);
+    keepingFocus(() => this.svg.replaceChildren(hatching(), this.grid(y - AXIS), ...drawn, this.cursor));
     this.drawCursor();
   }
 
@@ -97,7 +95,7 @@ class Timeline {
 
   grid(height) {
     const { from, to } = this.run.window;
-    const line = at => make('svg:line', { class: 'grid', x1: this.x(at), x2: this.x(at), y1: 0, y2: height });
+    const line = at => make('svg:line', { class: 'grid', x1: this.x(at), x2: this.x(at), y1: AXIS, y2: height });
     return make('svg:g', {}, roundSteps(from, to, this.plotWidth / 110).map(line));
   }
 
@@ -128,40 +126,6 @@ class Timeline {
       make('svg:path', { d: shape }), make('svg:title', {}, finding.text));
     };
     return { kind: 'findings', name: 'findings', height: LANE, content: seen.map(mark) };
-  }
-
-  /** Draws a bar for each fault, packed into as few rows as the labels allow. With many faults, labels are omitted. */
-  faults() {
-    const faults = this.run.report.faults.map(fault => ({ ...fault, end: fault.healed_at_us ?? fault.fired_at_us }))
-      .filter(fault => this.isVisible(fault.fired_at_us, fault.end));
-    const labelled = this.packed(faults, true);
-    const rows = labelled.length > FAULT_ROWS ? this.packed(faults, false) : labelled;
-    return rows.map((row, index) => ({ kind: 'faults', name: index === 0 ? 'faults' : '', height: 22, content: row.bars }));
-  }
-
-  packed(faults, hasLabels) {
-    const rows = [];
-    const right = this.margin + this.plotWidth;
-    for (const fault of faults) {
-      const [from, to] = [this.x(fault.fired_at_us), this.x(fault.end)];
-      const label = hasLabels ? shortened(fault.description || fault.kind, 48) : '';
-      const length = label.length * 6.4 + 12;
-      // The label starts in or after the bar, and moves left if it would pass the right edge.
-      const start = Math.max(this.margin, Math.min(to - from < 24 ? to - 3 : from, right - length));
-      let row = rows.find(one => one.end + 6 < start);
-      if (!row) rows.push(row = { end: 0, bars: [] });
-      row.end = Math.max(to, hasLabels ? start + length : from + 3);
-      row.bars.push(this.fault(fault, from, to, make('svg:text', { x: start + 7, y: 15 }, label)));
-    }
-    return rows;
-  }
-
-  fault(fault, from, to, label) {
-    const end = fault.healed_at_us === null ? '' : ` to ${seconds(fault.end)}`;
-    return make('svg:g', { class: 'fault', click: () => this.run.goTo({ time: fault.fired_at_us }) },
-      make('svg:rect', { x: from, y: 3, width: Math.max(to - from, 3), height: 16, rx: 2 }),
-      label,
-      make('svg:title', {}, `${fault.description || fault.kind}, ${seconds(fault.fired_at_us)}${end}`));
   }
 
   machines() {
@@ -197,7 +161,7 @@ class Timeline {
     const colour = colourOf(machine);
     const states = [...machine.state.spans(end)].map(([from, to, state]) => ({ from, to, state: STATES[state] }));
     for (const { from, to, state } of states) {
-      if (state === 'running') parts.push(this.bar('idle', from, to, [11, 2], `${machine.name}: running`));
+      parts.push(this.bar('idle', from, to, state === 'running' ? [11, 2] : [6, 12], `${machine.name}: ${state}`));
     }
     for (const { role, epoch, from, to } of partition && machine.is_broker ? roles(partition, machine.node, end) : []) {
       const title = `${role}, epoch ${epoch}`;

@@ -69,19 +69,22 @@ function read(recording) {
     in_flight: track(machine.in_flight),
     read: track(machine.read),
   }));
-  const partitions = recording.partitions.map(partition => ({
+  const partitions = recording.partitions.map((partition, index) => ({
     ...partition,
+    index,
     isInternal: partition.name.startsWith('__'),
+    commitPoints: partition.committed.map(state => state.at),
     acked: track(partition.acked),
     replicas: partition.replicas
       .map(({ machine, end, high_watermark: mark }) => ({ machine, end: track(end), mark: track(mark) }))
       .sort((a, b) => a.machine - b.machine),
     consumers: partition.consumers.map(({ machine, position }) => ({ machine, position: track(position) })),
   }));
-  return { event, time, machines, partitions, controller: track(recording.controller), lines: recording.lines, metrics: recording.metrics ?? [] };
+  const { lines, cuts, metrics = [] } = recording;
+  return { event, time, machines, partitions, controller: track(recording.controller), lines, cuts, metrics };
 }
 
 /** Returns the partition state that was committed at a point. */
 function committedAt(partition, point) {
-  return partition.committed[lastNotAbove(partition.committed.map(one => one.at), point)];
+  return partition.committed[lastNotAbove(partition.commitPoints, point)];
 }

@@ -1,8 +1,9 @@
-// Opens the pages in a folder, clicks, and compares description they show with the JSON beside them.
+// Opens the pages in a folder, clicks, and compares what they show with the JSON beside them.
 import assert from 'node:assert/strict';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { browse, open } from './browser.mjs';
+import { pathToFileURL } from 'node:url';
+import { barriers, browse, goTo, open } from './browser.mjs';
 
 const folder = process.argv[2];
 const seconds = us => `${Math.floor(us / 1e6)}.${String(Math.floor(us / 1e3) % 1000).padStart(3, '0')}s`;
@@ -15,17 +16,24 @@ async function row(page, caption, first) {
   return first === undefined ? cells : cells.find(([name]) => name.startsWith(first));
 }
 
-/** Moves the slider. */
-async function goTo(page, time) {
-  await page.getByRole('slider').evaluate((slider, value) => {
-    slider.value = value;
-    slider.dispatchEvent(new Event('input'));
-  }, time);
+/** Returns the labels of faults that cross the edge of a bar, another label or the edge of the chart. */
+function misplacedLabels(page) {
+  return page.evaluate(() => {
+    const box = element => element.getBoundingClientRect();
+    const overlaps = (a, b) => a.left < b.right && b.left < a.right && a.top + 2 < b.bottom && b.top + 2 < a.bottom;
+    const isInside = (a, b) => a.left >= b.left && a.right <= b.right;
+    const parts = [...document.querySelectorAll('.fault > rect, .fault > text')];
+    const collides = label => other => other !== label && overlaps(box(label), box(other))
+      && !(other.parentNode === label.parentNode && isInside(box(label), box(other)));
+    return parts.filter(label => label.matches('text') && (parts.some(collides(label)) || !isInside(box(label), box(label.ownerSVGElement))))
+      .map(label => label.textContent);
+  });
 }
 
 /** What every page of a run must show. */
 async function looksLike(page, report) {
   assert.equal(await page.locator('.fault').count(), report.faults.length, 'a bar for each fault');
+  assert.deepEqual(await misplacedLabels(page), []);
   assert.equal(await page.locator('#page details table tbody tr').count(), report.checks.length, 'a row for each check');
   const failovers = report.failovers.length === 0 ? [] : await row(page, 'Timed from the fault');
   assert.equal(failovers.length, report.failovers.length);
@@ -40,7 +48,7 @@ async function looksLike(page, report) {
   assert.equal(acked, report.clients.acked, 'acknowledged records at the end');
 }
 
-/** After each change of an ISR the table says description was committed. */
+/** After each change of an ISR the table says what was committed. */
 async function followsTheIsr(page, report) {
   const own = report.isr_changes.filter(change => !change.partition.startsWith('__'));
   for (const change of own) {
@@ -52,14 +60,6 @@ async function followsTheIsr(page, report) {
   }
 }
 
-/** What keeps people from using the page by keyboard or by ear, as far as a program sees it. */
-async function barriers(page) {
-  await page.evaluate(() => document.querySelectorAll('details').forEach(details => { details.open = true; }));
-  await page.evaluate(readFileSync(join(folder, 'node_modules/axe-core/axe.min.js'), 'utf8'));
-  const { violations } = await page.evaluate(() => axe.run());
-  return violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`);
-}
-
 const looks = {
   async quickstart(page, report) {
     const [failover] = report.failovers;
@@ -68,6 +68,9 @@ const looks = {
     const after = await row(page, 'Partitions', 'orders/0');
     assert.deepEqual(after.slice(1, 4), [String(failover.new_leader), String(failover.new_epoch), `[${failover.isr_after}]`]);
     assert.equal((await row(page, 'Nodes', `broker-${failover.old_leader}`))[1], 'down');
+    const card = node => page.locator('.card', { hasText: `broker-${node}` }).innerText();
+    assert.match(await card(failover.old_leader), /down[^]*out of sync/);
+    assert.match(await card(failover.new_leader), /orders\/0\nleader/);
 
     await goTo(page, failover.elected_us + 5e6);
     const ends = (await row(page, 'Nodes')).map(cells => Number(cells[3]));
@@ -88,6 +91,12 @@ const looks = {
 
     await page.getByRole('button', { name: 'zoom in' }).click();
     assert.ok(Number(await page.getByRole('slider').getAttribute('max')) < report.time.end_us, 'a part of the time');
+  },
+  async crowded(page) {
+    assert.ok(await page.locator('.fault > text').count() > 3);
+    await page.setViewportSize({ width: 600, height: 900 });
+    await page.waitForFunction(() => document.querySelector('.timeline').viewBox.baseVal.width < 600);
+    assert.deepEqual(await misplacedLabels(page), []);
   },
   async healthy(page, report) {
     assert.equal(report.faults.length, 0);
@@ -146,7 +155,7 @@ async function sweep(page, { cells, seeds }) {
 await browse(async browser => {
   for (const name of [...Object.keys(looks), 'suite', 'sweep']) {
     const [file, report] = [join(folder, `${name}.html`), JSON.parse(readFileSync(join(folder, `${name}.json`), 'utf8'))];
-    const { page, complaints, opened } = await open(browser, file);
+    const { page, complaints, opened } = await open(browser, pathToFileURL(file));
     assert.match((await texts(page, 'h1'))[0], /^(PASS|WARNING|EXPECTED|FAIL|PERMITTED|INCONCLUSIVE) /);
     if (name === 'suite') await suite(page, report);
     else if (name === 'sweep') await sweep(page, report);

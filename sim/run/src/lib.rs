@@ -70,14 +70,17 @@ pub use checker::KafkaChecker;
 pub use checking::{FinalState, NoChecker, RunChecker};
 pub use factory::{KafkaPrograms, ProgramFactory, RunError};
 pub use idle_limits::idle_spec;
-pub use monitor::{bytes_in, next_progress_line};
+pub use monitor::{bytes_in, next_progress_line, planned_length};
 pub use network_limits::is_network_steady;
 pub use outcome::{Outcome, run_key};
 pub use programs::node_program;
 pub use recorder::{EventLine, Until};
 pub use serve::{ExternalIo, run_with_processes, serve};
 pub use session::{FaultResult, Session};
-pub use simulate::{RunOptions, RunSetup, replay, simulate, simulate_and_explain, simulate_with_strategy};
+pub use simulate::{
+    RunOptions, RunSetup, replay, simulate, simulate_and_explain, simulate_cancellable,
+    simulate_with_strategy,
+};
 pub use statistics::RunStats;
 pub use strategy::{PlanUpdate, RunState, SearchStrategy};
 pub use verdict::{Conclusion, Evidence, check_run, exit_code, worst_exit_code};

@@ -70,7 +70,7 @@ impl Monitor {
 }
 
 /// Returns the total length of the run phases, or the time limit if one of them has no fixed length.
-fn planned_length(plan: &Plan) -> Duration {
+pub fn planned_length(plan: &Plan) -> Duration {
     let lengths =
         plan.phases.iter().filter(|phase| phase.kind == PhaseKind::Run).map(|phase| match phase.end {
             PhaseEnd::For { length } => length.0,

@@ -4,7 +4,7 @@ use broker::time::Instant;
 use checks::{CheckResults, Measurements, PermittedLoss};
 use diagnosis::{Diagnosis, ExplainQuery};
 use engine::nemesis::PhaseRecord;
-use engine::world::{SampledMetrics, Traffic};
+use engine::world::{PartitionPeriod, SampledMetrics, Traffic};
 use plan::Plan;
 use plan::trace::{Checkpoint, TraceEvent};
 use reports::model::{EndReason, Goal, Operations, UnfiredFault};
@@ -64,6 +64,8 @@ pub struct Outcome {
     pub trace: Option<Vec<TraceEvent>>,
     /// The metrics of all clusters, if they were requested.
     pub metrics: SampledMetrics,
+    /// The network partitions of all clusters; empty while the run goes on.
+    pub partitions: Vec<PartitionPeriod>,
     /// The outcome of each further cluster, with its own plan, trace and measurements. The other results include theirs.
     pub other_clusters: Vec<Outcome>,
 }

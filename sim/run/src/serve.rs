@@ -136,8 +136,9 @@ fn run_live(
         traffic: run.traffic.clone(),
         disks: std::mem::take(&mut run.disks),
     };
+    let partitions = std::mem::take(&mut run.partitions);
     let session = run.observer_as::<Session>().ok_or(RunError::NoRecorder)?;
-    Ok(build_outcome(session.recorder, end, options).0)
+    Ok(Outcome { partitions, ..build_outcome(session.recorder, end, options).0 })
 }
 
 /// A program factory whose nodes advertise external addresses.

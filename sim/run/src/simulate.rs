@@ -1,6 +1,7 @@
 //! Runs a plan.
 
 use std::any::Any;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::collections::VecMap;
@@ -122,6 +123,37 @@ pub fn replay(
     options: RunOptions,
     lines: Option<(u64, u64)>,
 ) -> (Outcome, Vec<EventLine>) {
+    let mut monitor = Monitor::new(plan, options.shows_progress);
+    run_monitored(plan, setup, options, lines, &mut |now| monitor.check(now))
+}
+
+/// Like [`simulate`], but calls `on_progress` with the simulated time about ten times a second. Returns `None` soon
+/// after `cancelled` is set.
+pub fn simulate_cancellable(
+    plan: &Plan,
+    setup: &RunSetup<'_>,
+    options: RunOptions,
+    cancelled: &AtomicBool,
+    on_progress: &dyn Fn(Instant),
+) -> Option<Outcome> {
+    let mut monitor = Monitor::new(plan, options.shows_progress);
+    let (outcome, _) = run_monitored(plan, setup, options, None, &mut |now| {
+        if cancelled.load(Ordering::Relaxed) {
+            return Some(host::EndReason::Failed { message: "the run was cancelled".to_owned() });
+        }
+        on_progress(now);
+        monitor.check(now)
+    });
+    (!cancelled.load(Ordering::Relaxed)).then_some(outcome)
+}
+
+fn run_monitored(
+    plan: &Plan,
+    setup: &RunSetup<'_>,
+    options: RunOptions,
+    lines: Option<(u64, u64)>,
+    monitor: &mut dyn FnMut(Instant) -> Option<host::EndReason>,
+) -> (Outcome, Vec<EventLine>) {
     let keep = RecorderOptions {
         trace_until: options.trace_until,
         lines,
@@ -130,10 +162,7 @@ pub fn replay(
     };
     let recorder = Recorder::new(plan.clone(), options.inert_faults, (setup.checker)(plan), keep)
         .with_branch_point(options.branch_point);
-    let mut monitor = Monitor::new(plan, options.shows_progress);
-    run_recorded(recorder, setup, options, |spec, observer| {
-        host::run_monitored(spec, observer, &mut |now| monitor.check(now))
-    })
+    run_recorded(recorder, setup, options, |spec, observer| host::run_monitored(spec, observer, monitor))
 }
 
 fn run_recorded(
@@ -200,7 +229,7 @@ fn run_recorded(
                 )
             }
         };
-    (Outcome { metrics: run.metrics, ..outcome }, lines)
+    (Outcome { metrics: run.metrics, partitions: run.partitions, ..outcome }, lines)
 }
 
 fn hosts_by_cluster(plan: &Plan) -> Vec<Vec<HostId>> {
@@ -339,6 +368,7 @@ pub(super) fn conclude(
         warnings,
         trace: None,
         metrics: Default::default(),
+        partitions: Vec::new(),
         other_clusters,
         plan,
     };

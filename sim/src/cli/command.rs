@@ -9,7 +9,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use super::screen::{Colour, Screen};
 use super::{
     Exit, Failure, certify, check, completions, confirm, ctl, diff, drive, explain, explore, init, list,
-    merge, promises, replay, run, schema, serve, show, shrink, sql, suite, sweep, test,
+    merge, promises, replay, run, schema, serve, show, shrink, sql, suite, sweep, test, ui,
 };
 use crate::report::tool;
 
@@ -23,13 +23,14 @@ how to reproduce the run.";
 /// The suggested first commands, shown in the help and after a mistyped command or scenario name.
 pub const START: &str = "\
 Get started:
+  kafkasim ui                    Study a failover in a browser
   kafkasim run replaced-disk     Run an example in which a disk replacement loses data
   kafkasim promises FILE.toml    Show which faults a configuration survives
   kafkasim list scenarios        List scenarios to start from";
 
 /// The title and the commands of each group, in the order of the help.
 pub const GROUPS: [(&str, &[&str]); 5] = [
-    ("Run", &["run", "suite", "merge", "sweep"]),
+    ("Run", &["run", "ui", "suite", "merge", "sweep"]),
     ("Find failures", &["promises", "certify", "explore"]),
     ("Debug", &["replay", "explain", "shrink", "diff"]),
     ("Real systems", &["test", "serve", "ctl", "init", "confirm", "drive", "check"]),
@@ -55,6 +56,8 @@ pub struct Cli {
 pub enum Command {
     /// Run one scenario with one seed or a range of seeds.
     Run(run::RunArgs),
+    /// Inject faults and change settings in a browser.
+    Ui(ui::UiArgs),
     /// Run every scenario in a directory, with all variants.
     Suite(suite::SuiteArgs),
     /// Merge the shards of a suite, search or sweep into one result.
@@ -115,6 +118,7 @@ impl Command {
     pub fn execute(&self, screen: &Screen) -> Result<Exit, Failure> {
         match self {
             Command::Run(args) => run::run(args, screen),
+            Command::Ui(args) => ui::ui(args, screen),
             Command::Suite(args) => suite::suite(args, screen),
             Command::Merge(args) => merge::merge(args, screen),
             Command::Sweep(args) => sweep::sweep(args, screen),

@@ -85,6 +85,7 @@ mod stopwatch;
 mod suite;
 mod sweep;
 mod test;
+mod ui;
 mod until;
 
 use std::ffi::OsString;

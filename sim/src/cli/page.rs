@@ -1,5 +1,6 @@
 //! `--html`: writes and opens the HTML report of a run or a suite.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -75,19 +76,23 @@ pub fn write(file: &Path, text: &str) -> Result<PathBuf, Failure> {
     Ok(write::write_atomically(folder, &name, text.as_bytes())?)
 }
 
-/// Opens the page in a browser, if `--open` is given. A missing browser is only a warning.
+/// Opens the page in a browser, if `--open` is given.
 pub fn open_in_browser(args: &PageArgs, file: &Path) -> Result<(), Failure> {
-    if !args.open {
-        return Ok(());
+    if args.open {
+        open(file.as_os_str());
     }
+    Ok(())
+}
+
+/// Opens a file or a URL in a browser. A missing browser is only a warning.
+pub fn open(page: &OsStr) {
     let program = match std::env::consts::OS {
         "macos" => "open",
         "windows" => "explorer",
         _ => "xdg-open",
     };
-    let started = Command::new(program).arg(file).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+    let started = Command::new(program).arg(page).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
     if let Err(error) = started {
-        eprintln!("kafkasim: failed to open {} with {program}: {error}", file.display());
+        eprintln!("kafkasim: failed to open {} with {program}: {error}", page.display());
     }
-    Ok(())
 }

@@ -149,8 +149,14 @@ fn run_single_seed(batch: &Batch<'_>, item: Item, args: &RunArgs, screen: &Scree
     if limit > 0 && args.until.is_none() && !args.inert_faults {
         let status = super::progress::Status::start();
         let on_progress = &|event| status.show_rerun(event);
-        Reruns { origin: &item.origin, limit, workers: args.jobs.count(), on_progress }
-            .add_to(&mut report, candidates);
+        Reruns {
+            origin: &item.origin,
+            limit,
+            workers: args.jobs.count(),
+            on_progress,
+            cancelled: batch.interrupted,
+        }
+        .add_to(&mut report, candidates);
         write::write_document(&directory, &report)?;
     }
     page::write_run(&args.page, &report, recording.as_ref(), &item.origin.parsed.scenario.about)?;

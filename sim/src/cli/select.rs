@@ -115,7 +115,7 @@ fn has_extension(name: &str) -> bool {
 }
 
 /// Returns the path for a command-line argument, which is either a path or a scenario name.
-fn find(name: &str) -> Result<PathBuf, Failure> {
+pub fn find(name: &str) -> Result<PathBuf, Failure> {
     let path = Path::new(name);
     if built_in::fallback_text(path).is_some() {
         eprintln!("kafkasim: no file {name} here: using the built-in scenario");

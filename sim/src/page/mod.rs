@@ -7,7 +7,8 @@ use broker::collections::VecMap;
 use broker::ids::{LogId, NodeId, TopicPartition};
 use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot};
 use reports::page::{
-    Consumer, Machine, Partition, PartitionState, Recording, Replica, State, TimeAxis, TraceLine, Track,
+    Consumer, CutLinks, Machine, Partition, PartitionState, Recording, Replica, State, TimeAxis, TraceLine,
+    Track,
 };
 use scenarios::model::NodeState;
 
@@ -17,6 +18,7 @@ use crate::plan::{HostId, HostKind, Plan, PlannedHost};
 use crate::report::{TraceLevel, TracePrinter};
 use crate::run::Outcome;
 use crate::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
+use crate::world::{PartitionPeriod, TrafficClass};
 
 /// Builds the recording of a run. `line` returns the trace line for an event, or `None` to omit it.
 pub fn record(
@@ -39,7 +41,26 @@ pub fn recording(outcome: &Outcome) -> Option<Recording> {
     let mut printer = TracePrinter::new(&outcome.plan, TraceLevel::Info);
     let trace = outcome.trace.as_deref()?;
     let recording = record(&outcome.plan, trace, |event| printer.describe(event)).downsampled();
-    Some(Recording { metrics: crate::metrics::plots(outcome), ..recording })
+    let cuts = outcome.partitions.iter().map(cut_links).collect();
+    Some(Recording { metrics: crate::metrics::plots(outcome), cuts, ..recording })
+}
+
+fn cut_links(PartitionPeriod { links, start, end }: &PartitionPeriod) -> CutLinks {
+    let indices = |hosts: &[HostId]| hosts.iter().map(|host| host.0).collect();
+    let name = |class: &TrafficClass| match class {
+        TrafficClass::Client => "clients",
+        TrafficClass::Replication => "replication",
+        TrafficClass::Controller => "controller",
+        TrafficClass::ZooKeeper => "ZooKeeper",
+        TrafficClass::Connect => "new connections",
+    };
+    CutLinks {
+        from: indices(&links.from),
+        to: indices(&links.to),
+        traffic: links.classes.iter().map(name).collect(),
+        start_us: start.0,
+        end_us: end.map(|end| end.0),
+    }
 }
 
 struct Recorder {
@@ -52,14 +73,15 @@ struct Recorder {
     lines: Vec<TraceLine>,
 }
 
-fn machine(host: &PlannedHost) -> Machine {
-    let name = host.name.clone();
+fn machine(plan: &Plan, id: HostId, host: &PlannedHost) -> Machine {
+    let rack = plan.racks.iter().find(|(_, hosts)| hosts.contains(&id)).map(|(name, _)| name.clone());
+    let machine = Machine { name: host.name.clone(), rack, ..Machine::default() };
     match host.kind {
         HostKind::Node { node_id, is_broker, is_controller } => {
-            Machine { name, node: Some(node_id.0), is_broker, is_controller, ..Machine::default() }
+            Machine { node: Some(node_id.0), is_broker, is_controller, ..machine }
         }
-        HostKind::ZooKeeper { .. } => Machine { name, is_zookeeper: true, ..Machine::default() },
-        HostKind::Client { .. } => Machine { name, ..Machine::default() },
+        HostKind::ZooKeeper { .. } => Machine { is_zookeeper: true, ..machine },
+        HostKind::Client { .. } => machine,
     }
 }
 
@@ -71,7 +93,7 @@ impl Recorder {
             machines: plan
                 .hosts()
                 .filter(|(id, _)| !plan.is_spare(*id))
-                .map(|(_, host)| machine(host))
+                .map(|(id, host)| machine(plan, id, host))
                 .collect(),
             in_flight: vec![InFlightRecords::default(); plan.hosts.len()],
             controller: Track::default(),
@@ -298,8 +320,7 @@ impl Recorder {
             controller: self.controller,
             partitions: self.partitions.into_values().collect(),
             lines: self.lines,
-            resolution_us: None,
-            metrics: Vec::new(),
+            ..Recording::default()
         }
     }
 }

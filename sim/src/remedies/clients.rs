@@ -10,7 +10,7 @@ use crate::language::LANGUAGE;
 use crate::plan::{ClientNames, Plan};
 
 /// One table of clients.
-pub(super) struct ClientTable<'a> {
+pub(crate) struct ClientTable<'a> {
     /// The name of its list, such as `producer`.
     pub list: &'static str,
     pub path: String,
@@ -18,14 +18,14 @@ pub(super) struct ClientTable<'a> {
     pub group: Option<&'a str>,
     pub reads: Vec<String>,
     pub writes: Vec<String>,
-    section: Section,
+    pub section: Section,
     library: ClientLibrary,
     /// The configs under Java's names, with the defaults of another library.
     config: ConfigMap,
 }
 
 /// Returns the tables of all clusters.
-pub(super) fn tables<'a>(clusters: &[ClusterTables<'a>]) -> Vec<ClientTable<'a>> {
+pub(crate) fn tables<'a>(clusters: &[ClusterTables<'a>]) -> Vec<ClientTable<'a>> {
     let mut all = Vec::new();
     for cluster in clusters {
         let own = cluster.scenario;

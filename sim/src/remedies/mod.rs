@@ -10,7 +10,7 @@
 //! | `change.rs` | [`Change`]: edits of a scenario file |
 
 mod change;
-mod clients;
+pub(crate) mod clients;
 pub(crate) mod cluster;
 mod editor;
 mod procedures;

@@ -16,9 +16,9 @@ use scenarios::draft::Draft;
 use super::{ScenarioSource, report_with_candidates, without_alerts};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
-use crate::remedies::Candidate;
+use crate::remedies::{Candidate, Change};
 use crate::run::suite::parallel_map;
-use crate::run::{Outcome, RunOptions, RunSetup, simulate};
+use crate::run::{Outcome, RunOptions, RunSetup, simulate_cancellable};
 use crate::seed::Seed;
 
 /// The most reruns by default.
@@ -40,6 +40,8 @@ pub struct Reruns<'a> {
     pub workers: usize,
     /// Receives the progress.
     pub on_progress: &'a (dyn Fn(RerunEvent) + Sync),
+    /// Ends the runs when it is set. The results are then incomplete.
+    pub cancelled: &'a AtomicBool,
 }
 
 /// A step in the progress of [`Reruns`].
@@ -69,18 +71,25 @@ impl Reruns<'_> {
         (DEFAULT_EVENTS / report.fingerprint.events.max(1)).min(DEFAULT_RUNS) as usize
     }
 
-    /// Adds the results of reruns to a report with these candidates.
-    pub fn add_to(&self, report: &mut Report, candidates: Vec<Candidate>) {
+    /// Adds the results of reruns to a report with these candidates. Returns every change that the report then lists.
+    pub fn add_to(&self, report: &mut Report, candidates: Vec<Candidate>) -> Vec<Change> {
         let kept = if report.risk.is_some() { OTHER_SEEDS.min(self.limit / 3) } else { 0 };
-        let used = self.try_changes(report, candidates, self.limit - kept);
+        let (used, changes) = self.try_changes(report, candidates, self.limit - kept);
         if let Some(risk) = report.risk.take() {
             report.risk = Some(self.try_seeds(report, risk, OTHER_SEEDS.min(self.limit - used)));
         }
         copy_advice(report);
+        changes
     }
 
-    /// Tries the next candidate of each effect in rounds, until every effect has a remedy. Returns the number of runs.
-    fn try_changes(&self, report: &mut Report, mut open: Vec<Candidate>, limit: usize) -> usize {
+    /// Tries the next candidate of each effect in rounds, until every effect has a remedy. Returns the number of runs
+    /// and all changes.
+    fn try_changes(
+        &self,
+        report: &mut Report,
+        mut open: Vec<Candidate>,
+        limit: usize,
+    ) -> (usize, Vec<Change>) {
         let mut tried: Vec<AdvisedChange> = Vec::new();
         let mut known = Vec::from_iter(open.iter().map(|candidate| candidate.change.clone()));
         loop {
@@ -114,7 +123,7 @@ impl Reruns<'_> {
             None => (change.effects[0], change.status, false, 0, 0),
         });
         report.changes = tried;
-        count
+        (count, known)
     }
 
     /// Reruns one candidate. One cause can hide another, so it also returns the combination with the rerun's own
@@ -175,7 +184,8 @@ impl Reruns<'_> {
         let plan = without_alerts(Plan::build(&parsed, Seed(seed)).ok()?);
         let until =
             Some(crate::run::Until::Event(original.fingerprint.events * 5 + DEFAULT_EVENTS / DEFAULT_RUNS));
-        let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions { until, ..RunOptions::default() });
+        let options = RunOptions { until, ..RunOptions::default() };
+        let outcome = simulate_cancellable(&plan, &RunSetup::kafka(), options, self.cancelled, &drop)?;
         Some(report_with_candidates(
             &outcome,
             &ScenarioSource { parsed, path: self.origin.path.clone(), until: None },
@@ -189,7 +199,7 @@ impl Reruns<'_> {
             (self.on_progress)(RerunEvent::Finished);
             result
         };
-        parallel_map(count, self.workers, &AtomicBool::new(false), counted).into_iter().flatten().collect()
+        parallel_map(count, self.workers, self.cancelled, counted).into_iter().flatten().collect()
     }
 }
 

@@ -1,17 +1,15 @@
 //! The endpoints at which Prometheus scrapes the nodes, as it would their JMX exporters.
 
-use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::mpsc::Sender;
 
-use bytes::Bytes;
-use http_body_util::Full;
-use hyper::Response;
-use hyper::header::CONTENT_TYPE;
+use axum::Router;
+use axum::http::StatusCode;
 use tokio::sync::mpsc::unbounded_channel;
 
-use super::{Cluster, ServeError, http, listen};
+use super::{Cluster, ServeError, listen};
 use crate::host::ExternalInput;
+use crate::http::{self, Reply};
 use crate::metrics::{Naming, exposition};
 use crate::plan::HostId;
 
@@ -40,26 +38,21 @@ impl Cluster {
             let listener = TcpListener::bind((bind, port)).map_err(failed)?;
             addresses.push(listener.local_addr().map_err(failed)?);
             let (arrivals, naming) = (self.arrivals.clone(), naming.clone());
-            http::serve(listener, &self.sockets.runtime, move |_| {
-                respond(host, arrivals.clone(), naming.clone())
-            })
-            .map_err(failed)?;
+            let router = Router::new().fallback(move || respond(host, arrivals, naming));
+            http::serve(listener, &self.sockets.runtime, router).map_err(failed)?;
         }
         Ok(addresses)
     }
 }
 
-/// Returns the metrics of a node. If it is down or paused, the error closes the connection without a response.
-async fn respond(
-    host: HostId,
-    arrivals: Sender<ExternalInput>,
-    naming: Naming,
-) -> io::Result<Response<Full<Bytes>>> {
+/// Returns the metrics of a node, or an error that fails the scrape if it is down or paused.
+async fn respond(host: HostId, arrivals: Sender<ExternalInput>, naming: Naming) -> Reply {
     let (responder, mut response) = unbounded_channel();
     // If the cluster has stopped, the responder is dropped.
     _ = arrivals
         .send(ExternalInput::Call(Box::new(move |_, control| _ = responder.send(control.scrape(host)))));
-    let scrape = response.recv().await.flatten().ok_or(io::ErrorKind::ConnectionRefused)?;
-    let response = Response::builder().header(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8");
-    response.body(exposition(scrape, &naming).into()).map_err(io::Error::other)
+    match response.recv().await.flatten() {
+        Some(scrape) => Reply::text("text/plain; version=0.0.4; charset=utf-8", exposition(scrape, &naming)),
+        None => Reply::error(StatusCode::SERVICE_UNAVAILABLE, "the node is down or paused"),
+    }
 }

@@ -9,7 +9,6 @@
 //! | `sockets.rs` | client connections over real sockets |
 //! | `control/` | the control port |
 //! | `metrics.rs` | the endpoints that Prometheus scrapes |
-//! | `http.rs` | the HTTP server of both |
 //! | `security.rs`, `tls.rs` | the settings of TLS, SASL and the authorizer |
 //! | `data_dir.rs` | the directory in which a cluster persists its data |
 //! | `objects.rs` | a directory as the object store of tiered storage |
@@ -19,7 +18,6 @@
 pub mod control;
 mod data_dir;
 mod files;
-mod http;
 mod listen;
 mod metrics;
 mod objects;

@@ -102,8 +102,14 @@ impl Case {
         let origin = ScenarioSource::new(parsed, root());
         let (mut report, candidates) = report_with_candidates(&outcome, &origin);
         if self.expectations.iter().any(|(_, line)| RERUN_FIELDS.iter().any(|field| line.contains(field))) {
-            Reruns { origin: &origin, limit: RERUNS, workers: 1, on_progress: &drop }
-                .add_to(&mut report, candidates);
+            Reruns {
+                origin: &origin,
+                limit: RERUNS,
+                workers: 1,
+                on_progress: &drop,
+                cancelled: &false.into(),
+            }
+            .add_to(&mut report, candidates);
         }
         let mut failures = report.contradictions();
         failures.extend(screen_overflow(&report));

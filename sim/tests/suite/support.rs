@@ -214,7 +214,8 @@ pub fn assert_remedy(text: &str, change: &str) -> Report {
     let (mut report, mut candidates) = report_with_candidates(&outcome, &origin);
     let advised = Vec::from_iter(candidates.iter().map(|own| own.change.to_string()));
     candidates.retain(|own| own.change.to_string().ends_with(change));
-    Reruns { origin: &origin, limit: 1, workers: 1, on_progress: &drop }.add_to(&mut report, candidates);
+    Reruns { origin: &origin, limit: 1, workers: 1, on_progress: &drop, cancelled: &false.into() }
+        .add_to(&mut report, candidates);
     let summary = reports::render::run(&report, &Default::default());
     assert!(
         report.changes.iter().any(|own| own.status == ChangeStatus::Remedy),

@@ -166,6 +166,7 @@ impl<'a> Live<'a> {
             traffic: self.sim.core.net.traffic(),
             disks: Vec::new(),
             metrics: Default::default(),
+            partitions: self.sim.core.partitions.values().cloned().collect(),
         }
     }
 

@@ -15,7 +15,7 @@ use super::scheduler::Scheduler;
 use crate::world::core::{Core, EndReason};
 use crate::world::panics::install_hook;
 use crate::world::plugin::{Shared, Sim, WorldPlugin};
-use crate::world::{Observer, Outputs, SampledMetrics, Traffic, WorldSpec};
+use crate::world::{Observer, Outputs, PartitionPeriod, SampledMetrics, Traffic, WorldSpec};
 
 /// The wall-clock time between two calls of a run's monitor.
 const MONITOR_INTERVAL: Duration = Duration::from_millis(100);
@@ -42,6 +42,8 @@ pub struct RunEnd {
     pub disks: Vec<Box<dyn Disk>>,
     /// The metrics, if they were sampled.
     pub metrics: SampledMetrics,
+    /// The network partitions, in the order of their injection.
+    pub partitions: Vec<PartitionPeriod>,
 }
 
 impl RunEnd {
@@ -159,6 +161,7 @@ impl World {
                 traffic: Vec::new(),
                 disks: Vec::new(),
                 metrics: SampledMetrics::new(),
+                partitions: Vec::new(),
             };
             return Err(Box::new(end));
         }
@@ -202,6 +205,7 @@ fn finish(shared: &Shared, result: Result<(), String>) -> RunEnd {
         traffic: sim.core.net.traffic(),
         disks,
         metrics: sim.core.metrics.take().map(|sampler| sampler.series).unwrap_or_default(),
+        partitions: sim.core.partitions.values().cloned().collect(),
     }
 }
 

@@ -42,6 +42,17 @@ pub struct NetworkPartition {
     pub classes: Vec<TrafficClass>,
 }
 
+/// A network partition of a run, and when it was in effect.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PartitionPeriod {
+    /// The links that were cut.
+    pub links: NetworkPartition,
+    /// The time of the injection.
+    pub start: Instant,
+    /// The time at which it was healed, if it was.
+    pub end: Option<Instant>,
+}
+
 /// A one-way link degradation. Delays of several effects add up; losses combine as 1-(1-p)(1-q).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LinkEffect {

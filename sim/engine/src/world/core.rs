@@ -1,5 +1,6 @@
 //! The state of a world, and the operations on it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
@@ -16,6 +17,7 @@ use scenarios::model::{DiskMode, Milli};
 use super::clock::SkewedClock;
 use super::control::{
     Control, DiskImpairment, EffectId, InFlightMessage, Intercept, LinkEffect, NetworkPartition,
+    PartitionPeriod,
 };
 use super::disk::SimDisk;
 use super::event_queue::{ConnectionHandle, Event, EventQueue, NetEvent};
@@ -79,6 +81,8 @@ pub(crate) struct Core {
     pub(crate) pump_until: u64,
     pub(crate) skipper: Skipper,
     pub(crate) metrics: Option<Box<MetricSampler>>,
+    /// Every network partition so far.
+    pub(crate) partitions: BTreeMap<EffectId, PartitionPeriod>,
 }
 
 impl Core {
@@ -125,6 +129,7 @@ impl Core {
             pump: TaskWaker::default(),
             pump_until: 0,
             skipper: Skipper::default(),
+            partitions: BTreeMap::new(),
             metrics: spec.sampled_clusters.map(|clusters| Box::new(MetricSampler::new(clusters))),
         };
         for host in starting {
@@ -392,8 +397,10 @@ impl Control for Core {
         true
     }
 
-    fn partition(&mut self, cut: NetworkPartition) -> EffectId {
-        self.net.links.partition(cut)
+    fn partition(&mut self, links: NetworkPartition) -> EffectId {
+        let id = self.net.links.partition(links.clone());
+        self.partitions.insert(id, PartitionPeriod { links, start: Instant(self.now), end: None });
+        id
     }
 
     fn degrade(&mut self, effect: LinkEffect) -> EffectId {
@@ -445,6 +452,9 @@ impl Control for Core {
         {
             self.schedule_syncs_and_timer(host as u32);
             return true;
+        }
+        if let Some(period) = self.partitions.get_mut(&id) {
+            period.end.get_or_insert(Instant(self.now));
         }
         let (net, mut ctx) = self.net();
         net.heal_intercept(&mut ctx, id) || net.heal_links(&mut ctx, id)

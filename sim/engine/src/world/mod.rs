@@ -39,7 +39,7 @@ mod task_waker;
 pub use self::cluster_control::ClusterControl;
 pub use self::control::{
     Control, DiskImpairment, EffectId, ErrorRule, InFlightMessage, Intercept, InterceptAction, LinkEffect,
-    NetworkPartition, Observer, TrafficClass,
+    NetworkPartition, Observer, PartitionPeriod, TrafficClass,
 };
 pub use self::core::EndReason;
 pub use self::disk::{DiskBackend, Objects, SharedStore, StoreImpairment, StoredFiles};

@@ -4,8 +4,12 @@ use std::sync::mpsc::Sender;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use axum::Router;
+use axum::extract::State;
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{HeaderMap, Method, StatusCode, Uri};
+use axum::routing::{get, post};
 use broker::ids::TopicPartition;
-use hyper::StatusCode;
 use reports::Report;
 use reports::json::Document;
 use reports::render::{self, Style};
@@ -16,9 +20,10 @@ use serde_json::json;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::sent::SentRequest;
-use super::{Reply, state};
+use super::state;
 use crate::history::ExternalEvent;
 use crate::host::ExternalInput;
+use crate::http::{Reply, Text};
 use crate::run::{FaultResult, Outcome, Session};
 use crate::world::Control;
 
@@ -88,6 +93,10 @@ fn ok(body: &serde_json::Value) -> Reply {
     Reply::json(StatusCode::OK, body)
 }
 
+fn json(body: String) -> Reply {
+    Reply::text("application/json", body)
+}
+
 fn invalid(report: &scenarios::Report) -> Reply {
     Reply::error(StatusCode::BAD_REQUEST, report.render_plain(WIDTH))
 }
@@ -130,36 +139,46 @@ impl Api {
         Some(move || _ = responder.send(()))
     }
 
-    pub(super) async fn handle(
-        self: &Arc<Self>,
-        method: &str,
-        path: &str,
-        body: String,
-        is_toml: bool,
-    ) -> Result<Reply, Reply> {
-        let text = |content_type, body| Reply { status: StatusCode::OK, content_type, body };
-        match (method, path) {
-            ("POST", "/faults") => self.inject(if is_toml { "fault.toml" } else { "fault.json" }, body).await,
-            ("POST", "/heal") => {
-                let faults = parse::<HealRequest>(&body)?.faults.map_or(json!("all"), |ids| json!(ids));
-                self.inject("heal.json", json!({ "heal": faults }).to_string()).await
-            }
-            ("POST", "/wait") => self.wait(parse(&body)?).await,
-            ("POST", "/processed") => self.processed(parse(&body)?).await,
-            ("POST", "/sent") => self.sent(parse(&body)?).await,
-            ("POST", "/reset") => self.reset().await,
-            ("GET", "/state") => self.state().await,
-            ("GET", "/verdict") => Ok(ok(&verdict(&(self.reporter)(&self.outcome().await?)))),
-            ("GET", "/report") => {
-                Ok(text("application/json", (self.reporter)(&self.outcome().await?).to_json()))
-            }
-            ("GET", "/page") => Ok(text("text/html; charset=utf-8", self.page(&self.outcome().await?))),
-            ("GET", "/openapi.json") => Ok(text("application/json", OPENAPI.to_owned())),
-            _ => Err(Reply::error(
-                StatusCode::NOT_FOUND,
-                format!("there is no operation {method} {path}; GET /openapi.json lists them"),
-            )),
-        }
+    /// Returns the operations by their paths.
+    pub(super) fn routes(self: Arc<Self>) -> Router {
+        type Shared = State<Arc<Api>>;
+        let unknown = async |method: Method, uri: Uri| {
+            let message =
+                format!("there is no operation {method} {}; GET /openapi.json lists them", uri.path());
+            Reply::error(StatusCode::NOT_FOUND, message)
+        };
+        Router::new()
+            .route("/faults", post(async |api: Shared, headers, Text(body)| api.fault(&headers, body).await))
+            .route("/heal", post(async |api: Shared, Text(body)| api.heal(parse(&body)?).await))
+            .route("/wait", post(async |api: Shared, Text(body)| api.wait(parse(&body)?).await))
+            .route("/processed", post(async |api: Shared, Text(body)| api.processed(parse(&body)?).await))
+            .route("/sent", post(async |api: Shared, Text(body)| api.sent(parse(&body)?).await))
+            .route("/reset", post(async |api: Shared| api.reset().await))
+            .route("/state", get(async |api: Shared| api.state().await))
+            .route(
+                "/verdict",
+                get(async |api: Shared| api.report().await.map(|report| ok(&verdict(&report)))),
+            )
+            .route(
+                "/report",
+                get(async |api: Shared| api.report().await.map(|report| json(report.to_json()))),
+            )
+            .route("/page", get(async |api: Shared| api.page().await))
+            .route("/openapi.json", get(async || json(OPENAPI.to_owned())))
+            .fallback(unknown)
+            .method_not_allowed_fallback(unknown)
+            .with_state(self)
+    }
+
+    async fn fault(self: &Arc<Self>, headers: &HeaderMap, body: String) -> Result<Reply, Reply> {
+        let is_toml =
+            headers.get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/toml"));
+        self.inject(if is_toml { "fault.toml" } else { "fault.json" }, body).await
+    }
+
+    async fn heal(self: &Arc<Self>, request: HealRequest) -> Result<Reply, Reply> {
+        let faults = request.faults.map_or(json!("all"), |ids| json!(ids));
+        self.inject("heal.json", json!({ "heal": faults }).to_string()).await
     }
 
     /// Runs a function on the cluster's thread, and returns the first value that it sends, now or later.
@@ -309,9 +328,17 @@ impl Api {
             .await
     }
 
-    fn page(&self, outcome: &Outcome) -> String {
-        let recording = crate::page::recording(outcome).expect("an outcome so far has a trace");
-        reports::page::run(&(self.reporter)(outcome), &recording, &self.original.scenario.about, None)
+    async fn report(&self) -> Result<Report, Reply> {
+        let outcome = self.outcome().await?;
+        Ok((self.reporter)(&outcome))
+    }
+
+    async fn page(&self) -> Result<Reply, Reply> {
+        let outcome = self.outcome().await?;
+        let recording = crate::page::recording(&outcome).expect("an outcome so far has a trace");
+        let page =
+            reports::page::run(&(self.reporter)(&outcome), &recording, &self.original.scenario.about, None);
+        Ok(Reply::text("text/html; charset=utf-8", page))
     }
 }
 

@@ -19,23 +19,18 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
-use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::Incoming;
-use hyper::header::CONTENT_TYPE;
-use hyper::{Request, Response, StatusCode};
-use serde::Serialize;
+use axum::extract::Request;
+use axum::middleware::map_request;
 use tokio::runtime::Runtime;
 
 pub use api::{Api, Reporter};
 pub use client::{ControlClient, ControlError};
 
 use super::ServeError;
+use crate::http::{self, Token};
 
 /// The default address of the control port.
 pub const DEFAULT_ADDRESS: &str = "127.0.0.1:9090";
-/// The largest request body, in bytes.
-const MAX_BODY_BYTES: usize = 16 << 20;
 
 /// Where the control port listens, and the token that it requires.
 #[derive(Debug, Clone)]
@@ -44,25 +39,6 @@ pub struct ControlOptions {
     pub address: SocketAddr,
     /// The bearer token. It is required unless `address` is a loopback address.
     pub token: Option<String>,
-}
-
-/// A response.
-#[derive(Debug)]
-struct Reply {
-    status: StatusCode,
-    content_type: &'static str,
-    body: String,
-}
-
-impl Reply {
-    fn json(status: StatusCode, body: &impl Serialize) -> Reply {
-        let body = serde_json::to_string_pretty(body).expect("every map has text as its keys") + "\n";
-        Reply { status, content_type: "application/json", body }
-    }
-
-    fn error(status: StatusCode, message: impl Into<String>) -> Reply {
-        Reply::json(status, &serde_json::json!({ "error": message.into() }))
-    }
 }
 
 /// Binds the control port.
@@ -92,37 +68,8 @@ pub(super) fn open(
     api: Arc<Api>,
     runtime: &Runtime,
 ) -> io::Result<()> {
-    let token = token.filter(|token| !token.is_empty()).map(|token| blake3::hash(token.as_bytes()));
-    super::http::serve(listener, runtime, move |request| respond(request, token, api.clone()))
-}
-
-async fn respond(
-    request: Request<Incoming>,
-    token: Option<blake3::Hash>,
-    api: Arc<Api>,
-) -> io::Result<Response<Full<Bytes>>> {
-    let Reply { status, content_type, body } =
-        reply(request, token, &api).await.unwrap_or_else(|error| error);
-    let response = Response::builder().status(status).header(CONTENT_TYPE, content_type);
-    Ok(response.body(body.into()).expect("the status and the header are valid"))
-}
-
-async fn reply(
-    request: Request<Incoming>,
-    token: Option<blake3::Hash>,
-    api: &Arc<Api>,
-) -> Result<Reply, Reply> {
-    access::admit(request.headers(), token)?;
-    let (head, body) = request.into_parts();
-    let body = Limited::new(body, MAX_BODY_BYTES).collect().await.map_err(|error| {
-        Reply::error(
-            StatusCode::PAYLOAD_TOO_LARGE,
-            format!("failed to read at most {MAX_BODY_BYTES} bytes: {error}"),
-        )
-    })?;
-    let body = String::from_utf8(body.to_bytes().into())
-        .map_err(|_| Reply::error(StatusCode::BAD_REQUEST, "the body is not UTF-8 text"))?;
-    let is_toml =
-        head.headers.get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/toml"));
-    api.handle(head.method.as_str(), head.uri.path(), body, is_toml).await
+    let token = token.filter(|token| !token.is_empty()).as_deref().map(Token::new);
+    let admit =
+        move |request: Request| async move { access::admit(request.headers(), token).map(|()| request) };
+    http::serve(listener, runtime, api.routes().layer(map_request(admit)))
 }

@@ -24,5 +24,6 @@ mod tables;
 #[cfg(target_os = "linux")]
 mod test;
 mod triage;
+mod ui;
 mod values;
 mod witness;

@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use super::client::Served;
 use crate::support::assert_has;
 
-/// Returns the response to a scrape, which is empty if the connection is closed instead.
+/// Returns the response to a scrape.
 fn scrape(target: &str) -> String {
     let (mut stream, mut response) = (TcpStream::connect(target).unwrap(), String::new());
     stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
@@ -23,6 +23,6 @@ fn each_node_reports_its_own_metrics_unless_it_is_down() {
     assert_has(&scrape(&served.targets[0]), &["200 OK", &gauge(0), "_leadercount{env=\"test\"} 1\n"]);
     served.ctl(&["fault", "shutdown=broker(0)"]);
     served.ctl(&["wait", "leader(orders/0) == 1 && state(broker(0)) == down"]);
-    assert_eq!(scrape(&served.targets[0]), "");
+    assert_has(&scrape(&served.targets[0]), &["503 Service Unavailable"]);
     assert!((0..10_000).any(|_| scrape(&served.targets[1]).contains(&gauge(1))));
 }

@@ -1,0 +1,250 @@
+//! The settings, faults and targets that the page offers for a scenario.
+
+use std::collections::BTreeMap;
+
+use scenarios::Parsed;
+use scenarios::catalogue::Section;
+use scenarios::draft::{Draft, Part};
+use scenarios::model::{ClientLibrary, Target, Trigger};
+use serde::Serialize;
+
+use super::action::FaultKind;
+use crate::language::LANGUAGE;
+use crate::plan::{HostId, HostKind, Plan};
+use crate::remedies::clients::tables as client_tables;
+use crate::remedies::cluster::ClusterTables;
+
+/// The kinds of configs that the page can add.
+pub(super) const SECTIONS: [Section; 8] = [
+    Section::Broker,
+    Section::Controller,
+    Section::Topic,
+    Section::Producer,
+    Section::Consumer,
+    Section::ShareGroup,
+    Section::Transform,
+    Section::Stream,
+];
+
+/// What can be changed.
+#[derive(Debug, Serialize)]
+pub(super) struct Form {
+    tables: Vec<FormTable>,
+    faults: Vec<FormFault>,
+    /// The faults that a machine of the picture can have, by its name.
+    machines: BTreeMap<String, Menu>,
+    /// The same for racks.
+    racks: BTreeMap<String, Menu>,
+    variants: Vec<String>,
+}
+
+/// The fields of one table of the file.
+#[derive(Debug, Serialize)]
+struct FormTable {
+    title: String,
+    fields: Vec<Field>,
+    /// The path of its `config` table, and the name of their [`Section`].
+    config: (String, &'static str),
+}
+
+#[derive(Debug, Serialize)]
+struct Field {
+    label: String,
+    path: String,
+    /// The value in the file, or else the one in effect.
+    value: String,
+    /// The possible values; empty if any can be typed.
+    choices: Vec<&'static str>,
+}
+
+/// A `[[fault]]` table.
+#[derive(Debug, Serialize)]
+struct FormFault {
+    /// The id by which the report refers to it.
+    id: String,
+    path: String,
+    /// The line that says what happens.
+    label: String,
+    /// The values of `at` and `for`; empty if it has none.
+    at: String,
+    duration: String,
+    /// Whether it fires at most once, so that a time can replace its trigger.
+    is_single: bool,
+}
+
+/// A target expression, with the faults that it can have and their labels.
+#[derive(Debug, Serialize)]
+struct Menu {
+    target: String,
+    faults: Vec<(FaultKind, &'static str)>,
+}
+
+impl Form {
+    pub fn of(parsed: &Parsed, plan: &Plan) -> Form {
+        let draft = Draft::of(parsed);
+        let file = File { draft: &draft, parts: draft.parts() };
+        let mut form = Form {
+            tables: Vec::new(),
+            faults: Vec::new(),
+            machines: BTreeMap::new(),
+            racks: BTreeMap::new(),
+            variants: parsed.scenario.variants.iter().map(|variant| variant.name.clone()).collect(),
+        };
+        for cluster in ClusterTables::all(&draft, &parsed.scenario, plan) {
+            form.tables.extend(file.nodes(cluster, plan.seed.0));
+            form.tables.extend(file.topics(cluster));
+            form.tables.extend(file.clients(cluster));
+            form.faults.extend(file.faults(cluster));
+        }
+        for (id, host) in plan.hosts() {
+            form.machines.extend(
+                target_of(plan, id, &host.kind).map(|target| (host.name.clone(), menu(plan, &target))),
+            );
+        }
+        for rack in plan.racks.keys() {
+            form.racks.insert(rack.clone(), menu(plan, &Target::Rack(rack.clone())));
+        }
+        form
+    }
+}
+
+/// Returns the expression that names exactly this host, if there is one.
+fn target_of(plan: &Plan, host: HostId, kind: &HostKind) -> Option<Target> {
+    let target = match kind {
+        HostKind::Node { node_id, is_broker: true, .. } => Target::Broker(node_id.0.try_into().ok()?),
+        HostKind::Node { .. } => {
+            Target::Controller(plan.controller_targets().iter().position(|own| *own == host)? as u32)
+        }
+        HostKind::ZooKeeper { id } => Target::Zookeeper(*id),
+        HostKind::Client { name } => Target::Client(name.clone()),
+    };
+    plan.static_members(&target).contains(&host).then_some(target)
+}
+
+fn menu(plan: &Plan, target: &Target) -> Menu {
+    use FaultKind::*;
+    let mut kinds = vec![Crash, PowerLoss, Shutdown, Pause, Isolate, IsolateFromBrokers, ReplaceDisk];
+    if matches!(target, Target::Client(_)) {
+        kinds.retain(|kind| ![PowerLoss, ReplaceDisk].contains(kind));
+    }
+    let (members, brokers) = (plan.static_members(target), plan.brokers());
+    if !brokers.iter().any(|host| members.contains(host)) || brokers.iter().all(|host| members.contains(host))
+    {
+        kinds.retain(|kind| *kind != IsolateFromBrokers);
+    }
+    Menu { target: target.to_string(), faults: kinds.into_iter().map(|kind| (kind, kind.label())).collect() }
+}
+
+/// A scenario file with all its keys.
+struct File<'a> {
+    draft: &'a Draft,
+    parts: Vec<Part>,
+}
+
+impl File<'_> {
+    /// Returns the value at a path as the user would type it.
+    fn value(&self, path: &str) -> Option<String> {
+        let toml = self.draft.get(path)?.value;
+        Some(serde_json::from_str(&toml).unwrap_or(toml))
+    }
+
+    fn field(&self, label: &str, path: String, default: impl ToString, choices: &[&'static str]) -> Field {
+        let value = self.value(&path).unwrap_or_else(|| default.to_string());
+        Field { label: label.to_owned(), path, value, choices: choices.to_vec() }
+    }
+
+    /// Creates a table with these fields, and with one for each other config that the file sets in it.
+    fn table(&self, title: String, mut fields: Vec<Field>, config: String, section: Section) -> FormTable {
+        for part in &self.parts {
+            if let Some(name) = part.path.strip_prefix(&config).and_then(|rest| rest.strip_prefix('.'))
+                && !fields.iter().any(|field| part.path == field.path)
+                && self.draft.get(&config).is_some_and(|table| table.depth() + 1 == part.depth())
+            {
+                fields.push(self.field(name, part.path.clone(), "", &[]));
+            }
+        }
+        FormTable { title, fields, config: (config, section.name()) }
+    }
+
+    fn nodes(&self, cluster: ClusterTables<'_>, seed: u64) -> Vec<FormTable> {
+        let path = |key: &str| cluster.path(format!("cluster.{key}"));
+        let releases = Vec::from_iter(LANGUAGE.releases.iter().map(|release| release.name));
+        let mut fields = vec![
+            self.field("release", path("release"), cluster.plan.release, &releases),
+            self.field("brokers", path("brokers"), cluster.plan.initial_broker_count(), &[]),
+        ];
+        if cluster.index == 0 {
+            fields.push(self.field("seed", "seed".to_owned(), seed, &[]));
+        }
+        if let Some(name) = &cluster.scenario.cluster.name {
+            return vec![self.table(format!("cluster {name}"), fields, path("config"), Section::Broker)];
+        }
+        let mut tables =
+            vec![self.table("cluster".to_owned(), fields, "broker.config".to_owned(), Section::Broker)];
+        if !cluster.plan.is_zookeeper_mode() {
+            let config = "controller.config".to_owned();
+            tables.push(self.table("controllers".to_owned(), Vec::new(), config, Section::Controller));
+        }
+        tables
+    }
+
+    fn topics(&self, cluster: ClusterTables<'_>) -> Vec<FormTable> {
+        let mut tables = Vec::new();
+        for (index, topic) in cluster.indexes("topic").zip(&cluster.plan.topics) {
+            let field =
+                |label, key, default: u32| self.field(label, format!("topic.{index}.{key}"), default, &[]);
+            let min_isr = cluster.plan.topic_config(topic).min_insync_replicas;
+            let fields = vec![
+                field("partitions", "partitions", topic.partitions),
+                field("replication factor", "replication_factor", topic.replication_factor),
+                field("min.insync.replicas", "config.min.insync.replicas", min_isr as u32),
+            ];
+            let (title, config) = (format!("topic {}", topic.name), format!("topic.{index}.config"));
+            tables.push(self.table(title, fields, config, Section::Topic));
+        }
+        tables
+    }
+
+    fn clients(&self, cluster: ClusterTables<'_>) -> Vec<FormTable> {
+        let libraries =
+            [&[ClientLibrary::Java, ClientLibrary::Librdkafka][..], &ClientLibrary::WITH_ROW].concat();
+        let libraries = Vec::from_iter(libraries.into_iter().map(ClientLibrary::name));
+        let mut tables = Vec::new();
+        for client in client_tables(&[cluster]) {
+            let (path, mut fields) = (&client.path, Vec::new());
+            if ["producer", "group", "transform"].contains(&client.list) {
+                fields.push(self.field("client library", format!("{path}.client"), libraries[0], &libraries));
+            }
+            if let Some((key, acks)) = client.config("acks", self.draft).filter(|_| client.list == "producer")
+            {
+                fields.push(self.field("acks", format!("{path}.config.{key}"), acks, &["all", "1", "0"]));
+            }
+            let title = format!("{} {}", client.list.replace('_', " "), client.name);
+            tables.push(self.table(title, fields, format!("{path}.config"), client.section));
+        }
+        tables
+    }
+
+    fn faults(&self, cluster: ClusterTables<'_>) -> Vec<FormFault> {
+        let mut faults = Vec::new();
+        for (index, fault) in cluster.indexes("fault").zip(&cluster.scenario.faults) {
+            let (path, key) = (format!("fault.{index}"), fault.action.key());
+            let value = |key| self.value(&format!("{path}.{key}")).unwrap_or_default();
+            let repeats = matches!(
+                fault.trigger,
+                Trigger::Every { .. }
+                    | Trigger::When { once: false, .. }
+                    | Trigger::After { once: false, .. }
+            );
+            faults.push(FormFault {
+                id: fault.id.clone(),
+                label: format!("{key} {}", value(key)),
+                at: value("at"),
+                duration: value("for"),
+                is_single: !repeats,
+                path,
+            });
+        }
+        faults
+    }
+}

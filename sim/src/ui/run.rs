@@ -1,0 +1,170 @@
+//! Runs the text of a scenario as `kafkasim run` does, and reports each stage.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+use broker::time::Instant;
+use reports::Report;
+use reports::model::ChangeStatus;
+use reports::page::{Advice, RunData};
+use scenarios::draft::Draft;
+use scenarios::{Diagnostic, Severity};
+use serde::Serialize;
+
+use super::Document;
+use super::form::Form;
+use super::patch::patch;
+use crate::language::LANGUAGE;
+use crate::plan::Plan;
+use crate::remedies::{Candidate, Change};
+use crate::report::{RerunEvent, Reruns, ScenarioSource, report_with_candidates};
+use crate::run::{RunOptions, RunSetup, planned_length, simulate_cancellable};
+use crate::seed::Seed;
+
+/// A line of the response. The last one is `Checked` without a form, `Advice` or `Failed`.
+#[derive(Serialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+pub(super) enum Event<'a> {
+    /// The text was read. If it is valid, it has a form.
+    Checked { diagnostics: Vec<LineDiagnostic>, form: Option<Form> },
+    /// The run has reached this simulated time, in microseconds. It may end before or after the planned time.
+    Progress { time_us: u64, planned_us: u64 },
+    /// The run has ended. Its changes are not tested yet.
+    Result { run: Box<RunData<'a>> },
+    /// The progress of the reruns that test the changes.
+    Reruns { finished: usize, planned: usize },
+    /// The tested changes, and the text with each that may help, by its description.
+    Advice { advice: Advice, texts: BTreeMap<String, String> },
+    /// The run has no result, because of a bug in kafkasim.
+    Failed { message: String },
+}
+
+/// An error or a warning, with its line, counted from 1.
+#[derive(Debug, Serialize)]
+pub(super) struct LineDiagnostic {
+    line: Option<usize>,
+    is_error: bool,
+    message: String,
+    help: Option<String>,
+}
+
+/// Runs a document. Returns early when `cancelled` is set.
+pub(super) fn run(document: &Document, cancelled: &AtomicBool, send: &(dyn Fn(Event<'_>) + Sync)) {
+    let (origin, plan) = match load(document) {
+        Ok(loaded) => loaded,
+        Err(report) => return send(Event::Checked { diagnostics: by_line(&report), form: None }),
+    };
+    let form = Some(Form::of(&origin.parsed, &plan));
+    send(Event::Checked { diagnostics: by_line(&origin.parsed.warnings), form });
+
+    let options = RunOptions { trace_until: Some(u64::MAX), samples_metrics: true, ..RunOptions::default() };
+    let planned_us = planned_length(&plan).as_micros() as u64;
+    let on_progress = |now: Instant| send(Event::Progress { time_us: now.0, planned_us });
+    let Some(outcome) = simulate_cancellable(&plan, &RunSetup::kafka(), options, cancelled, &on_progress)
+    else {
+        return;
+    };
+    let (mut report, candidates) = report_with_candidates(&outcome, &origin);
+    if let Some(contradiction) = report.contradictions().first() {
+        return send(Event::Failed {
+            message: format!("internal error, the report is inconsistent: {contradiction}"),
+        });
+    }
+    let recording = crate::page::recording(&outcome).unwrap_or_default();
+    send(Event::Result { run: Box::new(RunData::new(&report, &recording, &origin.parsed.scenario.about)) });
+    drop((outcome, recording));
+
+    let mut changes = rerun(&origin, &mut report, candidates, cancelled, send);
+    let mut useful = report.changes.clone();
+    useful.retain(|change| matches!(change.status, ChangeStatus::Remedy | ChangeStatus::Untested));
+    changes.retain(|change| useful.iter().any(|advised| advised.description == change.to_string()));
+    send(Event::Advice { advice: Advice::new(&report), texts: changed_texts(document, &origin, &changes) });
+}
+
+/// Parses and plans a document.
+fn load(document: &Document) -> Result<(ScenarioSource, Plan), scenarios::Report> {
+    let parsed = LANGUAGE.parse(&document.name, &document.text)?;
+    let invalid = |diagnostic| scenarios::Report::new(&document.name, &parsed.text, vec![diagnostic]);
+    if let Some(application) = parsed.scenario.applications.first() {
+        let message = format!("the [[application]] `{}` cannot run in the browser", application.name);
+        let diagnostic = Diagnostic::error("scn::application", message);
+        return Err(invalid(diagnostic.help("remove it, or use `kafkasim test`")));
+    }
+    let plan = Plan::build(&parsed, Seed(parsed.scenario.seed.unwrap_or(1))).map_err(|error| {
+        let labels = Vec::from_iter(error.span().map(|span| (span, String::new())));
+        invalid(Diagnostic { labels, ..Diagnostic::error("scn::plan", error.to_string()) })
+    })?;
+    Ok((ScenarioSource { parsed, path: document.name.clone(), until: None }, plan))
+}
+
+fn by_line(report: &scenarios::Report) -> Vec<LineDiagnostic> {
+    let convert = |diagnostic: &Diagnostic| LineDiagnostic {
+        line: diagnostic.labels.first().map(|(span, _)| report.position(span.start).0),
+        is_error: diagnostic.severity == Severity::Error,
+        message: diagnostic.message.clone(),
+        help: diagnostic.help.clone(),
+    };
+    report.diagnostics.iter().map(convert).collect()
+}
+
+/// Tests the changes that a report advises, and returns them.
+fn rerun(
+    origin: &ScenarioSource,
+    report: &mut Report,
+    candidates: Vec<Candidate>,
+    cancelled: &AtomicBool,
+    send: &(dyn Fn(Event<'_>) + Sync),
+) -> Vec<Change> {
+    let (finished, planned) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let on_progress = &|event| {
+        match event {
+            RerunEvent::Planned(count) => planned.fetch_add(count, Ordering::Relaxed),
+            RerunEvent::Finished => finished.fetch_add(1, Ordering::Relaxed),
+        };
+        send(Event::Reruns {
+            finished: finished.load(Ordering::Relaxed),
+            planned: planned.load(Ordering::Relaxed),
+        });
+    };
+    // One core is left for the browser.
+    let workers = std::thread::available_parallelism().map_or(1, |cores| (cores.get() - 1).max(1));
+    Reruns { origin, limit: Reruns::default_limit(report), workers, on_progress, cancelled }
+        .add_to(report, candidates)
+}
+
+fn changed_texts(
+    document: &Document,
+    origin: &ScenarioSource,
+    changes: &[Change],
+) -> BTreeMap<String, String> {
+    // A change removes some tables for its rerun, which the file keeps.
+    let before = Change::default().apply(Draft::of(&origin.parsed));
+    let mut texts = BTreeMap::new();
+    for change in changes {
+        if let Ok(text) = patch(&document.text, &before, &change.apply(before.clone())) {
+            texts.insert(change.to_string(), text);
+        }
+    }
+    texts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cancelled_run_ends_without_a_result() {
+        let text = "format = 1
+            name = 'endless'
+            skip_steady_state = false
+            topic = [{ name = 't' }]
+            producer = [{ topic = 't' }]
+            phase = [{ name = 'run', for = '24h' }]";
+        let (cancelled, events) = (AtomicBool::new(false), std::sync::Mutex::new(Vec::new()));
+        run(&Document { name: "a.toml".to_owned(), text: text.to_owned() }, &cancelled, &|event| {
+            cancelled.fetch_or(matches!(event, Event::Progress { .. }), Ordering::Relaxed);
+            events.lock().unwrap().push(serde_json::to_value(event).unwrap()["event"].clone());
+        });
+        assert_eq!(events.into_inner().unwrap(), ["checked", "progress"]);
+    }
+}

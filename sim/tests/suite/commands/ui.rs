@@ -1,0 +1,170 @@
+//! The server of `kafkasim ui`. `sim/interop/run ui` tests its page in a browser.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::path::Path;
+use std::process::{Child, Stdio};
+
+use kafkasim::serve::control::{ControlClient, ControlError};
+use serde_json::{Value, json};
+
+use crate::support::{assert_has, command, directory, ends, read};
+
+/// A `kafkasim ui` process, which is killed on drop.
+struct Ui {
+    process: Child,
+    address: String,
+    query: String,
+}
+
+impl Ui {
+    fn start(dir: &Path, arguments: &[&str]) -> Ui {
+        let mut command = command(dir, &[&["ui"], arguments].concat());
+        let mut process = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+        let url = BufReader::new(process.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+        let (address, query) = url.trim_start_matches("http://").split_once('/').unwrap();
+        Ui { process, address: address.to_owned(), query: query.to_owned() }
+    }
+
+    fn send(&self, path: &str, body: Option<Value>) -> Result<String, ControlError> {
+        let client = ControlClient { url: &format!("http://{}", self.address), token: None };
+        client.send(&format!("{path}{}", self.query), body.map(|body| ("application/json", body.to_string())))
+    }
+
+    /// Returns the data in the page.
+    fn start_data(&self) -> Value {
+        let page = self.send("/", None).unwrap();
+        let (_, data) = page.split_once("id=\"data\">").unwrap();
+        serde_json::from_str(data.split_once("</script>").unwrap().0).unwrap()
+    }
+
+    fn edit(&self, text: &Value, actions: Value) -> Value {
+        let response = self.send("/edit", Some(json!({ "text": text, "actions": actions }))).unwrap();
+        serde_json::from_str::<Value>(&response).unwrap()["text"].take()
+    }
+
+    /// Returns the last event of each kind, by its name.
+    fn run(&self, text: &Value) -> Value {
+        let mut events = json!({});
+        for line in self.send("/run", Some(json!({ "name": "a.toml", "text": text }))).unwrap().lines() {
+            let event: Value = serde_json::from_str(line).unwrap();
+            let name = event["event"].as_str().unwrap().to_owned();
+            events[name] = event;
+        }
+        events
+    }
+}
+
+impl Drop for Ui {
+    fn drop(&mut self) {
+        _ = self.process.kill();
+        _ = self.process.wait();
+    }
+}
+
+#[test]
+fn a_loss_is_provoked_and_remedied_and_run_gives_the_same_fingerprint() {
+    let dir = directory(&[]);
+    let ui = Ui::start(dir.path(), &["quickstart:2"]);
+    let start = ui.start_data();
+    let text = ui.edit(&start["document"]["text"], start["actions"].clone());
+    let actions = json!([
+        { "action": "set", "path": "producer.0.config.acks", "value": "1" },
+        { "action": "inject", "fault": "isolate_from_brokers", "target": "leader(orders/0)", "at": "5s", "duration": "12s" },
+        { "action": "remove", "path": "fault.0" },
+    ]);
+    let text = ui.edit(&text, actions);
+    let lossy = ui.run(&text);
+    let run = &lossy["result"]["run"];
+    assert_eq!([&run["verdict"], &run["report"]["seed"]], ["PERMITTED", "2"]);
+    let cuts = run["recording"]["cuts"].as_array().unwrap();
+    assert!(
+        cuts.len() == 2 && cuts.iter().all(|cut| cut["start_us"] == 5_000_000 && cut["end_us"] == 17_000_000)
+    );
+    assert_eq!(lossy["checked"]["form"]["machines"]["broker-2"]["target"], "broker(2)");
+
+    let remedied = &lossy["advice"]["texts"]["producer p: acks=all"];
+    assert_eq!(*remedied, text.as_str().unwrap().replace("acks = 1", "acks = \"all\""));
+    let run = &ui.run(remedied)["result"]["run"];
+    assert_eq!(run["verdict"], "PASS");
+    std::fs::write(dir.path().join("a.toml"), remedied.as_str().unwrap()).unwrap();
+    let report = ends(dir.path(), "run a.toml --format json", 0).out;
+    assert_eq!(serde_json::from_str::<Value>(&report).unwrap()["fingerprint"], run["report"]["fingerprint"]);
+}
+
+#[test]
+fn an_invalid_text_has_diagnostics_and_no_run() {
+    let ui = Ui::start(directory(&[]).path(), &[]);
+    let events = ui.run(&json!("format = 1\nname = 'a'\n[cluster]\nbrokres = 3\n"));
+    let diagnostic = &events["checked"]["diagnostics"][0];
+    assert!(diagnostic["line"] == 4 && diagnostic["is_error"] == true, "{events}");
+    assert_eq!([&events["checked"]["form"], &events["result"]], [&Value::Null; 2]);
+}
+
+#[test]
+fn examples_and_imported_configs_are_valid_and_expect_nothing() {
+    let dir = directory(&[]);
+    let ui = Ui::start(dir.path(), &[]);
+    let pasted = json!([{ "name": "pasted", "text": "num.partitions=2\nlog.dirs=/data\n" }]);
+    let imported: Value = serde_json::from_str(&ui.send("/import", Some(pasted)).unwrap()).unwrap();
+    for example in ui.start_data()["examples"].as_array().unwrap().iter().chain([&imported]) {
+        let text = example["document"]["text"].as_str().unwrap();
+        let parsed =
+            kafkasim::language::LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
+        assert!(parsed.span_of("expect").is_none(), "{text}");
+    }
+    let error = ui.send("/import", Some(json!([{ "name": "pasted", "text": "a: [" }]))).unwrap_err();
+    assert_has(&error.to_string(), &["pasted: the file contains no Kafka config"]);
+}
+
+#[test]
+fn a_file_is_saved_unless_it_has_changed() {
+    let dir = directory(&[("a.toml", "# one")]);
+    let ui = Ui::start(dir.path(), &["a.toml"]);
+    let save =
+        |ui: &Ui, previous, text| ui.send("/save", Some(json!({ "previous": previous, "text": text })));
+    save(&ui, "# one", "# two").unwrap();
+    assert_has(&save(&ui, "# one", "# three").unwrap_err().to_string(), &["has changed on disk"]);
+    assert_eq!(ui.start_data()["document"]["text"], "# two");
+    assert_eq!((read(dir.path(), "a.toml"), dir.path().read_dir().unwrap().count()), ("# two".to_owned(), 1));
+
+    let built_in = Ui::start(dir.path(), &["quickstart"]);
+    assert_has(&save(&built_in, "", "").unwrap_err().to_string(), &["no file was named"]);
+    assert_has(&ends(dir.path(), "ui missing.toml", 74).err, &["failed to read missing.toml"]);
+}
+
+#[test]
+#[cfg(unix)]
+fn saving_keeps_a_link_and_the_permissions() {
+    use std::os::unix::fs::{PermissionsExt, symlink};
+    let dir = directory(&[("a.toml", "# one")]);
+    let (file, link) = (dir.path().join("a.toml"), dir.path().join("link.toml"));
+    std::fs::set_permissions(&file, PermissionsExt::from_mode(0o640)).unwrap();
+    symlink(&file, &link).unwrap();
+    let ui = Ui::start(dir.path(), &["link.toml"]);
+    ui.send("/save", Some(json!({ "previous": "# one", "text": "# two" }))).unwrap();
+    assert!(link.is_symlink() && read(dir.path(), "a.toml") == "# two");
+    assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o640);
+}
+
+#[test]
+fn only_requests_with_the_token_and_from_no_other_site_are_admitted() {
+    let dir = directory(&[("a.toml", "")]);
+    let ui = Ui::start(dir.path(), &[]);
+    assert!(ui.address.starts_with("127.0.0.1:"));
+    let (query, host) = (&ui.query, format!("Host: {}", ui.address));
+    for (request, headers, status) in [
+        (format!("GET /{query}"), host.clone(), "200"),
+        (format!("GET /{query}"), format!("{host}\r\nOrigin: http://{}", ui.address), "200"),
+        ("GET /".to_owned(), host.clone(), "401"),
+        ("POST /save?token=0".to_owned(), host.clone(), "401"),
+        (format!("GET /{query}"), "Host: example.com".to_owned(), "403"),
+        (format!("POST /run{query}"), format!("{host}\r\nOrigin: http://127.0.0.1:1"), "403"),
+        (format!("GET /a.toml{query}"), host.clone(), "404"),
+    ] {
+        let (mut stream, mut response) = (TcpStream::connect(&ui.address).unwrap(), String::new());
+        write!(stream, "{request} HTTP/1.1\r\n{headers}\r\nConnection: close\r\n\r\n").unwrap();
+        stream.read_to_string(&mut response).unwrap();
+        assert_eq!(response.split(' ').nth(1), Some(status), "{request} {headers}");
+    }
+}
