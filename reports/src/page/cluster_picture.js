@@ -141,8 +141,10 @@ class ClusterPicture {
       const first = sentences.get(key) ?? { from, to, traffic };
       sentences.set(key, { ...first, isMutual: sentences.has(key) && (first.isMutual || String(first.from) === String(to)) });
     }
-    return Array.from(sentences.values(), ({ from, to, traffic, isMutual }) =>
-      `✕ ${traffic.join(' and ') || 'all'} links cut: ${names(from)} ${isMutual ? '↔' : '→'} ${names(to)}`);
+    return Array.from(sentences.values(), ({ from, to, traffic, isMutual }) => {
+      const sides = String(from) === String(to) ? `among ${names(from)}` : `${names(from)} ${isMutual ? '↔' : '→'} ${names(to)}`;
+      return `✕ ${traffic.join(' and ') || 'all'} links cut: ${sides}`;
+    });
   }
 
   /** Draws an arc between two cards of one row, and a straight line between rows. */
@@ -180,7 +182,7 @@ function groupTitle(machine) {
 function replicaRow({ partition, role, end, mark }, longest) {
   const kind = role.replaceAll(' ', '-');
   return make('div', { class: `replica ${kind}` },
-    make('div', { class: 'figures' }, make('span', { title: partition.name }, partition.name), make('b', {}, make('i', { class: `cell ${kind}` }), role)),
+    make('div', { class: 'figures' }, make('span', { class: 'partition', title: partition.name }, make('bdi', {}, partition.name)), make('b', {}, make('i', { class: `cell ${kind}` }), role)),
     make('span', { class: 'log', style: `width: ${end / longest * 100}%` }, make('i', { style: `width: ${Math.min(mark / (end || 1), 1) * 100}%` })),
     make('div', { class: 'figures' }, make('span', { title: 'log end offset' }, `end ${end}`), make('span', { title: 'high watermark' }, `HW ${mark}`)));
 }

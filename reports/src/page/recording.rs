@@ -25,6 +25,8 @@ pub struct Recording {
     pub metrics: Vec<Plot>,
     /// The links that network partitions have cut.
     pub cuts: Vec<CutLinks>,
+    /// The name of the recorded cluster, if the run has further ones.
+    pub site: Option<String>,
 }
 
 /// The links from some machines to others that were cut for a time.

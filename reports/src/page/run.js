@@ -263,7 +263,7 @@ function runSections(run) {
   const { reproduce, fingerprint } = run.report;
   return [
     make('section', { class: 'run' },
-      make('h2', {}, 'Cluster'), run.editor?.hint(), run.picture.element, run.picture.legend(),
+      make('h2', {}, run.recording.site ? `Cluster ${run.recording.site} (other clusters are not shown)` : 'Cluster'), run.editor?.hint(), run.picture.element, run.picture.legend(),
       make('div', { class: 'player' }, run.controls.element, run.controls.slider), run.timeline.element, legend(),
       run.resolution ? make('p', {}, `This run is long, so offsets and counts are sampled every ${seconds(run.resolution)}. Use replay --at for exact values.`) : null),
     make('section', {}, make('h2', {}, 'Cluster state at the selected time'), run.tables),

@@ -80,8 +80,8 @@ function read(recording) {
       .sort((a, b) => a.machine - b.machine),
     consumers: partition.consumers.map(({ machine, position }) => ({ machine, position: track(position) })),
   }));
-  const { lines, cuts, metrics = [] } = recording;
-  return { event, time, machines, partitions, controller: track(recording.controller), lines, cuts, metrics };
+  const { site, lines, cuts, metrics = [] } = recording;
+  return { event, time, machines, partitions, controller: track(recording.controller), site, lines, cuts, metrics };
 }
 
 /** Returns the partition state that was committed at a point. */

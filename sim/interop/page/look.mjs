@@ -112,7 +112,7 @@ const looks = {
   },
   async explained(page) {
     const { events, settings } = JSON.parse(readFileSync(join(folder, 'explanation.json'), 'utf8'));
-    const why = await page.locator('#why').innerText();
+    const why = (await page.locator('#why').innerText()).replace(/\s+/g, ' ');
     for (const words of [...events.map(line => line.description), ...settings.map(row => row.change)]) assert.ok(why.includes(words), words);
     await page.locator('#why button').nth(1).click();
     assert.equal(await page.locator('.now').innerText(), `${seconds(events[1].t_us)}, event ${events[1].event}`);
@@ -120,7 +120,8 @@ const looks = {
   async permitted(page, report) {
     const [loss] = report.permitted_anomalies;
     const explained = await page.locator('.finding.permitted').first().innerText();
-    for (const words of [loss.reason, loss.prevented_by, String(loss.count)]) assert.ok(explained.includes(words), explained);
+    for (const words of [loss.reason, String(loss.count)]) assert.ok(explained.includes(words), explained);
+    assert.ok(await row(page, 'Changes', loss.prevented_by));
   },
 };
 

@@ -176,12 +176,27 @@ const tests = {
     await ui.type('replication factor', '2');
     assert.equal(await page.locator('.diagnostics .error').count(), 0);
 
+    await page.getByLabel('name of another config of producer').fill('linger.ms');
+    await ui.type('value of another config of producer p', 'soon');
+    await ui.type('linger.ms', '1');
+    await ui.change(() => page.keyboard.press('Control+z'));
+    assert.equal(await page.getByRole('textbox', { name: 'linger.ms' }).inputValue(), 'soon');
+    await ui.type('linger.ms', '');
+
     await ui.button('Scenario file').click();
     const broken = (await ui.text()).replace('brokers = 3', 'brokers = ');
     await ui.change(() => page.locator('.editor textarea').fill(broken));
     assert.equal(await page.locator('.gutter .error').first().innerText(), String(broken.split('\n').indexOf('brokers = ') + 1));
     assert.equal(await ui.text(), broken);
     assert.deepEqual(await barriers(page), []);
+  },
+
+  async stale(ui) {
+    await ui.openExample('without its controllers');
+    await ui.inject('broker-0', 'Pause');
+    await ui.change(() => ui.page.locator('.fault-list button').evaluateAll(buttons => buttons.slice(0, 2).forEach(button => button.click())));
+    await ui.page.getByText('This edit was not made').waitFor();
+    assert.match(await ui.text(), /leader\(orders[^]*pause/);
   },
 
   async cancel(ui) {

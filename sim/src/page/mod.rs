@@ -42,7 +42,8 @@ pub fn recording(outcome: &Outcome) -> Option<Recording> {
     let trace = outcome.trace.as_deref()?;
     let recording = record(&outcome.plan, trace, |event| printer.describe(event)).downsampled();
     let cuts = outcome.partitions.iter().map(cut_links).collect();
-    Some(Recording { metrics: crate::metrics::plots(outcome), cuts, ..recording })
+    let site = outcome.plan.sites.as_ref().map(|sites| sites.all[0].name.clone());
+    Some(Recording { metrics: crate::metrics::plots(outcome), cuts, site, ..recording })
 }
 
 fn cut_links(PartitionPeriod { links, start, end }: &PartitionPeriod) -> CutLinks {

@@ -7,9 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::patch::patch;
 use crate::language::LANGUAGE;
 
-/// The keys of a fault that say when it fires, other than `at`.
-const OTHER_TRIGGER_KEYS: [&str; 9] =
-    ["when", "on", "after", "every", "jitter", "count", "once", "within", "phase"];
+/// The keys that say when a fault fires once, other than `at`.
+const OTHER_TRIGGER_KEYS: [&str; 5] = ["when", "on", "after", "within", "phase"];
 
 /// An edit of a scenario. Paths are those of [`Draft`], and values are as the user has typed them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,7 +16,9 @@ const OTHER_TRIGGER_KEYS: [&str; 9] =
 pub enum Action {
     /// Sets a key, and removes those that contradict it.
     Set { path: String, value: String },
-    /// Removes a key or a table.
+    /// Removes a key.
+    Unset { path: String },
+    /// Removes a table, which moves the later ones of its list.
     Remove { path: String },
     /// Adds a fault. Without a `duration`, it has no `for`.
     Inject { fault: FaultKind, target: String, at: String, duration: Option<String> },
@@ -78,14 +79,14 @@ impl FaultKind {
 pub(super) fn apply(text: &str, actions: &[Action]) -> Result<String, String> {
     let mut text = text.to_owned();
     for action in actions {
-        let before = Draft::parse(text.trim_start_matches('\u{feff}'))
+        let before = Draft::parse(&text)
             .map_err(|error| format!("the file is not valid TOML: {}; correct it or undo", error.message))?;
         let mut after = before.clone();
         match action {
             Action::Set { path, value } => set(&mut after, path, value.trim()).map_err(describe)?,
             // A draft has no variants.
             Action::Remove { path } if path == "variant" => text = super::patch::without(&text, path)?,
-            Action::Remove { path } => after.remove(path),
+            Action::Remove { path } | Action::Unset { path } => after.remove(path),
             Action::Inject { fault, target, at, duration } => {
                 let mut entries = vec![("at", at.as_str().into()), fault.entry(target)];
                 entries.extend(duration.as_deref().map(|duration| ("for", duration.into())));

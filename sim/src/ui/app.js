@@ -1,7 +1,10 @@
 /** The time after the last keystroke in the text at which it is run, in milliseconds. */
 const TYPING_MS = 500;
 
-/** The page. Its state is a history of documents, each with a `name` and a `text`; everything else follows from the current one. */
+/**
+ * The page. Its state is a history of documents, each with a `name` and a `text`; everything else follows from the current one.
+ * A path addresses a table by its position. Documents with the same `layout` have their tables in the same positions.
+ */
 class App {
   constructor(data) {
     this.data = data;
@@ -21,7 +24,7 @@ class App {
     window.addEventListener('beforeunload', event => this.hasUnsavedChanges() && event.preventDefault());
     this.showStart(true);
     if (data.document) this.open({ ...data.document, isFile: data.is_file });
-    if (data.actions.length > 0) this.act(...data.actions);
+    if (data.actions.length > 0) this.act(null, ...data.actions);
   }
 
   get current() {
@@ -42,12 +45,12 @@ class App {
   open(document) {
     this.results.clear();
     this.panel.clear();
-    this.push({ ...document, original: document.text });
+    this.push({ ...document, original: document.text, layout: Symbol() });
   }
 
   /** Replaces the text of the current document. */
-  setText(text) {
-    if (text !== this.current.text) this.push({ ...this.current, text });
+  setText(text, layout = Symbol()) {
+    if (text !== this.current.text) this.push({ ...this.current, text, layout });
   }
 
   push(document) {
@@ -85,11 +88,16 @@ class App {
     this.edits = this.edits.then(work).catch(error => this.toolbar.showError(error.message));
   }
 
-  /** Lets the server apply actions to the text. */
-  act(...actions) {
+  /** Lets the server apply actions to the text. `form` is where their paths are from, if they have any. */
+  act(form, ...actions) {
     this.enqueue(async () => {
-      const response = await post('edit', { text: this.current.text, actions });
-      this.setText((await response.json()).text);
+      const { text, layout } = this.current;
+      if (form && form.layout !== layout) {
+        throw new Error('This edit was not made, because the file has changed since that was shown. Wait for the run, or correct the errors in the file.');
+      }
+      const keepsLayout = actions.every(({ action }) => ['set', 'unset', 'inject'].includes(action));
+      const response = await post('edit', { text, actions });
+      this.setText((await response.json()).text, keepsLayout ? layout : undefined);
     });
   }
 
@@ -98,7 +106,8 @@ class App {
   }
 
   key(event) {
-    if (event.key.toLowerCase() !== 'z' || !(event.ctrlKey || event.metaKey) || event.target.matches('textarea, [type=text]')) return;
+    const hasOwnUndo = event.target.matches('textarea, [data-typing], [type=text]:not([data-value])');
+    if (event.key?.toLowerCase() !== 'z' || !(event.ctrlKey || event.metaKey) || hasOwnUndo) return;
     event.preventDefault();
     this.undo(event.shiftKey ? -1 : 1);
   }
@@ -111,8 +120,9 @@ class App {
     this.results.setStale(true);
     this.toolbar.showStatus('Running', null);
     try {
+      const valid = this.lastValid?.layout === document.layout ? this.lastValid.text : null;
       let isComplete = false;
-      for await (const event of lines(await post('run', { name: document.name, text: document.text }, signal))) {
+      for await (const event of lines(await post('run', { document, last_valid: valid }, signal))) {
         if (signal.aborted) return;
         isComplete = this.onEvent(event, document);
       }
@@ -129,9 +139,10 @@ class App {
     const { toolbar, results } = this;
     switch (event.event) {
       case 'checked':
-        this.panel.show(event.form, event.diagnostics);
-        if (!event.form) toolbar.showStatus(results.run ? 'The scenario has errors. The last result stays.' : 'The scenario has errors.');
-        return !event.form;
+        this.panel.show(event.form && { ...event.form, layout: document.layout }, event.diagnostics);
+        if (event.is_valid) this.lastValid = document;
+        else toolbar.showStatus(results.run ? 'The scenario has errors. The last result stays.' : 'The scenario has errors.');
+        return !event.is_valid;
       case 'progress':
         toolbar.showStatus(`Running: ${Math.floor(event.time_us / 1e6)}s simulated`, event.time_us / event.planned_us);
         return false;

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use scenarios::Parsed;
 use scenarios::catalogue::Section;
 use scenarios::draft::{Draft, Part};
-use scenarios::model::{ClientLibrary, Target, Trigger};
+use scenarios::model::{ClientLibrary, Scenario, Target, Trigger};
 use serde::Serialize;
 
 use super::action::FaultKind;
@@ -15,7 +14,7 @@ use crate::remedies::clients::tables as client_tables;
 use crate::remedies::cluster::ClusterTables;
 
 /// The kinds of configs that the page can add.
-pub(super) const SECTIONS: [Section; 8] = [
+pub(super) const SECTIONS: [Section; 9] = [
     Section::Broker,
     Section::Controller,
     Section::Topic,
@@ -24,6 +23,7 @@ pub(super) const SECTIONS: [Section; 8] = [
     Section::ShareGroup,
     Section::Transform,
     Section::Stream,
+    Section::Mirror,
 ];
 
 /// What can be changed.
@@ -65,11 +65,10 @@ struct FormFault {
     path: String,
     /// The line that says what happens.
     label: String,
-    /// The values of `at` and `for`; empty if it has none.
-    at: String,
-    duration: String,
-    /// Whether it fires at most once, so that a time can replace its trigger.
-    is_single: bool,
+    /// The value of `at`. It is empty if a time can replace another trigger, and null if the fault repeats.
+    at: Option<String>,
+    /// The value of `for`. It is empty if there is none, and null if the fault cannot have one.
+    duration: Option<String>,
 }
 
 /// A target expression, with the faults that it can have and their labels.
@@ -80,31 +79,39 @@ struct Menu {
 }
 
 impl Form {
-    pub fn of(parsed: &Parsed, plan: &Plan) -> Form {
-        let draft = Draft::of(parsed);
+    /// Returns the form with the values in a text, and the tables and defaults of a scenario; `None` if the text is not TOML.
+    pub fn of(text: &str, scenario: &Scenario, plan: &Plan) -> Option<Form> {
+        let draft = Draft::parse(text).ok()?;
         let file = File { draft: &draft, parts: draft.parts() };
         let mut form = Form {
             tables: Vec::new(),
             faults: Vec::new(),
             machines: BTreeMap::new(),
             racks: BTreeMap::new(),
-            variants: parsed.scenario.variants.iter().map(|variant| variant.name.clone()).collect(),
+            variants: scenario.variants.iter().map(|variant| variant.name.clone()).collect(),
         };
-        for cluster in ClusterTables::all(&draft, &parsed.scenario, plan) {
+        for cluster in ClusterTables::all(&draft, scenario, plan) {
             form.tables.extend(file.nodes(cluster, plan.seed.0));
             form.tables.extend(file.topics(cluster));
             form.tables.extend(file.clients(cluster));
             form.faults.extend(file.faults(cluster));
         }
-        for (id, host) in plan.hosts() {
-            form.machines.extend(
-                target_of(plan, id, &host.kind).map(|target| (host.name.clone(), menu(plan, &target))),
-            );
+        for (index, mirror) in scenario.sites.mirrors.iter().enumerate() {
+            let (title, config) = (format!("MirrorMaker {}", mirror.name), format!("mirror.{index}.config"));
+            form.tables.push(file.table(title, Vec::new(), config, Section::Mirror));
+        }
+        // The simulator's own clients have no table, and are no targets.
+        let tables = client_tables(&Vec::from_iter(ClusterTables::all(&draft, scenario, plan).take(1)));
+        let clients = Vec::from_iter(tables.iter().flat_map(|table| plan.clients_of_table(table.name)));
+        for (id, host) in plan.hosts().filter(|(id, host)| host.kind.is_server() || clients.contains(id)) {
+            if let Some(target) = target_of(plan, id, &host.kind) {
+                form.machines.insert(host.name.clone(), menu(plan, &target));
+            }
         }
         for rack in plan.racks.keys() {
             form.racks.insert(rack.clone(), menu(plan, &Target::Rack(rack.clone())));
         }
-        form
+        Some(form)
     }
 }
 
@@ -176,11 +183,15 @@ impl File<'_> {
         if cluster.index == 0 {
             fields.push(self.field("seed", "seed".to_owned(), seed, &[]));
         }
+        let (mut tables, mut title) = (Vec::new(), "cluster");
         if let Some(name) = &cluster.scenario.cluster.name {
-            return vec![self.table(format!("cluster {name}"), fields, path("config"), Section::Broker)];
+            tables.push(self.table(format!("cluster {name}"), fields, path("config"), Section::Broker));
+            (fields, title) = (Vec::new(), "all brokers");
         }
-        let mut tables =
-            vec![self.table("cluster".to_owned(), fields, "broker.config".to_owned(), Section::Broker)];
+        if cluster.index > 0 {
+            return tables;
+        }
+        tables.push(self.table(title.to_owned(), fields, "broker.config".to_owned(), Section::Broker));
         if !cluster.plan.is_zookeeper_mode() {
             let config = "controller.config".to_owned();
             tables.push(self.table("controllers".to_owned(), Vec::new(), config, Section::Controller));
@@ -239,9 +250,8 @@ impl File<'_> {
             faults.push(FormFault {
                 id: fault.id.clone(),
                 label: format!("{key} {}", value(key)),
-                at: value("at"),
-                duration: value("for"),
-                is_single: !repeats,
+                at: if repeats { None } else { Some(value("at")) },
+                duration: if fault.action.lasts() { Some(value("for")) } else { None },
                 path,
             });
         }

@@ -37,7 +37,7 @@ class Injector {
     const duration = make('input', { type: 'text', value: Injector.duration, placeholder: 'no end' });
     const inject = fault => {
       Injector.duration = duration.value.trim();
-      this.app.act({ action: 'inject', fault, target, at: at.value.trim(), duration: Injector.duration || null });
+      this.app.act(null, { action: 'inject', fault, target, at: at.value.trim(), duration: Injector.duration || null });
       dialog.close();
     };
     const dialog = make('dialog', { class: 'menu', 'aria-label': `Inject a fault into ${title}`, close: () => dialog.remove(),
@@ -57,14 +57,15 @@ class Injector {
   /** Lets the user move, resize and remove the bar of a fault, if it stands for a whole `[[fault]]` table. */
   makeMovable(element, fault, timeline) {
     const table = this.form.faults.find(({ id }) => id === fault.id);
-    if (table?.is_single) new MovableFault(this.app, table, element, fault, timeline);
+    const bars = timeline.run.report.faults.filter(({ id }) => id === fault.id);
+    if (table && table.at !== null && bars.length === 1) new MovableFault(this, table, element, fault, timeline);
   }
 }
 
 /** The bar of a fault that follows the pointer and the arrow keys. */
 class MovableFault {
-  constructor(app, table, element, fault, timeline) {
-    Object.assign(this, { app, table, timeline });
+  constructor({ app, form }, table, element, fault, timeline) {
+    Object.assign(this, { app, form, table, timeline });
     this.saved = { start: fault.fired_at_us, length: (fault.healed_at_us ?? fault.fired_at_us) - fault.fired_at_us };
     this.span = this.saved;
     this.bar = element.querySelector('rect');
@@ -72,7 +73,8 @@ class MovableFault {
     this.label = element.querySelector('text');
     this.times = make('svg:text', { y: 15 });
     this.drawHandle();
-    element.append(this.handle, this.times);
+    element.append(this.times);
+    if (table.duration !== null) element.append(this.handle);
     const attributes = { role: 'button', tabindex: 0, 'data-key': `fault ${fault.id}`,
       'aria-label': `${element.querySelector('title').textContent}. Arrow keys move it, with Shift they resize it, and Delete removes it.` };
     for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
@@ -89,6 +91,7 @@ class MovableFault {
   /** Moves the bar from a span by some microseconds, or only its end. */
   change({ start, length }, by, isResize) {
     const { timeline } = this;
+    if (isResize && this.table.duration === null) return;
     this.span = isResize ? { start, length: Math.max(length + by, POINTER_STEP_US) } : { start: Math.max(start + by, 0), length };
     const from = timeline.x(this.span.start);
     this.bar.setAttribute('x', from);
@@ -118,22 +121,22 @@ class MovableFault {
   key(event) {
     const by = { ArrowLeft: -KEY_STEP_US, ArrowRight: KEY_STEP_US }[event.key];
     if (by) this.change(this.span, by, event.shiftKey);
-    else if (['Delete', 'Backspace'].includes(event.key) && !event.repeat) this.act(path => ({ action: 'remove', path }));
+    else if (['Delete', 'Backspace'].includes(event.key) && !event.repeat) this.remove();
     else if (['Enter', ' '].includes(event.key)) this.timeline.run.goTo({ time: this.span.start });
     else return;
     event.preventDefault();
   }
 
-  commit() {
-    const { span, saved } = this;
-    this.saved = span;
-    if (span.start !== saved.start) this.act(path => ({ action: 'set', path: `${path}.at`, value: durationText(span.start) }));
-    if (span.length !== saved.length) this.act(path => ({ action: 'set', path: `${path}.for`, value: durationText(span.length) }));
+  remove() {
+    this.timeline.run.controls.slider.focus();
+    this.app.act(this.form, { action: 'remove', path: this.table.path });
   }
 
-  /** Applies an action to the fault's table, unless a later edit has removed or replaced that. */
-  act(actionAt) {
-    const table = this.app.panel.form.faults.find(({ id, label }) => id === this.table.id && label === this.table.label);
-    if (table) this.app.act(actionAt(table.path));
+  commit() {
+    const { span, saved } = this;
+    const set = (key, us) => this.app.act(this.form, { action: 'set', path: `${this.table.path}.${key}`, value: durationText(us) });
+    this.saved = span;
+    if (span.start !== saved.start) set('at', span.start);
+    if (span.length !== saved.length) set('for', span.length);
   }
 }

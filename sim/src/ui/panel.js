@@ -78,7 +78,7 @@ class Panel {
   input({ path, value, choices = [] }, attributes = {}) {
     const change = () => {
       delete field.dataset.typing;
-      this.app.act(field.value.trim() ? { action: 'set', path, value: field.value } : { action: 'remove', path });
+      this.app.act(this.form, field.value.trim() ? { action: 'set', path, value: field.value } : { action: 'unset', path });
     };
     const common = { ...attributes, 'data-key': path, 'data-value': value, change };
     const field = choices.length > 0
@@ -88,19 +88,26 @@ class Panel {
   }
 
   faultSection(faults) {
-    const row = ({ path, label, at, duration, is_single: isSingle }) => make('li', {},
+    const time = (path, key, value, placeholder) => value === null
+      ? null
+      : make('label', {}, `${key} `, this.input({ path: `${path}.${key}`, value }, { placeholder }));
+    const remove = (event, path) => {
+      // The second click of a double click would remove the next fault.
+      if (event.detail > 1) return;
+      event.target.closest('details').querySelector('summary').focus();
+      this.app.act(this.form, { action: 'remove', path });
+    };
+    const row = ({ path, label, at, duration }) => make('li', {},
       make('code', {}, label),
-      make('div', { class: 'times' },
-        make('label', {}, 'at ', this.input({ path: `${path}.at`, value: at }, { placeholder: isSingle ? 'trigger' : 'repeats' })),
-        make('label', {}, 'for ', this.input({ path: `${path}.for`, value: duration }, { placeholder: 'no end' })),
-        // The second click of a double click would remove the next fault.
-        make('button', { type: 'button', 'aria-label': `Remove ${label}`, 'data-key': path, click: event => event.detail < 2 && this.app.act({ action: 'remove', path }) }, 'Remove')));
-    return this.section('fault', 'faults', true,
+      make('div', { class: 'times' }, time(path, 'at', at, 'trigger'), time(path, 'for', duration, 'no end'),
+        make('button', { type: 'button', 'aria-label': `Remove ${label}`, 'data-key': path, click: event => remove(event, path) }, 'Remove')));
+    return this.section('fault', 'scripted faults', true,
       faults.length > 0 ? make('ul', { class: 'fault-list' }, faults.map(row)) : make('p', { class: 'note' }, 'None. Click a node in the picture to add one.'));
   }
 
   tableSection({ title, fields, config: [path, kind] }, isOpen) {
-    const row = field => make('label', { class: 'field' }, make('span', {}, field.label), this.input(field));
+    const name = label => label.split(/(?<=\.)/).map(word => [word, make('wbr')]);
+    const row = field => make('label', { class: 'field' }, make('span', {}, name(field.label)), this.input(field, { 'aria-label': field.label }));
     return this.section(path, title, isOpen && fields.length > 0, fields.map(row), this.configForm(title, path, kind));
   }
 
@@ -116,14 +123,14 @@ class Panel {
     const value = make('input', { type: 'text', placeholder: 'value', required: true, 'aria-label': `value of another config of ${title}`, 'data-key': `value ${path}` });
     const submit = event => {
       event.preventDefault();
-      this.app.act({ action: 'set', path: `${path}.${name.value.trim()}`, value: value.value });
+      this.app.act(this.form, { action: 'set', path: `${path}.${name.value.trim()}`, value: value.value });
       event.target.reset();
     };
     return make('form', { class: 'add-config', submit }, name, value, make('button', { 'aria-label': `Add the config to ${title}`, 'data-key': `add ${path}` }, 'Add'));
   }
 
   variantSection(variants) {
-    const button = name => make('button', { type: 'button', 'data-key': `variant ${name}`, click: () => this.app.act({ action: 'variant', name }) }, name);
+    const button = name => make('button', { type: 'button', 'data-key': `variant ${name}`, click: () => this.app.act(null, { action: 'variant', name }) }, name);
     return variants.length > 0 && this.section('variant', 'apply a variant', true, make('div', { class: 'variants' }, variants.map(button)));
   }
 }

@@ -4,7 +4,7 @@
 //! below a header.
 
 use scenarios::draft::Draft;
-use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, Table, TableLike, Value};
+use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, RawString, Table, TableLike, Value};
 
 /// Applies the difference between two drafts to the text from which the first was made.
 pub(super) fn patch(text: &str, before: &Draft, after: &Draft) -> Result<String, String> {
@@ -28,8 +28,21 @@ fn parse(text: &str) -> Result<DocumentMut, String> {
 
 /// Prints a document with the line endings of the original.
 fn print(document: &DocumentMut, original: &str) -> String {
-    let text = document.to_string();
-    if original.contains("\r\n") { text.replace("\r\n", "\n").replace('\n', "\r\n") } else { text }
+    // `toml_edit` groups the dotted keys of an inline table by their first word. Where that is the only change, undo it.
+    let reprinted = parse(original).map(|unchanged| unchanged.to_string()).unwrap_or_default();
+    let letters = |line: &str| {
+        let mut letters = Vec::from(line.replace(' ', ""));
+        letters.sort_unstable();
+        letters
+    };
+    let mut regrouped = Vec::from_iter(reprinted.lines().zip(original.lines()));
+    regrouped.retain(|(new, old)| new != old && new.contains('{') && letters(new) == letters(old));
+    let mut text = String::new();
+    for line in document.to_string().lines() {
+        text += regrouped.iter().find(|(new, _)| *new == line).map_or(line, |(_, old)| old);
+        text += if original.contains("\r\n") { "\r\n" } else { "\n" };
+    }
+    text
 }
 
 /// A value or a list in a table, at any depth.
@@ -87,16 +100,47 @@ fn patch_table(own: &mut Item, before: &Item, after: &Item) {
 
 fn patch_item(own: &mut Item, before: &Item, after: &Item) {
     match (tables(own), tables(before), tables(after)) {
-        (Some(elements), Some(before), Some(after)) => set_tables(own, patch_list(elements, &before, &after)),
-        _ => match own {
-            Item::Value(old) => {
-                let decor = old.decor().clone();
-                *old = value_of(after);
-                *old.decor_mut() = decor;
-            }
-            _ => *own = Item::Value(value_of(after)),
+        (Some(elements), Some(before), Some(after)) => match own.as_array_mut() {
+            Some(list) => patch_inline_list(list, &before, &after),
+            None => *own = with_headers(patch_list(elements, &before, &after)),
         },
+        _ => {
+            let decor = own.as_value().map(|old| old.decor().clone()).unwrap_or_default();
+            let mut value = value_of(after);
+            *value.decor_mut() = decor;
+            *own = Item::Value(value);
+        }
     }
+}
+
+/// Patches a list of inline tables. The comment at the end of a table's line moves with that table.
+fn patch_inline_list(list: &mut Array, before: &[Item], after: &[Item]) {
+    let text = |raw: Option<&RawString>| raw.and_then(RawString::as_str).unwrap_or_default().to_owned();
+    let mut gaps = vec![String::new(); list.len() + 1];
+    for (index, value) in list.iter().enumerate() {
+        gaps[index] += &text(value.decor().prefix());
+        gaps[index + 1] += &text(value.decor().suffix());
+    }
+    gaps[list.len()] += &text(Some(list.trailing()));
+    // Each gap has the end of a line, and then what precedes the next table.
+    let gaps = Vec::from_iter(gaps.iter().map(|gap| gap.split_at(gap.find('\n').unwrap_or(0))));
+    let indent = if gaps.iter().any(|(_, rest)| rest.contains('\n')) { "\n  " } else { " " };
+    let elements =
+        list.iter().zip(gaps.windows(2)).map(|(value, gaps)| value.clone().decorated(gaps[0].1, gaps[1].0));
+    let elements = patch_list(elements.map(Item::Value).collect(), before, after);
+    let join = |line_end: &str, rest: &str| match line_end.contains('#') && !rest.starts_with('\n') {
+        true => format!("{line_end}\n{rest}"),
+        false => format!("{line_end}{rest}"),
+    };
+    list.clear();
+    let mut line_end = gaps[0].0.to_owned();
+    for element in elements {
+        let value = element.as_value().cloned().unwrap_or_else(|| value_of(&element).decorated(indent, ""));
+        let prefix = join(&line_end, &text(value.decor().prefix()));
+        line_end = text(value.decor().suffix());
+        list.push_formatted(value.decorated(prefix, ""));
+    }
+    list.set_trailing(join(&line_end, gaps[gaps.len() - 1].1));
 }
 
 /// Changes, removes and adds the tables that are between the unchanged start and end of a list.
@@ -130,21 +174,10 @@ fn tables(list: &Item) -> Option<Vec<Item>> {
     }
 }
 
-fn set_tables(list: &mut Item, elements: Vec<Item>) {
-    let Some(values) = list.as_array_mut() else {
-        let tables = elements.into_iter().filter_map(|element| element.into_table().ok());
-        *list = Item::ArrayOfTables(ArrayOfTables::from_iter(tables));
-        return;
-    };
-    let is_multiline = values.to_string().trim().contains('\n');
-    Array::clear(values);
-    for element in elements {
-        match element {
-            Item::Value(value) => values.push_formatted(value),
-            new if is_multiline => values.push_formatted(value_of(&new).decorated("\n  ", "")),
-            new => values.push(value_of(&new)),
-        }
-    }
+fn with_headers(tables: Vec<Item>) -> Item {
+    Item::ArrayOfTables(ArrayOfTables::from_iter(
+        tables.into_iter().filter_map(|table| table.into_table().ok()),
+    ))
 }
 
 /// Returns an item as it is written after `=`.
@@ -163,11 +196,7 @@ fn detached(item: &Item) -> Item {
             copy.set_dotted(table.is_dotted());
             Item::Table(copy)
         }
-        Item::ArrayOfTables(_) => {
-            let mut copy = Item::None;
-            set_tables(&mut copy, tables(item).unwrap_or_default().iter().map(detached).collect());
-            copy
-        }
+        Item::ArrayOfTables(_) => with_headers(tables(item).iter().flatten().map(detached).collect()),
         _ => Item::Value(value_of(item)),
     }
 }
@@ -298,6 +327,24 @@ mod tests {
             text.replace("[expect]", "[[fault]]\nat = \"4s\"\n\n[expect]")
         );
         assert_eq!(patched(text, |draft| draft.set("seed", "7")), text.replace("= 1\n", "= 1\nseed = 7\n"));
+    }
+
+    #[test]
+    fn comments_stay_with_the_tables_of_an_inline_list() {
+        let text = "fault = [\n  { at = '1s' }, # first\n  { at = '2s' }, # second\n]\n";
+        assert_eq!(
+            patched(text, |draft| draft.remove("fault.0")),
+            "fault = [\n  { at = '2s' }, # second\n]\n"
+        );
+        let longer = patched(text, |draft| draft.push("fault", "{ at = '3s' }"));
+        assert_eq!(longer, text.replace(']', "  { at = \"3s\" },\n]"));
+    }
+
+    #[test]
+    fn an_unchanged_inline_table_keeps_its_order() {
+        let text =
+            "format = 1\n[[topic]]\nconfig = { retention.ms = 1, flush.ms = 2, retention.bytes = 3 }\n";
+        assert_eq!(patched(text, |draft| draft.set("format", "2")), text.replace("format = 1", "format = 2"));
     }
 
     #[test]

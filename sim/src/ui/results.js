@@ -51,11 +51,11 @@ class Results {
         ? make('button', { type: 'button', 'aria-label': `Apply ${description}`, click: () => this.app.enqueue(() => this.app.setText(texts[description])) }, 'Apply')
         : make('span'),
       make('span', {}, description, make('span', { class: 'note' }, ` – ${texts ? result : 'testing…'}`)));
-    const rows = changes.toSorted(([a], [b]) => !texts?.[a] - !texts?.[b]).map(row);
+    const first = changes.filter(([description]) => !texts || texts[description]).slice(0, FIRST_ROWS);
+    const others = changes.filter(change => !first.includes(change));
     this.advice.replaceChildren(...[
-      rows.length > 0 && make('ul', { class: 'remedies', 'aria-label': 'remedies' }, rows.slice(0, FIRST_ROWS)),
-      rows.length > FIRST_ROWS && make('details', {}, make('summary', {}, counted(rows.length - FIRST_ROWS, 'more change')),
-        make('ul', { class: 'remedies' }, rows.slice(FIRST_ROWS))),
+      first.length > 0 && make('ul', { class: 'remedies', 'aria-label': 'remedies' }, first.map(row)),
+      others.length > 0 && make('details', {}, make('summary', {}, counted(others.length, 'other change')), make('ul', { class: 'remedies' }, others.map(row))),
       ...notes.map(note => make('p', {}, note)),
     ].filter(Boolean));
   }
@@ -66,7 +66,7 @@ function folded(summary, items) {
 }
 
 function effectList(effects) {
-  const items = effects.map(([subject, effect, reason]) => [`${subject}: ${effect}`, reason ? make('span', { class: 'note' }, ` – ${reason}`) : null]);
+  const items = effects.map(([subject, effect, reason]) => [subject ? `${subject}: ${effect}` : effect, reason ? make('span', { class: 'note' }, ` – ${reason}`) : null]);
   return [
     make('ul', { class: 'effects' }, items.slice(0, FIRST_ROWS).map(item => make('li', {}, item))),
     items.length > FIRST_ROWS ? folded(counted(items.length - FIRST_ROWS, 'more effect'), items.slice(FIRST_ROWS)) : null,

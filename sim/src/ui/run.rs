@@ -9,7 +9,7 @@ use reports::model::ChangeStatus;
 use reports::page::{Advice, RunData};
 use scenarios::draft::Draft;
 use scenarios::{Diagnostic, Severity};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::Document;
 use super::form::Form;
@@ -21,12 +21,20 @@ use crate::report::{RerunEvent, Reruns, ScenarioSource, report_with_candidates};
 use crate::run::{RunOptions, RunSetup, planned_length, simulate_cancellable};
 use crate::seed::Seed;
 
-/// A line of the response. The last one is `Checked` without a form, `Advice` or `Failed`.
+/// What to run.
+#[derive(Deserialize)]
+pub(super) struct Request {
+    document: Document,
+    /// An earlier, valid text with the same tables. It gives a form to a text with errors, so that they can be corrected.
+    last_valid: Option<String>,
+}
+
+/// A line of the response. The last one is `Checked` for an invalid text, `Advice` or `Failed`.
 #[derive(Serialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub(super) enum Event<'a> {
-    /// The text was read. If it is valid, it has a form.
-    Checked { diagnostics: Vec<LineDiagnostic>, form: Option<Form> },
+    /// The text was read.
+    Checked { is_valid: bool, diagnostics: Vec<LineDiagnostic>, form: Option<Form> },
     /// The run has reached this simulated time, in microseconds. It may end before or after the planned time.
     Progress { time_us: u64, planned_us: u64 },
     /// The run has ended. Its changes are not tested yet.
@@ -49,13 +57,23 @@ pub(super) struct LineDiagnostic {
 }
 
 /// Runs a document. Returns early when `cancelled` is set.
-pub(super) fn run(document: &Document, cancelled: &AtomicBool, send: &(dyn Fn(Event<'_>) + Sync)) {
-    let (origin, plan) = match load(document) {
+pub(super) fn run(request: &Request, cancelled: &AtomicBool, send: &(dyn Fn(Event<'_>) + Sync)) {
+    let Request { document, last_valid } = request;
+    let form =
+        |(origin, plan): &(ScenarioSource, Plan)| Form::of(&document.text, &origin.parsed.scenario, plan);
+    let loaded = match load(&document.name, &document.text) {
         Ok(loaded) => loaded,
-        Err(report) => return send(Event::Checked { diagnostics: by_line(&report), form: None }),
+        Err(report) => {
+            let form = last_valid.as_ref().and_then(|text| form(&load(&document.name, text).ok()?));
+            return send(Event::Checked { is_valid: false, diagnostics: by_line(&report), form });
+        }
     };
-    let form = Some(Form::of(&origin.parsed, &plan));
-    send(Event::Checked { diagnostics: by_line(&origin.parsed.warnings), form });
+    send(Event::Checked {
+        is_valid: true,
+        diagnostics: by_line(&loaded.0.parsed.warnings),
+        form: form(&loaded),
+    });
+    let (origin, plan) = loaded;
 
     let options = RunOptions { trace_until: Some(u64::MAX), samples_metrics: true, ..RunOptions::default() };
     let planned_us = planned_length(&plan).as_micros() as u64;
@@ -82,9 +100,9 @@ pub(super) fn run(document: &Document, cancelled: &AtomicBool, send: &(dyn Fn(Ev
 }
 
 /// Parses and plans a document.
-fn load(document: &Document) -> Result<(ScenarioSource, Plan), scenarios::Report> {
-    let parsed = LANGUAGE.parse(&document.name, &document.text)?;
-    let invalid = |diagnostic| scenarios::Report::new(&document.name, &parsed.text, vec![diagnostic]);
+fn load(name: &str, text: &str) -> Result<(ScenarioSource, Plan), scenarios::Report> {
+    let parsed = LANGUAGE.parse(name, text)?;
+    let invalid = |diagnostic| scenarios::Report::new(name, &parsed.text, vec![diagnostic]);
     if let Some(application) = parsed.scenario.applications.first() {
         let message = format!("the [[application]] `{}` cannot run in the browser", application.name);
         let diagnostic = Diagnostic::error("scn::application", message);
@@ -94,7 +112,7 @@ fn load(document: &Document) -> Result<(ScenarioSource, Plan), scenarios::Report
         let labels = Vec::from_iter(error.span().map(|span| (span, String::new())));
         invalid(Diagnostic { labels, ..Diagnostic::error("scn::plan", error.to_string()) })
     })?;
-    Ok((ScenarioSource { parsed, path: document.name.clone(), until: None }, plan))
+    Ok((ScenarioSource { parsed, path: name.to_owned(), until: None }, plan))
 }
 
 fn by_line(report: &scenarios::Report) -> Vec<LineDiagnostic> {
@@ -161,7 +179,8 @@ mod tests {
             producer = [{ topic = 't' }]
             phase = [{ name = 'run', for = '24h' }]";
         let (cancelled, events) = (AtomicBool::new(false), std::sync::Mutex::new(Vec::new()));
-        run(&Document { name: "a.toml".to_owned(), text: text.to_owned() }, &cancelled, &|event| {
+        let document = Document { name: "a.toml".to_owned(), text: text.to_owned() };
+        run(&Request { document, last_valid: None }, &cancelled, &|event| {
             cancelled.fetch_or(matches!(event, Event::Progress { .. }), Ordering::Relaxed);
             events.lock().unwrap().push(serde_json::to_value(event).unwrap()["event"].clone());
         });

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `GET /` | | the page |
 //! | `POST /edit` | `text`, `actions` | `text` |
-//! | `POST /run` | `name`, `text` | lines of JSON; closing the connection cancels the run |
+//! | `POST /run` | `document`, `last_valid` | lines of JSON; closing the connection cancels the run |
 //! | `POST /import` | a list of `name` and `text` | `document`, `remarks` |
 //! | `POST /save` | `text`, and `previous`, which the file is expected to hold | nothing |
 
@@ -36,7 +36,7 @@ use serde_json::json;
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use super::{Action, Document, Example, Source, action, documents, run};
+use super::{Action, Example, Source, action, documents, run};
 use crate::http::{self, Reply, Text, Token};
 use crate::language::LANGUAGE;
 
@@ -180,12 +180,12 @@ async fn save(start: State<Arc<Start>>, body: Text) -> Result<Reply, Reply> {
 }
 
 async fn run(body: Text) -> Result<impl IntoResponse, Reply> {
-    let document: Document = parse(body)?;
+    let request: run::Request = parse(body)?;
     let (sender, receiver) = unbounded_channel();
     let cancelled = Arc::new(AtomicBool::new(false));
     let lines = Lines { receiver, cancelled: cancelled.clone() };
     std::thread::spawn(move || {
-        run::run(&document, &cancelled, &|event| {
+        run::run(&request, &cancelled, &|event| {
             _ = sender.send(serde_json::to_string(&event).expect("every map has text as its keys") + "\n");
         });
     });

@@ -46,7 +46,11 @@ impl Ui {
     /// Returns the last event of each kind, by its name.
     fn run(&self, text: &Value) -> Value {
         let mut events = json!({});
-        for line in self.send("/run", Some(json!({ "name": "a.toml", "text": text }))).unwrap().lines() {
+        for line in self
+            .send("/run", Some(json!({ "document": { "name": "a.toml", "text": text } })))
+            .unwrap()
+            .lines()
+        {
             let event: Value = serde_json::from_str(line).unwrap();
             let name = event["event"].as_str().unwrap().to_owned();
             events[name] = event;
