@@ -120,7 +120,8 @@ const looks = {
   async permitted(page, report) {
     const [loss] = report.permitted_anomalies;
     const explained = await page.locator('.finding.permitted').first().innerText();
-    for (const words of [loss.reason, String(loss.count)]) assert.ok(explained.includes(words), explained);
+    assert.ok(explained.includes(String(loss.count)), explained);
+    assert.ok((await row(page, 'Effects'))[0][2].includes(loss.reason));
     assert.ok(await row(page, 'Changes', loss.prevented_by));
   },
 };

@@ -11,11 +11,14 @@ import { barriers, browse, goTo, open } from './browser.mjs';
 const folder = mkdtempSync(join(tmpdir(), 'kafkasim-ui-'));
 const kafkasim = (...words) => spawnSync(process.env.KAFKASIM, words, { cwd: folder, encoding: 'utf8', maxBuffer: 1 << 28 }).stdout;
 
+const servers = [];
+process.on('exit', () => servers.forEach(server => server.kill()));
+
 /** A server with its page. */
 class Ui {
   static async start(browser, words = [], options = {}) {
     const server = spawn(process.env.KAFKASIM, ['ui', ...words], { cwd: folder, stdio: ['ignore', 'pipe', 'ignore'] });
-    process.on('exit', () => server.kill());
+    servers.push(server);
     const url = new URL(String((await once(server.stdout, 'data'))[0]));
     return Object.assign(new Ui(), { server, url }, await open(browser, url, { viewport: { width: 1400, height: 900 }, ...options }));
   }
