@@ -1,4 +1,4 @@
-# Builds the binary and the wheel for each platform from a tag such as v0.1.0, and attaches them to a
+# Builds the binary and the wheel for each platform from a tag such as v0.2.0, and attaches them to a
 # draft release. It uploads nothing to crates.io, PyPI or a container registry.
 name: Release
 
@@ -10,8 +10,9 @@ permissions: { contents: read }
 jobs:
   build:
     strategy:
+      fail-fast: false
       matrix:
-        runner: [ubuntu-22.04, ubuntu-22.04-arm]
+        runner: [ubuntu-22.04, ubuntu-22.04-arm, macos-15]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 45
     steps:

@@ -13,6 +13,7 @@
 //! | [`diagnostic`] | errors and warnings with code, spans and help; plain and coloured rendering |
 //! | [`names`] | names that the language defines: fault types, triggers, anomalies |
 //! | `schema.rs` | the JSON Schema of the language |
+//! | [`keys`] | every key, for the reference page |
 //! | [`shipped`] | finding scenario files in a directory by name |
 //! | `table.rs` | the macro that declares a table's type, schema and reader together |
 //! | `spec/` | the types of keys, and the tables that the macro cannot express |
@@ -40,6 +41,7 @@ pub mod catalogue;
 pub mod diagnostic;
 pub mod draft;
 pub mod faults;
+pub mod keys;
 mod language;
 pub mod load;
 pub mod model;

@@ -260,7 +260,7 @@ impl Language {
                 "duration",
                 json!({
                     "type": "string",
-                    "pattern": "^([0-9]+(\\.[0-9]+)? ?(us|ms|s|m|h)|\\$\\{[^}]+\\})$",
+                    "pattern": "^([0-9]+(\\.[0-9]+)? ?(us|ms|s|m|h|d)|\\$\\{[^}]+\\})$",
                     "description": "A number and a unit: 250ms, 1.5s, 10m.",
                 }),
             ),

@@ -2,11 +2,11 @@
 # For `kafkasim drive --on-fault`, where the node with node.id=N runs in the container kafka-N.
 set -eu
 case $KAFKASIM_ACTION-$KAFKASIM_VERB in
-  strike-crash) what=kill ;;
-  strike-shutdown) what=stop ;;
-  strike-pause) what=pause ;;
+  inject-crash) what=kill ;;
+  inject-shutdown) what=stop ;;
+  inject-pause) what=pause ;;
   undo-pause) what=unpause ;;
-  undo-crash | undo-shutdown | strike-restart) what=start ;;
+  undo-crash | undo-shutdown | inject-restart) what=start ;;
   *) echo "$0 cannot do $KAFKASIM_DETAIL" >&2; exit 1 ;;
 esac
 case $KAFKASIM_DETAIL in

@@ -294,8 +294,6 @@ pub(crate) const ACTIONS: &[KeySpec] = &[
         "Action: the sessions of your own application's group, or its open transaction, time out at once.",
         |walk, node| walk.table(node, &EXPIRE).map(FaultAction::Expire),
     ),
-    not_yet("kill_client"),
-    not_yet("pause_client"),
 ];
 
 const CRASH_MODES: &[&str] = &["process", "power", "wipe"];

@@ -27,8 +27,14 @@ pub(crate) fn decimal(text: &str, digits: u32) -> Option<u64> {
 }
 
 /// Units of durations with their length in microseconds.
-pub(crate) const UNITS: &[(&str, u64)] =
-    &[("us", 1), ("ms", 1_000), ("s", 1_000_000), ("m", 60_000_000), ("h", 3_600_000_000)];
+pub(crate) const UNITS: &[(&str, u64)] = &[
+    ("us", 1),
+    ("ms", 1_000),
+    ("s", 1_000_000),
+    ("m", 60_000_000),
+    ("h", 3_600_000_000),
+    ("d", 86_400_000_000),
+];
 
 /// Parses a duration such as `250ms` or `1.5s`.
 ///
@@ -60,6 +66,15 @@ pub(crate) fn duration(text: &str) -> Result<Micros, String> {
         return Err("durations have microsecond precision".to_owned());
     }
     u64::try_from(micros / 1_000_000).map(Micros).map_err(|_| format!("`{text}` is too long"))
+}
+
+impl std::str::FromStr for Micros {
+    type Err = String;
+
+    /// Parses a duration as a scenario file has it, such as `250ms` or `1.5d`.
+    fn from_str(text: &str) -> Result<Micros, String> {
+        duration(text)
+    }
 }
 
 /// Parses a rate such as `50/s`, `0.5/s`, `1/m`, `1/h` or `1/d`.
@@ -131,6 +146,7 @@ mod tests {
             ("2m", 120_000_000),
             ("0s", 0),
             ("3 h", 10_800_000_000),
+            ("1.5d", 129_600_000_000),
         ] {
             assert_eq!(duration(text), Ok(Micros(micros)), "{text}");
         }

@@ -116,7 +116,7 @@ impl Walk<'_> {
                 Err(message) => {
                     let finding = Diagnostic::error("scn::bad_duration", message).at(node.span, "");
                     self.report(
-                        finding.help("write a number and a unit: us, ms, s, m or h, as in \"250ms\""),
+                        finding.help("write a number and a unit: us, ms, s, m, h or d, as in \"250ms\""),
                     );
                     None
                 }

@@ -61,6 +61,10 @@ pub struct ConfirmArgs {
 
 /// Runs or reads the real run, simulates it, and prints both.
 pub fn confirm(args: &ConfirmArgs, screen: &Screen) -> Result<Exit, Failure> {
+    // The nodes need many loopback addresses, or network namespaces.
+    if args.kafka.is_some() && !cfg!(target_os = "linux") {
+        return Err(Failure::new(Exit::Usage, "`confirm --kafka` needs Linux: run it in a container"));
+    }
     let (source, seed) = args.selection.choice()?.load()?;
     let plan = without_expectations(select::plan(&source, seed)?);
     require_support(&plan, !args.loopback)?;

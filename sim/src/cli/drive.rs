@@ -39,8 +39,7 @@ pub struct DriveArgs {
     bootstrap: Vec<Address>,
     #[command(flatten)]
     client: CommandConfig,
-    /// A shell command that injects each fault. It gets $KAFKASIM_ACTION (`strike` to inject, `undo` to
-    /// heal), $KAFKASIM_VERB (`crash`, `pause`, ...) and $KAFKASIM_NODES (the node.id of each target).
+    /// A shell command that injects each fault. It gets $KAFKASIM_ACTION (`inject` or `undo`), $KAFKASIM_VERB (`crash`, `pause`, ...) and $KAFKASIM_NODES (the node.id of each target).
     #[arg(long, value_name = "COMMAND")]
     on_fault: Option<String>,
     /// Skip the scenario's faults.

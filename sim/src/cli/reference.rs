@@ -16,6 +16,7 @@ fn the_reference_pages_are_current() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference");
     for (name, body) in [
         ("cli", cli()),
+        ("scenario-keys", scenario_keys()),
         ("faults", faults()),
         ("checks", checks()),
         ("causes", causes()),
@@ -271,6 +272,22 @@ fn argument(arg: &clap::Arg) -> [String; 2] {
         text.extend(arg.get_default_values().iter().map(|value| format!(" Default: `{}`.", value.display())));
     }
     [format!("`{short}{arg}`"), text]
+}
+
+fn scenario_keys() -> String {
+    let mut page = "# Scenario keys\n\nEvery key of a scenario file. [Scenario format](scenario-format.md) explains durations, \
+                    random choices, targets and\nconditions, and [Configs](configs.md) lists Kafka's configs.\n"
+        .to_owned();
+    for keys in scenarios::keys::tables() {
+        let paths = Vec::from_iter(keys.paths.iter().map(|path| code(path)));
+        let title = if paths.is_empty() { "Top level".to_owned() } else { paths.join(", ") };
+        page += &format!("\n## {title}\n\n{}\n\n", escape(keys.about));
+        let rows = keys.keys.into_iter().map(|key| {
+            [code(key.name), key.value, key.default.unwrap_or("required").to_owned(), key.about.to_owned()]
+        });
+        page += &table(["key", "value", "default", "meaning"], rows);
+    }
+    page
 }
 
 fn faults() -> String {

@@ -1,12 +1,10 @@
 //! Parses the values of `--until` and `--at`: a simulated time or an event number.
 
 use broker::time::Instant;
+use scenarios::model::Micros;
 
 use super::{Exit, Failure};
 use crate::run::Until;
-
-const UNITS: [(&str, u64); 5] =
-    [("us", 1), ("ms", 1_000), ("s", 1_000_000), ("m", 60_000_000), ("h", 3_600_000_000)];
 
 /// Parses a time such as `12s`, `49.6s` or `250ms`, or an event number such as `151002`.
 ///
@@ -23,15 +21,7 @@ pub fn parse(option: &str, text: &str) -> Result<Until, Failure> {
 }
 
 fn time(text: &str) -> Option<Instant> {
-    let at = text.find(|c: char| c.is_ascii_alphabetic())?;
-    let (number, unit) = text.split_at(at);
-    let (_, size) = UNITS.into_iter().find(|(name, _)| *name == unit)?;
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
-    let digits =
-        |text: &str| (!text.is_empty() && text.len() <= 12).then(|| text.parse::<u64>().ok()).flatten();
-    // Fractions of a microsecond are truncated.
-    let part = digits(fraction)?.checked_mul(size)? / 10_u64.pow(fraction.len() as u32);
-    digits(whole)?.checked_mul(size)?.checked_add(part).map(Instant)
+    Some(Instant(text.parse::<Micros>().ok()?.0))
 }
 
 #[cfg(test)]

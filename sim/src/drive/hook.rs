@@ -51,7 +51,7 @@ pub fn variables(action: &FaultStep, cluster: &TargetCluster) -> BTreeMap<&'stat
     BTreeMap::from([
         ("fault", fault.id.clone()),
         ("verb", fault.action.fault_type().key().to_owned()),
-        ("action", if action.is_undo { "undo" } else { "strike" }.to_owned()),
+        ("action", if action.is_undo { "undo" } else { "inject" }.to_owned()),
         ("nodes", list(&action.targets, &id)),
         ("addresses", list(&action.targets, &address)),
         ("others", list(&action.others, &id)),
@@ -82,8 +82,7 @@ pub fn call(command: &str, variables: &BTreeMap<&str, String>) -> Result<(), Hoo
 
 /// Returns what a call with these variables does, for example `inject fault stop`.
 pub fn describe(variables: &BTreeMap<&str, String>) -> String {
-    let verb = if variables["action"] == "undo" { "undo" } else { "inject" };
-    format!("{verb} fault {}", variables["fault"])
+    format!("{} fault {}", variables["action"], variables["fault"])
 }
 
 /// Returns the addresses of the brokers that should be unreachable after this fault action.
