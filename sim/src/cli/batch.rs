@@ -139,15 +139,13 @@ impl Batch<'_> {
         let (_, digest) = write::write_document(&dir, &report)?;
         write::write_document(&dir, &self.meta(&clock))?;
         let mut kept = crate::suite::item(&item.origin.parsed, &outcome, &report, digest);
-        kept.input_digest = item
-            .input_digest
-            .clone()
-            .filter(|_| !matches!(report.end_reason, EndReason::WallWatchdog | EndReason::MemoryBudget));
+        let hit_budget = matches!(report.end_reason, EndReason::WallWatchdog | EndReason::MemoryBudget);
+        kept.input_digest = if hit_budget { None } else { item.input_digest.clone() };
         let entry = Entry { item: kept, wall_us: Some(clock.wall_us()) };
         if let Some(journal) = self.journal {
             journal.add(&entry)?;
         }
-        let recording = keeps_report.then(|| page::recording(&outcome)).flatten();
+        let recording = if keeps_report { page::recording(&outcome) } else { None };
         Ok(RunResult {
             entry,
             impact: Impact::of(&report),
@@ -162,7 +160,8 @@ impl Batch<'_> {
         let setup = RunSetup::kafka();
         let changed = self.alerts.map(|_| without_alerts(item.plan.clone()));
         let plan = changed.as_ref().unwrap_or(&item.plan);
-        let comparison = self.checks_determinism.then(|| determinism::check(plan, &setup, self.options));
+        let comparison =
+            if self.checks_determinism { Some(determinism::check(plan, &setup, self.options)) } else { None };
         let outcome = simulate_and_explain(plan, &setup, self.options);
         let (mut report, candidates) = report_with_candidates(&outcome, &item.origin);
         if let Some(rules) = self.alerts {
@@ -230,7 +229,7 @@ fn describe(divergence: &Divergence) -> String {
         None => "the end of the run".to_owned(),
     };
     match &divergence.first {
-        Some([one, other]) => format!("one had {}; the other had {}", line(one), line(other)),
+        Some([first, second]) => format!("one had {}; the other had {}", line(first), line(second)),
         None => format!(
             "fingerprints {} and {}, equal up to event {}",
             divergence.fingerprints[0], divergence.fingerprints[1], divergence.agree_up_to

@@ -19,7 +19,8 @@ pub fn text(path: &Path) -> Option<&'static str> {
 
 /// Returns the text of the built-in scenario with this path, unless a file on disk has the path.
 pub fn fallback_text(path: &Path) -> Option<&'static str> {
-    text(path).filter(|_| !path.exists())
+    let text = text(path)?;
+    if path.exists() { None } else { Some(text) }
 }
 
 /// Returns the built-in scenarios below `dir`, named and sorted as by [`scenarios::shipped::files`].

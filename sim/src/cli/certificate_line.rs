@@ -52,24 +52,28 @@ impl LineBuilder {
     pub fn add(&mut self, query: Option<&EnumerationQuery>, (leaves, points): TaskResult) {
         // Runs with fewer actions did not get the fault: the last run, and those that only delayed
         // metadata.
-        let tried = leaves.iter().filter(|leaf| query.is_none_or(|one| leaf.steps.count == one.with.steps()));
+        let tried =
+            leaves.iter().filter(|leaf| query.is_none_or(|query| leaf.steps.count == query.with.steps()));
         self.took_effect |= tried.clone().any(|leaf| !leaf.is_idle);
         self.line.runs += tried.clone().count() as u64;
         self.line.converged_runs += tried.filter(|leaf| leaf.steps.is_pruned).count() as u64;
         self.line.skipped_points += points.merged;
         self.line.span_us = self.line.span_us.max(points.span_us);
-        match query.filter(|_| points.is_incomplete) {
-            Some(one) if u128::from(points.span_us) >= one.window.as_micros() => {
-                self.mark_incomplete("--window is too short")
+        if let Some(query) = query
+            && points.is_incomplete
+        {
+            if u128::from(points.span_us) >= query.window.as_micros() {
+                self.mark_incomplete("--window is too short");
+            } else {
+                self.mark_incomplete("--time limit reached");
             }
-            Some(_) => self.mark_incomplete("--time limit reached"),
-            None => {}
         }
         // A run that ended early has no final result, so it counts only if it had already failed.
-        leaves
-            .into_iter()
-            .filter(|leaf| !leaf.steps.is_pruned || leaf.problem.is_some())
-            .for_each(|leaf| self.record_worst(leaf));
+        for leaf in leaves {
+            if !leaf.steps.is_pruned || leaf.problem.is_some() {
+                self.record_worst(leaf);
+            }
+        }
     }
 
     fn record_worst(&mut self, leaf: Leaf) {

@@ -205,8 +205,10 @@ impl<'a> Certification<'a> {
     /// Builds the certificate from the results of the first tasks, and writes the scenarios that it names.
     fn certificate(&self, tried: Vec<TaskResult>, out: &Path) -> Result<Certificate, Failure> {
         let mut builders: Vec<LineBuilder> =
-            self.kinds.iter().map(|one| LineBuilder::new(&one.name, one.count, one.is_own)).collect();
-        self.tasks[tried.len()..].iter().for_each(|(line, _)| builders[*line].mark_incomplete("interrupted"));
+            self.kinds.iter().map(|spec| LineBuilder::new(&spec.name, spec.count, spec.is_own)).collect();
+        for (line, _) in &self.tasks[tried.len()..] {
+            builders[*line].mark_incomplete("interrupted");
+        }
         for ((line, query), tried) in self.tasks.iter().zip(tried) {
             builders[*line].add(query.as_ref(), tried);
         }
@@ -237,7 +239,9 @@ impl<'a> Certification<'a> {
         let weaker = expected.map(|expected| certificate.weaker_than(&expected)).unwrap_or_default();
         match format {
             Format::Json => {
-                weaker.iter().for_each(|how| eprintln!("kafkasim: weaker than expected: {how}"));
+                for how in &weaker {
+                    eprintln!("kafkasim: weaker than expected: {how}");
+                }
                 screen.print_document(&certificate)?
             }
             Format::Human => {
@@ -280,9 +284,9 @@ fn run_tasks(
     let pool = WorkerPool::new(tasks.len() - resumed, jobs, work).map_err(Failure::explore)?;
     let (interrupted, mut failure) = (interrupt::listen(), None);
     let is_over = || interrupted.load(Ordering::Relaxed);
-    pool.receive(is_over, |one: Result<TaskResult, String>| {
-        match one {
-            Ok(one) => tried.push(one),
+    pool.receive(is_over, |result: Result<TaskResult, String>| {
+        match result {
+            Ok(result) => tried.push(result),
             Err(error) => failure = Some(Failure::new(Exit::Internal, error)),
         }
         eprintln!("kafkasim: {} of {} faults", tried.len(), tasks.len());
@@ -291,7 +295,8 @@ fn run_tasks(
     if let Some(failure) = failure {
         return Err(failure);
     }
-    findings::save_checkpoint(checkpoint, (tried.len() < tasks.len()).then_some(&tried))?;
+    let is_unfinished = tried.len() < tasks.len();
+    findings::save_checkpoint(checkpoint, is_unfinished.then_some(&tried))?;
     Ok(tried)
 }
 
@@ -339,14 +344,10 @@ fn kinds(
         LineSpec { name, kind: Some(kind), count, is_own, with }
     };
     let mut kinds: Vec<LineSpec> = fault_types.iter().enumerate().map(alone).collect();
-    let with = vec![With::Alone];
-    kinds.extend(has_faults.then(|| LineSpec {
-        name: AS_WRITTEN.to_owned(),
-        kind: None,
-        count: 1,
-        is_own: true,
-        with,
-    }));
+    if has_faults {
+        let with = vec![With::Alone];
+        kinds.push(LineSpec { name: AS_WRITTEN.to_owned(), kind: None, count: 1, is_own: true, with });
+    }
     if let Some(only) = coverage.only.iter().find(|only| kinds.iter().all(|kind| !kind.name.contains(*only)))
     {
         let names: Vec<&str> = kinds.iter().map(|kind| kind.name.as_str()).collect();
@@ -360,7 +361,7 @@ fn kinds(
             (format!("{}{PAIR_SEPARATOR}{}", first.name, second.name), vec![With::Another(second.kind?)]);
         Some(LineSpec { name, with, ..*first })
     };
-    let parts = || kinds.iter().filter(|one| coverage.twice && one.kind.is_some() && one.count > 0);
+    let parts = || kinds.iter().filter(|spec| coverage.twice && spec.kind.is_some() && spec.count > 0);
     let pairs = parts().flat_map(|first| parts().filter_map(|second| pair(first, second)));
     Ok(kinds.iter().cloned().chain(pairs).collect())
 }
@@ -371,13 +372,13 @@ fn tasks(window: Duration, budget_us: Option<u64>, kinds: &[LineSpec]) -> Vec<Ta
     let count: usize = kinds.iter().map(|kind| kind.count * kind.with.len()).sum();
     let budget_us = budget_us.map(|budget| budget / count.max(1) as u64);
     let mut tasks = Vec::new();
-    for (line, one) in kinds.iter().enumerate() {
-        for (number, with) in
-            (0..one.count).flat_map(|number| one.with.iter().map(move |with| (number, *with)))
-        {
-            let query =
-                |kind| EnumerationQuery { kind, number, with, window, merging: Merging::Runs, budget_us };
-            tasks.push((line, one.kind.map(query)));
+    for (line, spec) in kinds.iter().enumerate() {
+        for number in 0..spec.count {
+            for &with in &spec.with {
+                let query =
+                    |kind| EnumerationQuery { kind, number, with, window, merging: Merging::Runs, budget_us };
+                tasks.push((line, spec.kind.map(query)));
+            }
         }
     }
     tasks

@@ -18,15 +18,16 @@ pub fn print_state(
     screen: &Screen,
 ) -> Result<(), Failure> {
     screen.print(&render(recordings, plan, at, screen))?;
-    let lines = std::io::stdin().lock().lines().map_while(Result::ok);
-    let mut lines = steps.then_some(lines).into_iter().flatten();
+    if !steps {
+        return Ok(());
+    }
+    let mut lines = std::io::stdin().lock().lines().map_while(Result::ok);
     loop {
-        if steps {
-            eprint!("Enter: next, b: back, a time (18.4s) or an event (53212): jump, q: quit > ");
-        }
+        eprint!("Enter: next, b: back, a time (18.4s) or an event (53212): jump, q: quit > ");
         let Some(line) = lines.next() else { return Ok(()) };
         let events = recordings.iter().flat_map(line_events);
-        let current = recordings.iter().filter_map(|one| event_at(one, find(one, at))).max();
+        let current =
+            recordings.iter().filter_map(|recording| event_at(recording, find(recording, at))).max();
         at = match line.trim() {
             "q" => return Ok(()),
             "" => events.filter(|event| Some(*event) > current).min().map_or(at, Until::Event),

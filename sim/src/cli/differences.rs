@@ -79,8 +79,10 @@ mod tests {
     fn every_response_that_the_comparison_with_kafka_accepts_quotes_one_difference() {
         let all = all();
         for line in include_str!("../../interop/kafka/accepted.tsv").lines() {
-            if let Some((quote, _)) = line.split_once('\t').filter(|_| !line.starts_with('#')) {
-                let count = all.iter().filter(|one| one.difference.contains(quote)).count();
+            if let Some((quote, _)) = line.split_once('\t')
+                && !line.starts_with('#')
+            {
+                let count = all.iter().filter(|listed| listed.difference.contains(quote)).count();
                 assert_eq!(count, 1, "the number of differences that contain `{quote}`");
             }
         }

@@ -94,7 +94,9 @@ fn plan(args: &DriveArgs) -> Result<Plan, Failure> {
     if let Some(time) = &args.time {
         plan.phases.retain(|phase| phase.kind == PhaseKind::Run);
         let length = Micros(findings::duration_us("--time", time)? / plan.phases.len().max(1) as u64);
-        plan.phases.iter_mut().for_each(|phase| phase.end = PhaseEnd::For { length });
+        for phase in &mut plan.phases {
+            phase.end = PhaseEnd::For { length };
+        }
         plan.time_limit_us = u64::MAX;
     }
     let unsupported = unsupported_features(&plan);

@@ -284,12 +284,12 @@ impl Search {
                 text: search_space.file(&name, Seed(seed), &leaf.steps),
                 verdict: leaf.verdict,
             };
-            match find.filter(|_| novelty.has_new_failure) {
-                Some(find) => reproduction().save_failure(out, find, screen)?,
-                None if novelty.has_new_anomaly => {
-                    _ = reproduction().save(out, &leaf.permitted.join("; "))?
-                }
-                None => {}
+            if let Some(find) = find
+                && novelty.has_new_failure
+            {
+                reproduction().save_failure(out, find, screen)?;
+            } else if novelty.has_new_anomaly {
+                reproduction().save(out, &leaf.permitted.join("; "))?;
             }
         }
         Ok(())

@@ -88,7 +88,7 @@ impl Impact {
         let windows = report.availability.values().flat_map(|partition| &partition.windows);
         let writes = windows.map(|window| window.to_us - window.from_us).max();
         let reads = report.longest_read_outage_us();
-        values.insert(Measure::Dropped, report.dropped_records.iter().map(|one| one.count).sum());
+        values.insert(Measure::Dropped, report.dropped_records.iter().map(|dropped| dropped.count).sum());
         values.extend(writes.map(|us| (Measure::WritesUnavailable, us)));
         values.extend(reads.filter(|us| *us >= MIN_READ_PAUSE_US).map(|us| (Measure::ReadsUnavailable, us)));
         values.retain(|_, value| *value > 0);

@@ -97,15 +97,16 @@ impl Progress {
     /// Starts displaying progress, unless there is only one run.
     pub fn start(total: usize) -> Progress {
         let (clock, state) = (Stopwatch::start(), Arc::new(Mutex::new(State { total, ..State::default() })));
-        let display_thread = (total > 1).then(|| {
-            let ((stop, stopped), state) = (mpsc::channel(), state.clone());
-            let bar = progress_bar(Some(total as u64));
-            if bar.is_hidden() {
-                eprintln!("kafkasim: 0/{total} runs");
-            }
-            (stop, std::thread::spawn(move || display(&state, clock, &bar, &stopped)))
-        });
-        Progress { clock, state, display_thread }
+        if total <= 1 {
+            return Progress { clock, state, display_thread: None };
+        }
+        let ((stop, stopped), shared) = (mpsc::channel(), state.clone());
+        let bar = progress_bar(Some(total as u64));
+        if bar.is_hidden() {
+            eprintln!("kafkasim: 0/{total} runs");
+        }
+        let thread = std::thread::spawn(move || display(&shared, clock, &bar, &stopped));
+        Progress { clock, state, display_thread: Some((stop, thread)) }
     }
 
     /// Records the start of the run with this name.

@@ -88,9 +88,12 @@ impl Publish {
         files: &[scenarios::Report],
         screen: &Screen,
     ) -> Result<(), Failure> {
-        for file in files.iter().filter(|_| self.github) {
+        if !self.github {
+            return Ok(());
+        }
+        for file in files {
             let path = folder() + file.name.trim_start_matches("./");
-            for error in file.diagnostics.iter().filter(|one| one.severity == Severity::Error) {
+            for error in file.diagnostics.iter().filter(|diagnostic| diagnostic.severity == Severity::Error) {
                 let line = error.labels.first().and_then(|(place, _)| place.line_in(&file.source));
                 let message = format!("{}\n{}", error.message, error.help.as_deref().unwrap_or_default());
                 self.annotate(

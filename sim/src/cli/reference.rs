@@ -205,10 +205,10 @@ If no signature fits, a number is widened (`INT`, `BIGINT`, `DECIMAL`, `DOUBLE`)
 
 fn sql_functions() -> String {
     let section = |(title, functions): (&str, Vec<&streams::functions::Header>)| {
-        let rows = functions.iter().map(|one| {
+        let rows = functions.iter().map(|function| {
             let signatures =
-                Vec::from_iter(one.signatures.split('|').map(|text| format!("`{}`", text.trim())));
-            [format!("`{}`", one.name), signatures.join(", "), one.description.to_owned()]
+                Vec::from_iter(function.signatures.split('|').map(|text| format!("`{}`", text.trim())));
+            [format!("`{}`", function.name), signatures.join(", "), function.description.to_owned()]
         });
         format!("\n## {title}\n\n{}", table(["function", "signatures", "result"], rows))
     };

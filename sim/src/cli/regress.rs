@@ -21,7 +21,10 @@ pub const DIR: &str = "scenarios/regressions";
 /// Parses the name of a regression scenario.
 pub fn file_stem(text: &str) -> Result<String, &'static str> {
     let is_plain = !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
-    is_plain.then(|| text.to_owned()).ok_or("expected letters, digits, - and _, such as lost-after-restart")
+    if !is_plain {
+        return Err("expected letters, digits, - and _, such as lost-after-restart");
+    }
+    Ok(text.to_owned())
 }
 
 /// Shrinks a failing run and saves it in `dir` as a scenario that expects the failure.

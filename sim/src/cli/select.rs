@@ -180,7 +180,8 @@ pub fn load(path: &Path, overrides: &Overrides) -> Result<ScenarioSource, Failur
 /// Fails if the scenario has an `[[application]]` whose code is not in this program.
 pub fn require_code(parsed: &Parsed) -> Result<(), Failure> {
     let (factory, file) = (RunSetup::kafka().factory, &parsed.file_name);
-    let Some(table) = parsed.scenario.applications.iter().find(|one| !factory.has_application(&one.name))
+    let Some(table) =
+        parsed.scenario.applications.iter().find(|application| !factory.has_application(&application.name))
     else {
         return Ok(());
     };

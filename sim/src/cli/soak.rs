@@ -62,8 +62,8 @@ pub fn soak(
     };
     while begun < runs && !is_over() {
         let count = BATCH.min(runs - begun);
-        let one = |index: usize| (!is_over()).then(|| parameters.run(begun + index));
-        let trials = suite::parallel_map(count, limits.jobs.count(), interrupted, one);
+        let run_trial = |index: usize| if is_over() { None } else { Some(parameters.run(begun + index)) };
+        let trials = suite::parallel_map(count, limits.jobs.count(), interrupted, run_trial);
         for trial in trials.into_iter().flatten().flatten() {
             summary.record(trial.map_err(|error| Failure::new(Exit::Internal, error))?)?;
         }
@@ -82,7 +82,9 @@ pub fn soak(
 pub fn merge(shards: &Shards, out: &Path, screen: &Screen) -> Result<Exit, Failure> {
     let trials: Vec<Trial> = shards.results(shards.parameters::<Parameters>()?.runs)?;
     let mut summary = Summary::new(out, screen)?;
-    trials.into_iter().try_for_each(|trial| summary.record(trial))?;
+    for trial in trials {
+        summary.record(trial)?;
+    }
     summary.publish()
 }
 
@@ -107,7 +109,10 @@ impl<'a> Summary<'a> {
         self.exit = self.exit.and(Exit::from_code(i32::from(trial.exit_code)));
         let name = format!("{}-{}", trial.kind, trial.seed);
         let novelty = self.found.add(trial.problem.as_ref(), &trial.permitted, || name.clone());
-        let Some(find) = trial.problem.filter(|_| novelty.has_new_failure) else { return Ok(()) };
+        if !novelty.has_new_failure {
+            return Ok(());
+        }
+        let Some(find) = trial.problem else { return Ok(()) };
         let text = soak::file(trial.kind, trial.seed);
         Reproduction { name: &name, text, verdict: trial.verdict }.save_failure(self.out, &find, self.screen)
     }

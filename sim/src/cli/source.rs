@@ -151,8 +151,11 @@ fn origin_of_report(old: &Report, source: &Path) -> Result<(ScenarioSource, u64)
     let set = old.scenario.overrides.clone().into_iter().collect();
     let overrides = Overrides { variant: old.scenario.variant.clone(), set };
     let mut origin = select::load(&scenario_of(old, source), &overrides)?;
-    let stopped =
-        old.reproduce.command.rsplit_once(" --until ").filter(|_| old.end_reason == EndReason::StopRequested);
+    let stopped = if old.end_reason == EndReason::StopRequested {
+        old.reproduce.command.rsplit_once(" --until ")
+    } else {
+        None
+    };
     origin.until = stopped.map(|(_, stop_time)| stop_time.trim_matches('\'').to_owned());
     if origin.digest() != old.scenario.digest {
         eprintln!(

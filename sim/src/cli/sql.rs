@@ -78,10 +78,12 @@ pub fn sql(args: &SqlArgs, screen: &Screen) -> Result<Exit, Failure> {
             errors.into_iter().map(sql_diagnostic).collect(),
         )])
     })?;
-    script.notes.iter().for_each(|note| eprintln!("kafkasim: {note}"));
+    for note in &script.notes {
+        eprintln!("kafkasim: {note}");
+    }
     let topology = Topology::new("sql", script);
-    if let Some(line) =
-        lines.first().filter(|_| lines.iter().all(|line| topology.find(&line.topic).is_none()))
+    if let Some(line) = lines.first()
+        && lines.iter().all(|line| topology.find(&line.topic).is_none())
     {
         let why = format!(
             "{}: no statement reads the topic {1}; write WITH (kafka_topic='{1}', value_format='JSON')",
@@ -237,9 +239,14 @@ fn changes(topology: &Topology, written: &[OutputRecord], format: Format) -> Str
                 schema.keys.iter().chain(&schema.values),
                 schema.key_fields(key).chain(value.fields().to_vec()),
             );
-            times.chain(fields).chain(value.is_null().then(|| "<TOMBSTONE>".to_owned())).collect()
+            let mut row: Vec<String> = times.chain(fields).collect();
+            if value.is_null() {
+                row.push("<TOMBSTONE>".to_owned());
+            }
+            row
         };
-        let times = ["ROWTIME"].into_iter().chain(schema.is_windowed.then_some("WINDOW")).map(str::to_owned);
+        let times: &[&str] = if schema.is_windowed { &["ROWTIME", "WINDOW"] } else { &["ROWTIME"] };
+        let times = times.iter().copied().map(str::to_owned);
         let head = times.chain(schema.keys.iter().chain(&schema.values).map(|column| column.name.clone()));
         match format {
             Format::Json => own.map(line).collect(),

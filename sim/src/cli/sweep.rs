@@ -95,7 +95,9 @@ impl Parameters {
     fn grid(&self, base: &ScenarioSource) -> Result<Grid, Failure> {
         let axes = axes(&base.parsed.scenario, &select::parse_overrides(&self.set)?)?;
         let grid = Grid::new(base, axes, self.seeds.clone())?;
-        grid.warnings().iter().for_each(|warning| eprintln!("kafkasim: warning: {warning}"));
+        for warning in grid.warnings() {
+            eprintln!("kafkasim: warning: {warning}");
+        }
         Ok(grid)
     }
 }

@@ -122,7 +122,10 @@ fn set(draft: &mut Draft, path: &str, value: &str) -> Result<(), Diagnostic> {
     // Other words are strings, also `3.9`.
     let is_toml =
         value.parse::<i128>().is_ok() || value.parse::<bool>().is_ok() || value.starts_with(['{', '[', '"']);
-    let typed = DraftValue::parse(value).filter(|_| is_toml).unwrap_or_else(|| value.into());
+    let typed = match DraftValue::parse(value) {
+        Some(parsed) if is_toml => parsed,
+        _ => value.into(),
+    };
     draft.try_set(path, typed)?;
     let Some((table, key)) = path.rsplit_once('.') else { return Ok(()) };
     match key {

@@ -226,7 +226,8 @@ impl File<'_> {
             if ["producer", "group", "transform"].contains(&client.list) {
                 fields.push(self.field("client library", format!("{path}.client"), libraries[0], &libraries));
             }
-            if let Some((key, acks)) = client.config("acks", self.draft).filter(|_| client.list == "producer")
+            if let Some((key, acks)) = client.config("acks", self.draft)
+                && client.list == "producer"
             {
                 fields.push(self.field("acks", format!("{path}.config.{key}"), acks, &["all", "1", "0"]));
             }

@@ -154,7 +154,10 @@ fn patch_list(mut own: Vec<Item>, before: &[Item], after: &[Item]) -> Vec<Item> 
         // A draft sorts the clusters, so that a table may have another index in the file.
         let name = |table: &Item| table.get("name").and_then(Item::as_str).map(str::to_owned);
         let by_name = own.iter().position(|table| name(table) == name(&before[index]));
-        let place = by_name.filter(|_| name(&own[index]) != name(&before[index])).unwrap_or(index);
+        let place = match by_name {
+            Some(moved) if name(&own[index]) != name(&before[index]) => moved,
+            _ => index,
+        };
         patch_table(&mut own[place], &before[index], &after[index]);
     }
     own.splice(common_end..old_end, after[common_end..new_end].iter().map(detached));
@@ -389,7 +392,10 @@ mod tests {
         for file in scenarios::shipped::files("../scenarios".as_ref()).unwrap() {
             let text = std::fs::read_to_string(&file.path).unwrap();
             let variants = parse(&text).ok().and_then(|document| tables(document.get("variant")?));
-            for variant in variants.unwrap_or_default().iter().filter(|_| !file.name.starts_with("museum/")) {
+            if file.name.starts_with("museum/") {
+                continue;
+            }
+            for variant in variants.unwrap_or_default().iter() {
                 let overrides =
                     Overrides { variant: variant["name"].as_str().map(str::to_owned), set: Vec::new() };
                 let after = Draft::of(&LANGUAGE.parse_with("a.toml", &text, &overrides).unwrap());

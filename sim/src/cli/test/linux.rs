@@ -115,7 +115,9 @@ fn run_seed(item: &Item, args: &TestArgs) -> Result<TestRun, Failure> {
     report.reproduce.command = rerun_command(item, args);
     let (_, digest) = write::write_document(&directory, &report)?;
     let recording = page::recording(&outcome);
-    if let Some(recording) = recording.as_ref().filter(|_| args.seeds.is_none() || report.exit_code != 0) {
+    if let Some(recording) = &recording
+        && (args.seeds.is_none() || report.exit_code != 0)
+    {
         page::write(
             &directory.join(PAGE_FILE),
             &reports::page::run(&report, recording, &scenario.about, None),
