@@ -121,7 +121,9 @@ fn a_fault_is_injected_at_every_stage_of_a_migration_and_of_its_rollback() {
     }
     // Each of the two brokers restarts twice, and twice more in the rollback.
     assert!(at("broker.fenced").len() >= 8, "{points:?}");
-    assert!(tree.leaves.iter().all(|leaf| !leaf.problem.as_ref().is_some_and(|one| one.is_violation())));
+    assert!(
+        tree.leaves.iter().all(|leaf| !leaf.problem.as_ref().is_some_and(|problem| problem.is_violation()))
+    );
     assert_file_reproduces(&migration(), Seed(1), at("migration.copied")[0]);
 }
 
@@ -154,7 +156,9 @@ fn a_violation_before_the_last_step_is_in_its_file() {
         search_space.walk(Seed(1), Branching { steps: 20, ..FEW }, BranchMode::BEST).unwrap().leaves;
     leaves.retain(|leaf| leaf.steps.count < 20);
     assert!(!leaves.is_empty());
-    leaves.iter().for_each(|leaf| assert_file_reproduces(&search_space, Seed(1), leaf));
+    for leaf in &leaves {
+        assert_file_reproduces(&search_space, Seed(1), leaf);
+    }
 }
 
 #[test]
@@ -213,7 +217,7 @@ fn an_injection_point_of_certify_is_reproduced_by_its_file() {
         .certified_faults(Seed(1))
         .unwrap()
         .iter()
-        .position(|one| one.name.starts_with("power loss of all"));
+        .position(|fault| fault.name.starts_with("power loss of all"));
     let (kind, number, window) = (kind.unwrap(), 0, Duration::from_millis(150));
     let query = EnumerationQuery {
         kind,
@@ -225,7 +229,9 @@ fn an_injection_point_of_certify_is_reproduced_by_its_file() {
     };
     let (grown, _) = search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap();
     assert!(grown.leaves.iter().any(|leaf| leaf.steps.faults.contains("log.appended.leader")));
-    grown.leaves.iter().for_each(|leaf| assert_file_reproduces(&search_space, Seed(1), leaf));
+    for leaf in &grown.leaves {
+        assert_file_reproduces(&search_space, Seed(1), leaf);
+    }
 }
 
 #[test]

@@ -143,6 +143,8 @@ fn screen_overflow(report: &reports::Report) -> Option<String> {
     let text =
         render::run_start(report, Some(&path), &style) + &render::run_rest(report, Some(&path), &style);
     let (lines, width) = (text.lines().count(), text.lines().map(|line| line.chars().count()).max()?);
-    (lines > 24 || width > 80)
-        .then(|| format!("expected at most 24 lines of 80 columns, found {lines} of {width}"))
+    if lines <= 24 && width <= 80 {
+        return None;
+    }
+    Some(format!("expected at most 24 lines of 80 columns, found {lines} of {width}"))
 }

@@ -114,7 +114,9 @@ pub fn run(text: &str, code: i32) -> String {
 
 #[track_caller]
 pub fn assert_has(out: &str, parts: &[&str]) {
-    parts.iter().for_each(|part| assert!(out.contains(part), "`{part}` is not in: {out}"));
+    for part in parts {
+        assert!(out.contains(part), "`{part}` is not in: {out}");
+    }
 }
 
 /// Runs a command line and asserts its exit code.

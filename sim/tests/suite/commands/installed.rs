@@ -75,7 +75,11 @@ impl Shell {
 /// Returns the `kafkasim` command of a console line, or of a row in the README's table of tasks.
 fn command_of<'a>(page: &str, line: &'a str) -> Option<&'a str> {
     let in_table = || line.split('|').nth(2)?.trim().strip_prefix('`')?.strip_suffix('`');
-    let command = line.strip_prefix("$ ").or_else(|| in_table().filter(|_| page == "README.md"))?;
+    let command = match line.strip_prefix("$ ") {
+        Some(command) => command,
+        None if page == "README.md" => in_table()?,
+        None => return None,
+    };
     command.starts_with("kafkasim ").then_some(command)
 }
 

@@ -32,13 +32,13 @@ fn results_are_identical_for_any_number_of_jobs() {
         "explore --runs 3",
         "suite s --regressions",
     ] {
-        let [one, three] = ["1", "3"].map(|jobs| {
+        let [serial, parallel] = ["1", "3"].map(|jobs| {
             let dir = directory(&[("s/tiny.toml", TINY), ("s/other.toml", &TINY.replace("tiny", "other"))]);
             let ended = kafkasim(dir.path(), &line.split(' ').chain(["-j", jobs]).collect::<Vec<_>>());
             assert!(matches!(ended.code, Some(0 | 2)), "{line}: {ended:?}");
             (ended.code, ended.out, results(dir.path()))
         });
-        assert_eq!(one, three, "{line}");
+        assert_eq!(serial, parallel, "{line}");
     }
 }
 

@@ -35,16 +35,16 @@ fn reports_do_not_depend_on_the_command_or_the_workers() {
         assert_eq!(read(dir.path(), &format!("{out}/suite.json")), ended.out);
         (ended.out, reports)
     };
-    let one = run("one", "1");
-    assert_eq!(one, run("other", "3"));
-    let suite: SuiteReport = json::read(&one.0).unwrap();
+    let serial = run("one", "1");
+    assert_eq!(serial, run("other", "3"));
+    let suite: SuiteReport = json::read(&serial.0).unwrap();
     assert!(suite.complete);
     assert_eq!((suite.counts.total, suite.counts.as_expected), (4, 4));
     let direct = kafkasim(
         dir.path(),
         &["run", "s/tiny.toml", "--seed", "3", "--format", "json", "--determinism-check"],
     );
-    assert_eq!(direct.out, one.1[2]);
+    assert_eq!(direct.out, serial.1[2]);
 }
 
 #[test]

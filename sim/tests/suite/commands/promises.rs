@@ -102,7 +102,7 @@ fn is_broken(mode: FailureMode, result: &FaultTypeResult, survives_retries: bool
 fn compare(number: usize, options: &[&str]) -> Vec<FailureMode> {
     let (text, outage) = (configuration(number), format!("{OUTAGE_SECS}s"));
     let (dir, promises) = (directory(&[("a.toml", &text)]), promises(&text));
-    let survives = |mode| promises.iter().all(|one| one.failure_mode != mode || one.holds);
+    let survives = |mode| promises.iter().all(|promise| promise.failure_mode != mode || promise.holds);
     let command = ["certify", "a.toml", "--format", "json", "--outage", &outage];
     let ended = kafkasim(dir.path(), &[&command, options].concat());
     let certificate: Certificate = reports::json::read(&ended.out).unwrap_or_else(|_| panic!("{ended:?}"));
@@ -145,8 +145,12 @@ fn certify_finds_the_loss_that_promises_predicts_for_a_cluster_power_loss() {
 fn rack_guarantees_cover_topics_internal_topics_and_the_quorum() {
     let at_risk = |number| -> Vec<String> {
         let text = configuration(number).replace("group = []", "group = [{ id = 'g', topics = ['t'] }]");
-        let all = promises(&text).into_iter().filter(|one| matches!(one.failure_mode, RackOutage | RackLoss));
-        all.filter(|one| !one.holds).map(|one| format!("{} {:?}", one.subject, one.failure_mode)).collect()
+        let all = promises(&text)
+            .into_iter()
+            .filter(|promise| matches!(promise.failure_mode, RackOutage | RackLoss));
+        all.filter(|promise| !promise.holds)
+            .map(|promise| format!("{} {:?}", promise.subject, promise.failure_mode))
+            .collect()
     };
     let replicas = ["t RackOutage", "t RackLoss", "group g RackOutage", "group g RackLoss"];
     let quorum = ["cluster RackOutage", "cluster RackLoss"];
@@ -169,7 +173,9 @@ fn overrides(risk: &Guarantee, path: impl Fn(&str) -> String) -> Vec<(String, St
 #[track_caller]
 fn assert_removes(risk: &Guarantee, text: &str, set: Vec<(String, String)>) {
     let mut after = promises_with(text, set);
-    after.retain(|one| risk.subject.starts_with(&one.subject) && one.failure_mode == risk.failure_mode);
+    after.retain(|promise| {
+        risk.subject.starts_with(&promise.subject) && promise.failure_mode == risk.failure_mode
+    });
     assert!(after[0].holds, "expected the remedy to remove {risk:#?}, got {after:#?} for\n{text}");
 }
 
@@ -183,7 +189,7 @@ fn each_remedy_for_a_generated_configuration_removes_its_risk() {
     ];
     for n in 0..30 {
         let text = configuration(n * STEP).replace("'all'", producers[n / 7 % 4]);
-        for risk in promises(&text).iter().filter(|one| !one.holds) {
+        for risk in promises(&text).iter().filter(|promise| !promise.holds) {
             let set = overrides(risk, |name| match name {
                 "replication.factor" => "topic.t.replication_factor".to_owned(),
                 "flush.messages" if risk.subject != "t" => {
@@ -224,8 +230,10 @@ fn each_remedy_for_a_shipped_scenario_removes_its_risk() {
         ("recipes/P37-clock-set-back", ClockSkew, "topic.0.config", false),
     ] {
         let text = read(&root(), &format!("scenarios/{name}.toml"));
-        let risk =
-            promises(&text).into_iter().find(|one| one.failure_mode == mode && !one.holds).expect(name);
+        let risk = promises(&text)
+            .into_iter()
+            .find(|promise| promise.failure_mode == mode && !promise.holds)
+            .expect(name);
         let set = overrides(&risk, |name| {
             format!("{}.{name}", if name == "auto.offset.reset" { "group.0.config" } else { table })
         });

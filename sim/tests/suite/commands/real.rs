@@ -202,7 +202,11 @@ fn invalid_input_is_reported_with_a_remedy_and_writes_nothing() {
     // A listener that closes every connection, as a TLS listener does with a plaintext client.
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let stranger = listener.local_addr().unwrap().to_string();
-    std::thread::spawn(move || listener.incoming().for_each(drop));
+    std::thread::spawn(move || {
+        for connection in listener.incoming() {
+            drop(connection);
+        }
+    });
     for (line, code, message) in [
         ("check cut.edn", 65, "cut.edn:2: the history is cut off"),
         ("check absent", 74, "failed to read absent"),

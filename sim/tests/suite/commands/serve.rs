@@ -42,7 +42,9 @@ fn a_client_produces_and_fetches_over_tcp_and_the_checks_pass() {
 fn requests_sent_before_a_client_disconnects_are_processed() {
     let (served, orders) = (Served::start(&[]), name("orders"));
     let mut leader = served.leader(&orders);
-    (0..50).for_each(|_| write_and_disconnect(leader.peer_addr().unwrap().port(), &orders, b"bye"));
+    for _ in 0..50 {
+        write_and_disconnect(leader.peer_addr().unwrap().port(), &orders, b"bye");
+    }
     assert_eq!(read(&mut leader, &orders, 50), [b"bye"; 50]);
 }
 
@@ -62,7 +64,9 @@ fn retention_by_size_and_time_works_while_clients_produce() {
             Served::start(&["--set", limit, "--set", often, "--set", "broker.config.log.segment.bytes=500"]);
         let (mut stream, orders) = (served.connect(), name("orders"));
         topic(&mut stream, &orders);
-        (0..100).for_each(|_| write(&mut stream, &orders, &[7; 100]));
+        for _ in 0..100 {
+            write(&mut stream, &orders, &[7; 100]);
+        }
         let is_removed = (0..10_000).any(|_| fetch(&mut stream, &orders, 100).log_start_offset >= 90);
         assert!(is_removed, "{limit}");
         let ended = served.stop();

@@ -42,9 +42,9 @@ fn assert_merge_equals_one_machine(
     counts: &[u32],
     code: i32,
 ) -> (CommandOutput, BTreeMap<PathBuf, String>) {
-    let one = directory(&[("small.toml", SMALL)]);
-    let expected = ends(one.path(), &format!("{line} {output} -j 1"), code);
-    fs::remove_file(one.path().join("small.toml")).unwrap();
+    let unsharded = directory(&[("small.toml", SMALL)]);
+    let expected = ends(unsharded.path(), &format!("{line} {output} -j 1"), code);
+    fs::remove_file(unsharded.path().join("small.toml")).unwrap();
     let merge = |count: &u32| {
         let (shards, merger) = (directory(&[("small.toml", SMALL)]), directory(&[]));
         for n in (1..=*count).rev() {
@@ -53,10 +53,10 @@ fn assert_merge_equals_one_machine(
         fs::remove_file(shards.path().join("small.toml")).unwrap();
         let merged = ends(merger.path(), &format!("merge {} {output}", shards.path().display()), code);
         assert_eq!(merged.out, expected.out, "{count} shards");
-        assert_eq!(files(merger.path()), files(one.path()), "{count} shards");
+        assert_eq!(files(merger.path()), files(unsharded.path()), "{count} shards");
         merged
     };
-    (counts.iter().map(merge).collect::<Vec<_>>().pop().unwrap(), files(one.path()))
+    (counts.iter().map(merge).collect::<Vec<_>>().pop().unwrap(), files(unsharded.path()))
 }
 
 #[test]
@@ -77,7 +77,9 @@ fn a_merged_certificate_equals_that_of_one_machine() {
 
     let written = &files[Path::new("kafkasim-out/certify/small@wider/certificate.json")];
     let mut stronger: Certificate = reports::json::read(written).unwrap();
-    stronger.results.iter_mut().for_each(|line| line.anomalies.clear());
+    for line in &mut stronger.results {
+        line.anomalies.clear();
+    }
     let dir = directory(&[("stronger.json", &reports::json::to_canonical_json(&stronger))]);
     let line = format!("{line} --expect {}", dir.path().join("stronger.json").display());
     let (merged, _) = assert_merge_equals_one_machine((&line, "--format json"), &[2], 1);
@@ -130,7 +132,9 @@ fn an_incomplete_merge_names_the_problem_and_writes_nothing() {
         ends(dir, &format!("{line} --shard 2/2 --out b"), 0);
         refused("a b", why);
     }
-    ["b", "c"].iter().for_each(|out| _ = ends(dir, &format!("{SWEEP} --shard 2/2 --out {out}"), 0));
+    for out in ["b", "c"] {
+        ends(dir, &format!("{SWEEP} --shard 2/2 --out {out}"), 0);
+    }
     refused("a b c", "shard 2/2 appears twice");
     let journal = read(dir, "b/shard-2-of-2/journal.jsonl");
     fs::write(dir.join("b/shard-2-of-2/journal.jsonl"), &journal[..journal.len() - 20]).unwrap();

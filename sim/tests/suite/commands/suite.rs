@@ -32,7 +32,9 @@ fn merged_shards_equal_an_unsharded_suite() {
     let dir = dir.path();
     ends(dir, "suite s --out whole", 1);
     // Shard 3 is empty, and shard 1 cannot know that no other seed shows the violation.
-    (1..=3).for_each(|n| _ = ends(dir, &format!("suite s --shard {n}/3 --out parts/{n}"), 0));
+    for n in 1..=3 {
+        ends(dir, &format!("suite s --shard {n}/3 --out parts/{n}"), 0);
+    }
     assert!(ends(dir, "merge parts parts/1 --out all", 1).out.starts_with("FAIL  2 runs"));
     for file in ["suite.json", "failing/seed-1/report.json", "tiny/seed-1/report.json"] {
         assert_eq!(read(&dir.join("all"), file), read(&dir.join("whole"), file));

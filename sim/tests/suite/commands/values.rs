@@ -70,7 +70,7 @@ fn plans_with_largest_values() -> Vec<(String, Plan)> {
     plans
 }
 
-fn assert_no_overflow((path, plan): &(String, Plan)) {
+fn assert_no_overflow(path: &str, plan: &Plan) {
     let outcome = simulate(plan, &RunSetup::kafka(), RunOptions::default());
     assert!(
         outcome.stats.panics.is_empty() && outcome.failure.is_none(),
@@ -82,16 +82,19 @@ fn assert_no_overflow((path, plan): &(String, Plan)) {
 
 #[test]
 fn every_time_and_size_config_accepts_its_largest_value() {
-    plans_with_largest_values()
-        .iter()
-        .filter(|(path, _)| path.starts_with("producer"))
-        .for_each(assert_no_overflow);
+    for (path, plan) in plans_with_largest_values() {
+        if path.starts_with("producer") {
+            assert_no_overflow(&path, &plan);
+        }
+    }
 }
 
 #[test]
 #[ignore = "one run for each config"]
 fn no_largest_value_overflows_in_a_run() {
-    plans_with_largest_values().iter().for_each(assert_no_overflow);
+    for (path, plan) in plans_with_largest_values() {
+        assert_no_overflow(&path, &plan);
+    }
 }
 
 #[test]

@@ -35,9 +35,9 @@ fn missing_outages(run: &Outcome) -> Vec<String> {
             HistoryEvent::Acked { partition, values, acks: Acks::All, .. } => {
                 let from = acked.insert(partition, at).unwrap_or(0).max(sent[&values[0]]);
                 let reported = run.check_results.measurements.availability.get(&partition.to_string());
-                let windows = reported.into_iter().flat_map(|one| &one.windows);
+                let windows = reported.into_iter().flat_map(|availability| &availability.windows);
                 let covered: u64 =
-                    windows.map(|one| one.to_us.min(at).saturating_sub(one.from_us.max(from))).sum();
+                    windows.map(|window| window.to_us.min(at).saturating_sub(window.from_us.max(from))).sum();
                 if at - from >= LONG_US && covered + SLACK_US < at - from {
                     missing.push(format!(
                         "expected an outage of {partition} from {from} to {at} us, got {covered} us"
@@ -53,9 +53,14 @@ fn missing_outages(run: &Outcome) -> Vec<String> {
 /// Describes each reported stall during which a member finished a new record. Transactions finish theirs at a commit.
 fn false_stalls(run: &Outcome) -> Vec<String> {
     let mut found = Vec::new();
-    for (id, group) in run.check_results.measurements.groups.iter().filter(|(_, one)| !one.is_transactional) {
+    for (id, group) in
+        run.check_results.measurements.groups.iter().filter(|(_, group)| !group.is_transactional)
+    {
         let is_member = |name| {
-            run.plan.members.iter().any(|one| one.group == *id && run.plan.host_name(one.host) == name)
+            run.plan
+                .members
+                .iter()
+                .any(|member| member.group == *id && run.plan.host_name(member.host) == name)
         };
         for stall in group.stalls.iter().filter(|stall| stall.kind == StallKind::Processing) {
             let mut highest = 0;
@@ -85,14 +90,15 @@ fn long_waits(run: &Outcome) -> Vec<(String, bool)> {
     let measured = &run.check_results.measurements;
     let outages = measured.availability.iter().flat_map(|(partition, availability)| {
         let windows = availability.windows.iter();
-        windows
-            .map(move |one| (format!("writes to {partition}"), one.from_us, one.to_us, one.cause.is_some()))
+        windows.map(move |window| {
+            (format!("writes to {partition}"), window.from_us, window.to_us, window.cause.is_some())
+        })
     });
     let stalls = measured.groups.iter().flat_map(|(name, group)| {
         group
             .stalls
             .iter()
-            .map(move |one| (format!("group {name}"), one.from_us, one.to_us, one.reason.is_some()))
+            .map(move |stall| (format!("group {name}"), stall.from_us, stall.to_us, stall.reason.is_some()))
     });
     let long = outages.chain(stalls).filter(|(_, from, to, _)| to - from >= LONG_US);
     long.map(|(what, from, to, is_explained)| (format!("{what} from {from} to {to} us"), is_explained))

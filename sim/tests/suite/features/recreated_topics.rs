@@ -44,5 +44,5 @@ fn a_lint_says_that_a_stream_application_does_not_create_its_output() {
     let text = scenario("values.shop = ['a']", &(fault("admin.delete_topic = 'u'") + stream));
     let parsed =
         kafkasim::language::LANGUAGE.parse("a.toml", &text).unwrap_or_else(|report| panic!("{report}"));
-    assert!(parsed.warnings.diagnostics.iter().any(|one| one.code == "scn::recreated_by_clients"));
+    assert!(parsed.warnings.diagnostics.iter().any(|warning| warning.code == "scn::recreated_by_clients"));
 }

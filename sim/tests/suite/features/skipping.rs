@@ -43,7 +43,7 @@ fn most_of_a_quiet_run_is_skipped_and_a_failover_takes_its_usual_time() {
     let report = report(&text, &["--determinism-check"]);
     assert_eq!(report.exit_code, 0);
     assert!(report.time.skipped_us > report.time.end_us / 10 * 9, "{:?}", report.time);
-    let failover = report.failovers.iter().find(|one| one.partition == "t/0").unwrap();
+    let failover = report.failovers.iter().find(|failover| failover.partition == "t/0").unwrap();
     let seconds = (failover.elected_us.unwrap() - failover.fault_us.unwrap()) / 1_000_000;
     assert!((7..=10).contains(&seconds), "{failover:?}");
     assert_has(&run(&text, 0), &["of steady state skipped (skip_steady_state)"]);
@@ -93,8 +93,8 @@ fn a_slow_consumer_has_the_same_lag_with_and_without_skipping() {
     let text = quiet("segment.ms = 604800000", "")
         .replace("40m", "15m")
         .replace("members = 2", "processing = '110s'");
-    let [with, without] =
-        ["skip_steady_state=true", "skip_steady_state=false"].map(|one| report(&text, &["--set", one]));
+    let [with, without] = ["skip_steady_state=true", "skip_steady_state=false"]
+        .map(|setting| report(&text, &["--set", setting]));
     assert!(with.time.skipped_us > with.time.end_us / 2, "{:?}", with.time);
     assert_eq!(with.groups["g"].max_lag.records, without.groups["g"].max_lag.records);
 }

@@ -40,12 +40,13 @@ fn a_crash_stops_all_threads_and_a_standby_is_in_another_instance() {
         .replace("partitions = 2", "partitions = 4")
         .replace("[stream.config]", "[stream.config]\nnum.standby.replicas = 1");
     let report = report(&(text + &fault("at = '20s'\ncrash = 'client(revenue-0)'")));
-    let moved =
-        Vec::from_iter(migrations(&report).iter().filter(|one| one["t_us"].as_u64() < Some(40_000_000)));
-    let mut from = Vec::from_iter(moved.iter().map(|one| one["from"].as_str().unwrap()));
+    let moved = Vec::from_iter(
+        migrations(&report).iter().filter(|migration| migration["t_us"].as_u64() < Some(40_000_000)),
+    );
+    let mut from = Vec::from_iter(moved.iter().map(|migration| migration["from"].as_str().unwrap()));
     from.sort_unstable();
     assert_eq!(from, ["revenue-0", "revenue-0-StreamThread-2"]);
-    assert!(moved.iter().all(|one| one["restored_records"] == 0), "{moved:?}");
+    assert!(moved.iter().all(|migration| migration["restored_records"] == 0), "{moved:?}");
     assert_eq!(report["faults"][0]["targets"], serde_json::json!(["revenue-0"]));
 }
 

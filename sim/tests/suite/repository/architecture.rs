@@ -170,7 +170,9 @@ fn every_package_that_is_declared_is_used() {
     ] {
         let mut sources = Vec::new();
         let folders = ["src", "tests"].map(|folder| root.join(member).join(folder));
-        folders.iter().filter(|folder| folder.is_dir()).for_each(|folder| files(folder, &mut sources));
+        for folder in folders.iter().filter(|folder| folder.is_dir()) {
+            files(folder, &mut sources);
+        }
         sources.extend(Some(root.join(member).join("build.rs")).filter(|script| script.exists()));
         let code: String = sources.iter().map(|file| std::fs::read_to_string(file).unwrap()).collect();
         let names = declared(&std::fs::read_to_string(root.join(member).join("Cargo.toml")).unwrap());
@@ -178,7 +180,7 @@ fn every_package_that_is_declared_is_used() {
         let is_used = |name: &str| {
             [format!("{name}::"), format!("use {name};"), format!("use {name} as _;")]
                 .iter()
-                .any(|one| code.contains(one))
+                .any(|usage| code.contains(usage))
         };
         let idle: Vec<&String> = names.iter().filter(|name| !is_used(name)).collect();
         assert!(idle.is_empty(), "{member} declares {idle:?} and does not use it");

@@ -65,7 +65,7 @@ fn files(extensions: &[&str]) -> Vec<(PathBuf, String)> {
     while let Some(path) = pending.pop() {
         if path.is_dir() {
             pending.extend(path.read_dir().unwrap().map(|entry| entry.unwrap().path()));
-        } else if extensions.iter().any(|one| path.extension() == Some(one.as_ref()))
+        } else if extensions.iter().any(|extension| path.extension() == Some(extension.as_ref()))
             && !path.ends_with(file!())
         {
             found.push((path.clone(), std::fs::read_to_string(path).unwrap()));
@@ -78,9 +78,9 @@ fn files(extensions: &[&str]) -> Vec<(PathBuf, String)> {
 fn rejected(line: &str) -> Vec<&'static (&'static str, &'static str)> {
     let mut spaced = String::new();
     for letter in line.chars() {
-        spaced.extend(
-            letter.is_ascii_uppercase().then_some(' ').filter(|_| spaced.ends_with(char::is_lowercase)),
-        );
+        if letter.is_ascii_uppercase() && spaced.ends_with(char::is_lowercase) {
+            spaced.push(' ');
+        }
         spaced.push(letter);
     }
     let spaced = spaced.to_ascii_lowercase();
@@ -154,7 +154,9 @@ fn every_link_of_the_documentation_resolves() {
         let links = text.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
         for link in links.filter(|link| !link.contains("://")) {
             count += 1;
-            broken.extend((!resolves(&page, link)).then(|| format!("{}: {link}", page.display())));
+            if !resolves(&page, link) {
+                broken.push(format!("{}: {link}", page.display()));
+            }
         }
     }
     assert!(broken.is_empty() && count > 100, "{count} links, broken: {broken:#?}");

@@ -61,10 +61,10 @@ fn repeated(seeds: u64) {
     let pass = |workers| run_all(&planned_runs, workers, RunOptions::default(), seen);
     let first = pass(1);
     for (pass_number, workers) in [(2, 1), (3, 2), (4, 2)] {
-        for (index, (one, other)) in first.iter().zip(pass(workers)).enumerate() {
+        for (index, (expected, found)) in first.iter().zip(pass(workers)).enumerate() {
             let what = format!("seed {}, pass {pass_number} with {workers} workers", index + 1);
-            assert_eq!(one.0, other.0, "{what}: another fingerprint");
-            assert!(one.1 == other.1, "{what}: another report\n{}\n---\n{}", one.1, other.1);
+            assert_eq!(expected.0, found.0, "{what}: another fingerprint");
+            assert!(expected.1 == found.1, "{what}: another report\n{}\n---\n{}", expected.1, found.1);
         }
     }
     let mut fingerprints: Vec<&String> = first.iter().map(|(fingerprint, _)| fingerprint).collect();
@@ -165,13 +165,13 @@ fn divergence(plan: &Plan, at: Instant) -> Divergence {
         panic!("a run that depends on earlier runs was not detected");
     };
     assert_ne!(divergence.fingerprints[0], divergence.fingerprints[1]);
-    let Some([Some(one), Some(other)]) = &divergence.first else {
+    let Some([Some(first), Some(second)]) = &divergence.first else {
         panic!("the first diverging event is not named: {divergence:#?}");
     };
-    assert_eq!((one.event, one.at, &one.host), (other.event, other.at, &other.host));
-    assert_eq!(one.host, plan.host_name(plan.brokers()[0]), "{divergence:#?}");
-    assert!(one.at >= at && one.what.starts_with("frame of 12 bytes"), "{divergence:#?}");
-    assert_ne!(one.what, other.what);
+    assert_eq!((first.event, first.at, &first.host), (second.event, second.at, &second.host));
+    assert_eq!(first.host, plan.host_name(plan.brokers()[0]), "{divergence:#?}");
+    assert!(first.at >= at && first.what.starts_with("frame of 12 bytes"), "{divergence:#?}");
+    assert_ne!(first.what, second.what);
     *divergence
 }
 

@@ -95,20 +95,21 @@ impl Prelude {
         match self.needs {
             Needs::Topic => topics.collect(),
             Needs::ReplicatedTopic => topics.filter(replicated).collect(),
-            Needs::EligibleLeaders => topics.filter(replicated).filter(|_| controllers > 0).collect(),
-            Needs::ZooKeeper => {
-                topics.find(replicated).filter(|_| plan.is_zookeeper_mode()).into_iter().collect()
-            }
-            Needs::Mirror => topics.next().filter(|_| plan.has_other_clusters()).into_iter().collect(),
-            Needs::TieredTopic => topics.filter(replicated).filter(|_| plan.has_tiered_storage()).collect(),
+            Needs::EligibleLeaders if controllers > 0 => topics.filter(replicated).collect(),
+            Needs::ZooKeeper if plan.is_zookeeper_mode() => Vec::from_iter(topics.find(replicated)),
+            Needs::Mirror if plan.has_other_clusters() => Vec::from_iter(topics.next()),
+            Needs::TieredTopic if plan.has_tiered_storage() => topics.filter(replicated).collect(),
             Needs::PartitionedTopic => topics.filter(|topic| topic.partitions >= 2).collect(),
-            Needs::Coordinator => {
-                topics.find(replicated).filter(|_| plan.has_group_members()).into_iter().collect()
-            }
-            Needs::ShareGroup => {
-                topics.next().filter(|_| !plan.share_groups.is_empty()).into_iter().collect()
-            }
-            Needs::ThreeControllers => topics.next().filter(|_| controllers >= 3).into_iter().collect(),
+            Needs::Coordinator if plan.has_group_members() => Vec::from_iter(topics.find(replicated)),
+            Needs::ShareGroup if !plan.share_groups.is_empty() => Vec::from_iter(topics.next()),
+            Needs::ThreeControllers if controllers >= 3 => Vec::from_iter(topics.next()),
+            Needs::EligibleLeaders
+            | Needs::ZooKeeper
+            | Needs::Mirror
+            | Needs::TieredTopic
+            | Needs::Coordinator
+            | Needs::ShareGroup
+            | Needs::ThreeControllers => Vec::new(),
         }
     }
 }
@@ -253,7 +254,11 @@ fn delay(trigger: &mut PlannedTrigger, by_us: u64, is_absolute: bool) {
         }
         _ => Vec::new(),
     };
-    times.into_iter().flatten().filter(|_| is_absolute).for_each(|time| *time += by_us);
+    if is_absolute {
+        for time in times.into_iter().flatten() {
+            *time += by_us;
+        }
+    }
     for (measure, constant) in comparisons(trigger) {
         if let (Measure::Time, Operand::Duration(time)) = (measure, constant) {
             time.0 += by_us;
@@ -285,8 +290,10 @@ fn move_poison(plan: &mut Plan) {
         plan.hosts[host.0 as usize].name.split('-').next().filter(|name| name.starts_with(PRELUDE))
     };
     for member in plan.members.iter_mut().filter(|member| prelude_of(member.host).is_some()) {
-        let own = plan.producers.iter().find(|one| prelude_of(one.host) == prelude_of(member.host));
-        if let Some((producer, ..)) = member.processing.as_mut().and_then(|one| one.poison.as_mut()) {
+        let own = plan.producers.iter().find(|producer| prelude_of(producer.host) == prelude_of(member.host));
+        if let Some((producer, ..)) =
+            member.processing.as_mut().and_then(|processing| processing.poison.as_mut())
+        {
             *producer = own.expect("a prelude with a poison record has a producer").number;
         }
     }
@@ -298,8 +305,9 @@ fn shift_acked(plan: &mut Plan) {
         |producer: &&PlannedProducer| plan.hosts[producer.host.0 as usize].name.starts_with(PRELUDE);
     for comparison in plan.faults.iter_mut().flat_map(|fault| comparisons(&mut fault.trigger)) {
         if let (Measure::Acked(topic), Operand::Int(wanted)) = comparison {
-            let writers = plan.producers.iter().filter(is_of_prelude).filter(|one| one.topic == *topic);
-            *wanted += writers.filter_map(|one| one.records).sum::<u64>() as i64;
+            let writers =
+                plan.producers.iter().filter(is_of_prelude).filter(|producer| producer.topic == *topic);
+            *wanted += writers.filter_map(|producer| producer.records).sum::<u64>() as i64;
         }
     }
 }
@@ -372,18 +380,22 @@ fn run<T: Send>(cases: &[Case], seed: u64, keep: impl Fn(&Outcome) -> T + Sync) 
 /// Returns what the checks reported, unless the scenario's own check is violated.
 fn miss(outcome: &Outcome) -> Option<String> {
     let findings = &outcome.check_results.findings;
-    let own = findings.iter().find(|one| Some(one.check) == outcome.plan.expect.check.as_deref());
+    let own = findings.iter().find(|finding| Some(finding.check) == outcome.plan.expect.check.as_deref());
     let own = own.expect("a museum scenario names its check");
-    let others: Vec<_> =
-        findings.iter().filter(|one| one.result == CheckResult::Violated).map(|one| one.check).collect();
+    if own.result == CheckResult::Violated {
+        return None;
+    }
+    let others: Vec<_> = findings
+        .iter()
+        .filter(|finding| finding.result == CheckResult::Violated)
+        .map(|finding| finding.check)
+        .collect();
     let unfired: Vec<_> =
         outcome.unfired.iter().map(|fault| &fault.id).filter(|id| !id.starts_with(PRELUDE)).collect();
-    (own.result != CheckResult::Violated).then(|| {
-        format!(
-            "{} is {:?}, explained {} by {:?}; violated: {others:?}; not fired: {unfired:?}",
-            own.check, own.result, own.explained, own.causes
-        )
-    })
+    Some(format!(
+        "{} is {:?}, explained {} by {:?}; violated: {others:?}; not fired: {unfired:?}",
+        own.check, own.result, own.explained, own.causes
+    ))
 }
 
 /// The sequence has unclean elections, which once disabled `remote-state-matches` for the rest of the run.
@@ -417,7 +429,7 @@ fn the_steady_load_is_batched_before_many_museum_bugs() {
 }
 
 fn museum_files() -> impl Iterator<Item = String> {
-    broker::defects::Defect::ALL.iter().map(|one| format!("museum/{}-{}.toml", one.id(), one.name()))
+    broker::defects::Defect::ALL.iter().map(|defect| format!("museum/{}-{}.toml", defect.id(), defect.name()))
 }
 
 /// A false alarm after the preludes would count as a caught bug in the tests above.
@@ -437,8 +449,9 @@ fn without_the_bugs_nothing_is_violated_after_the_preludes() {
 }
 
 fn violations(outcome: &Outcome) -> Vec<String> {
-    let violated = outcome.check_results.findings.iter().filter(|one| one.result == CheckResult::Violated);
-    violated.map(|one| format!("{}: {}", one.check, one.summary().unwrap_or_default())).collect()
+    let violated =
+        outcome.check_results.findings.iter().filter(|finding| finding.result == CheckResult::Violated);
+    violated.map(|finding| format!("{}: {}", finding.check, finding.summary().unwrap_or_default())).collect()
 }
 
 fn museum_bugs_are_caught(files: impl Iterator<Item = String>, is_in_sequence: bool) {
@@ -469,7 +482,8 @@ fn every_prelude_has_its_effect() {
         .filter(|fault| !is_restoring(fault) && fault.reason != UnfiredReason::NoEffect)
         .collect();
     assert!(unfired.is_empty(), "{unfired:#?}");
-    let has_explained = |cause| outcome.check_results.findings.iter().any(|one| one.causes.contains(&cause));
+    let has_explained =
+        |cause| outcome.check_results.findings.iter().any(|finding| finding.causes.contains(&cause));
     use CauseKind::*;
     for cause in
         [CommittedSuffixLost, WeakAck, Retention, DeletedByRequest, ClientSetting, SendFailed, Repartitioned]
@@ -497,12 +511,16 @@ fn the_preludes_of_mirrors_have_their_effect() {
         assert_eq!(violations(&outcome), [""; 0], "{prelude}");
         outcome.check_results
     };
-    let explained = Vec::from_iter(after("mirror-restart").findings.into_iter().flat_map(|one| one.causes));
+    let explained =
+        Vec::from_iter(after("mirror-restart").findings.into_iter().flat_map(|finding| finding.causes));
     assert!(
-        [CauseKind::MirroredAgain, CauseKind::MirrorGap].iter().all(|one| explained.contains(one)),
+        [CauseKind::MirroredAgain, CauseKind::MirrorGap].iter().all(|cause| explained.contains(cause)),
         "{explained:?}"
     );
-    assert_eq!(after("groups-fail-over").measurements.mirroring.map(|one| one.failovers.len()), Some(2));
+    assert_eq!(
+        after("groups-fail-over").measurements.mirroring.map(|mirroring| mirroring.failovers.len()),
+        Some(2)
+    );
 }
 
 #[test]
@@ -532,7 +550,7 @@ fn assert_preludes_explain(file: &str, preludes: impl IntoIterator<Item = &'stat
         let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
         assert_eq!(violations(&outcome), [""; 0], "{name}");
         let explained =
-            Vec::from_iter(outcome.check_results.findings.iter().flat_map(|one| one.causes.iter()));
+            Vec::from_iter(outcome.check_results.findings.iter().flat_map(|finding| finding.causes.iter()));
         assert!(
             causes.iter().all(|(cause, _)| explained.contains(&cause)),
             "{name}: {explained:?}, not fired: {:?}",
@@ -580,8 +598,11 @@ fn preludes_that_share_a_cause_have_their_effect_alone() {
         ("poison-record", "group-reads-all", CauseKind::Blocked),
     ] {
         let findings = after(prelude).check_results.findings;
-        let explained: Vec<_> =
-            findings.iter().filter(|one| one.causes.contains(&cause)).map(|one| one.check).collect();
+        let explained: Vec<_> = findings
+            .iter()
+            .filter(|finding| finding.causes.contains(&cause))
+            .map(|finding| finding.check)
+            .collect();
         assert!(
             explained.contains(&check),
             "{prelude}: expected {cause} for {check}, found it for {explained:?}"

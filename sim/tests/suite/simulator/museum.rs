@@ -58,10 +58,11 @@ fn failures(parsed: &Parsed, want: Verdict, extra: impl Fn(&Outcome) -> bool + S
         let got = &outcome.conclusion;
         let is_right = got.verdict == want && got.outcome == Word::AsExpected && got.exit_code == 0;
         let contradictions = report(outcome, &planned.origin).contradictions();
-        (!is_right || !extra(outcome) || !contradictions.is_empty()).then(|| {
-            let (word, reasons) = (got.outcome, &got.reasons);
-            format!("{}: {} {word:?} {reasons:?} {contradictions:?}", outcome.key(), got.verdict)
-        })
+        if is_right && extra(outcome) && contradictions.is_empty() {
+            return None;
+        }
+        let (word, reasons) = (got.outcome, &got.reasons);
+        Some(format!("{}: {} {word:?} {reasons:?} {contradictions:?}", outcome.key(), got.verdict))
     };
     let planned_runs = planned_runs(parsed, CAMPAIGN);
     run_all(&planned_runs, WORKERS, RunOptions::default(), evaluate).into_iter().flatten().collect()
@@ -139,7 +140,9 @@ fn every_zookeeper_twin_fails_its_check_unless_it_is_listed() {
             }
             _ => Some(Twin::Harmless),
         };
-        wrong.extend((seen != listed).then(|| format!("{file}: expected {listed:?}, got {seen:?}")));
+        if seen != listed {
+            wrong.push(format!("{file}: expected {listed:?}, got {seen:?}"));
+        }
     }
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
@@ -303,10 +306,13 @@ fn nothing_is_proven_without_faults() {
         }
         // A scenario that expects an inconclusive run exits with 0.
         let exit_code = if outcome.plan.expect.verdict == ExpectedVerdict::Inconclusive { 0 } else { 2 };
-        (got.verdict != Verdict::Inconclusive
-            || got.exit_code != exit_code
-            || !outcome.stats.faults.is_empty())
-        .then(|| format!("{}: {} {:?}", outcome.key(), got.verdict, got.reasons))
+        if got.verdict == Verdict::Inconclusive
+            && got.exit_code == exit_code
+            && outcome.stats.faults.is_empty()
+        {
+            return None;
+        }
+        Some(format!("{}: {} {:?}", outcome.key(), got.verdict, got.reasons))
     });
     let wrong: Vec<String> = wrong.into_iter().flatten().collect();
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));

@@ -24,7 +24,7 @@ fn an_unavoidable_breakdown_of_a_migration_is_listed_without_failing() {
         [(2_027_010_100_009, "accepted the deletion"), (2_027_010_100_416, "committed the copy")]
     {
         let trial = saved_trial(Kind::Migration, seed);
-        assert!(trial.permitted.iter().any(|one| one.contains(reason)), "{trial:?}");
+        assert!(trial.permitted.iter().any(|permitted| permitted.contains(reason)), "{trial:?}");
         assert_eq!((trial.problem, trial.exit_code), (None, 0), "plan {seed}");
     }
 }

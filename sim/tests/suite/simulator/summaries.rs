@@ -22,8 +22,9 @@ fn forgetful(plan: &Plan) -> Box<dyn RunChecker> {
 /// Returns the violated checks.
 fn violations(plan: &Plan, stage: &RunSetup<'_>) -> Vec<&'static str> {
     let outcome = simulate(plan, stage, RunOptions::default());
-    let violated = outcome.check_results.findings.iter().filter(|one| one.result == CheckResult::Violated);
-    violated.map(|one| one.check).collect()
+    let violated =
+        outcome.check_results.findings.iter().filter(|finding| finding.result == CheckResult::Violated);
+    violated.map(|finding| finding.check).collect()
 }
 
 fn assert_none(count: usize, problem: impl Fn(usize, &RunSetup<'_>) -> Option<String> + Sync) {
@@ -49,8 +50,10 @@ fn assert_same_results(seeds: impl Iterator<Item = u64>) {
         let parsed = LANGUAGE.parse("plan.toml", &file(Kind::Any, seed)).expect("soak writes valid files");
         let plan = Plan::build(&parsed, Seed(seed)).expect("soak writes valid plans");
         let (found, expected) = (results(&plan, stage), results(&plan, &RunSetup::kafka()));
-        let is_wrong = found != expected || found.0 == Verdict::Violation;
-        is_wrong.then(|| format!("any-{seed}: expected no violation and {expected:?}, found {found:?}"))
+        if found == expected && found.0 != Verdict::Violation {
+            return None;
+        }
+        Some(format!("any-{seed}: expected no violation and {expected:?}, found {found:?}"))
     });
 }
 
@@ -102,7 +105,7 @@ fn summaries_hide_no_museum_bug() {
         };
         let hidden = planned_runs
             .iter()
-            .find(|one| !is_caught(&one.plan, stage) && is_caught(&one.plan, &RunSetup::kafka()));
-        hidden.map(|one| format!("{name} passes on seed {}", one.plan.seed))
+            .find(|planned| !is_caught(&planned.plan, stage) && is_caught(&planned.plan, &RunSetup::kafka()));
+        hidden.map(|planned| format!("{name} passes on seed {}", planned.plan.seed))
     });
 }

@@ -167,7 +167,8 @@ fn forty_failures_shrink_to_four_faults_and_a_fifth_of_their_events() {
     ];
     let defects =
         || grounds.iter().flat_map(|(base, defects)| defects.split(' ').map(move |defect| (*base, defect)));
-    let all: Vec<_> = defects().map(|one| (one, 0)).chain(defects().step_by(4).map(|one| (one, 1))).collect();
+    let all: Vec<_> =
+        defects().map(|case| (case, 0)).chain(defects().step_by(4).map(|case| (case, 1))).collect();
     let sizes = suite::parallel_map(all.len(), 2, &AtomicBool::new(false), |n| {
         let ((base, defect), nth) = all[n];
         let parsed = with_defect(base, defect);
@@ -193,12 +194,12 @@ fn a_run_is_unchanged_up_to_a_branch_point_and_differs_after_it() {
             RunOptions { branch_point, trace_until: Some(after), ..RunOptions::default() },
         )
     };
-    let [one, same, other] = [7, 7, 8].map(|seed| branch_point(seed, SuppressedFaults::Nothing));
-    let before = one.trace.as_deref().unwrap();
+    let [first, same, other] = [7, 7, 8].map(|seed| branch_point(seed, SuppressedFaults::Nothing));
+    let before = first.trace.as_deref().unwrap();
     assert!(before.last().unwrap().event == after && plain.trace.as_deref().unwrap().starts_with(before));
-    assert!(one.fingerprint == same.fingerprint && one.fingerprint != other.fingerprint);
+    assert!(first.fingerprint == same.fingerprint && first.fingerprint != other.fingerprint);
     assert!(
-        !Symptom::all(&one).is_empty()
+        !Symptom::all(&first).is_empty()
             && Symptom::all(&branch_point(7, SuppressedFaults::AllHarmful)).is_empty()
     );
 }

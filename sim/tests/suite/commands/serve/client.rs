@@ -55,9 +55,10 @@ impl Served {
         let out = process.stdout.as_mut().expect("it is piped");
         let mut lines = BufReader::with_capacity(1, out).lines().map(Result::unwrap);
         let first = lines.next().unwrap_or_default();
-        let url = more.contains(&"--control").then(|| lines.next()).flatten().unwrap_or_default();
+        let url = if more.contains(&"--control") { lines.next().unwrap_or_default() } else { String::new() };
         let url = url.trim_start_matches("control.url=").to_owned();
-        let targets = more.contains(&"--metrics").then(|| lines.next()).flatten().unwrap_or_default();
+        let targets =
+            if more.contains(&"--metrics") { lines.next().unwrap_or_default() } else { String::new() };
         let targets =
             targets.trim_start_matches("metrics.targets=").split_terminator(',').map(str::to_owned).collect();
         let servers = first.trim_end().strip_prefix("bootstrap.servers=");

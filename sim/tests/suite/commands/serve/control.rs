@@ -73,10 +73,10 @@ fn a_fault_affects_only_the_client_that_it_names() {
     let is_served = |id, stream: &mut TcpStream| {
         try_send_as(id, stream, ApiVersionsRequest::default().into(), 3).is_some()
     };
-    let (mut one, mut other) = (served.connect(), served.connect());
-    assert!(is_served("one", &mut one) && is_served("other", &mut other));
+    let (mut named, mut other) = (served.connect(), served.connect());
+    assert!(is_served("one", &mut named) && is_served("other", &mut other));
     served.ctl(&["fault", "reset=client(one)"]);
-    assert_eq!((is_served("one", &mut one), is_served("other", &mut other)), (false, true));
+    assert_eq!((is_served("one", &mut named), is_served("other", &mut other)), (false, true));
 
     served.ctl(&["fault", "drop={ message = 'ApiVersions request', from = 'client(later)' }"]);
     assert_eq!(

@@ -9,7 +9,9 @@ use crate::support::{directory, kafkasim, root};
 fn refused(arguments: &[&str], words: &[&str]) {
     let ended = kafkasim(&root(), &[&["serve", "--port", "0"], arguments].concat());
     assert_eq!(ended.code, Some(74), "{}", ended.err);
-    words.iter().for_each(|word| assert!(ended.err.contains(word), "{word}: {}", ended.err));
+    for word in words {
+        assert!(ended.err.contains(word), "{word}: {}", ended.err);
+    }
 }
 
 #[test]
@@ -40,7 +42,8 @@ fn kill_9_during_writes_loses_no_acknowledged_record() {
                 unreachable!("the test kills the cluster")
             }
         });
-        acked.iter().take(200).for_each(drop);
+        // Wait for 200 acknowledgements.
+        for () in acked.iter().take(200) {}
         drop(served); // kill -9
         written = writer.join().unwrap();
     }
@@ -82,7 +85,9 @@ fn a_log_with_deleted_segments_is_recovered_after_a_restart() {
     for end in [50, 100] {
         let served = Served::start(&more);
         let mut stream = served.leader(&orders);
-        (0..50).for_each(|_| write(&mut stream, &orders, &[7; 100]));
+        for _ in 0..50 {
+            write(&mut stream, &orders, &[7; 100]);
+        }
         let files = || std::fs::read_dir(directory.path().join("broker-0/orders-0")).unwrap().count();
         // Two records fill a segment.
         let is_removed = (0..10_000)

@@ -105,7 +105,9 @@ fn records_that_a_failover_loses_with_acks_1_are_reported() {
     let mut leader = served.connect();
     assert_eq!(produce_error(&mut leader, produce(&orders, b"kept", -1)), NO_ERROR);
     served.ctl(&["fault", "partition={ isolate = 'leader(orders/0)', links = 'replication' }"]);
-    (0..5).for_each(|_| assert_eq!(produce_error(&mut leader, produce(&orders, b"lost", 1)), NO_ERROR));
+    for _ in 0..5 {
+        assert_eq!(produce_error(&mut leader, produce(&orders, b"lost", 1)), NO_ERROR);
+    }
     assert!(served.verdict().starts_with("PASS"), "{}", served.verdict());
     served.ctl(&["fault", "move_leader={ partition = 'orders/0', to = 'broker(1)' }"]);
     let verdict = served.verdict();
@@ -121,7 +123,9 @@ fn records_that_a_failover_loses_with_acks_1_are_reported() {
 fn a_retry_is_recognised_even_if_the_broker_sets_the_timestamp() {
     let served = Served::controlled(&["--set", "broker.config.log.message.timestamp.type=LogAppendTime"]);
     let (mut leader, orders) = (served.connect(), name("orders"));
-    (0..2).for_each(|_| write(&mut leader, &orders, b"same"));
+    for _ in 0..2 {
+        write(&mut leader, &orders, b"same");
+    }
     served.ctl(&[
         "fault",
         "error={ request = 'Produce', code = 'REQUEST_TIMED_OUT', nth = 1, applied = true }",
@@ -139,7 +143,9 @@ fn a_retry_is_recognised_even_if_the_broker_sets_the_timestamp() {
 #[test]
 fn committed_records_must_be_processed() {
     let (served, orders) = (Served::controlled(&[]), name("orders"));
-    (0..3).for_each(|_| write(&mut served.connect(), &orders, b"order"));
+    for _ in 0..3 {
+        write(&mut served.connect(), &orders, b"order");
+    }
     let mut member = Member::join(&served);
     read(&mut served.connect(), &orders, 3);
     assert_eq!(member.commit(3), NO_ERROR);
@@ -252,7 +258,9 @@ fn an_unclean_election_of_an_admin_client_permits_the_loss_and_the_skip() {
     };
     let first_fault = stop("broker(2)");
     let (mut old_leader, mut member) = (connect(served.ports[1]), Member::join(&served));
-    (0..2).for_each(|_| write(&mut old_leader, &orders, b"old"));
+    for _ in 0..2 {
+        write(&mut old_leader, &orders, b"old");
+    }
     read(&mut old_leader, &orders, 2);
     assert_eq!(member.commit(2), NO_ERROR);
     assert_verdict(&served, &["PASS", "(without /sent, /processed)", "gets although aborted (orders)"]);
@@ -268,7 +276,9 @@ fn an_unclean_election_of_an_admin_client_permits_the_loss_and_the_skip() {
     attempts()
         .find(|_| produce_error(&mut leader, produce_at(0, "first")) == NO_ERROR)
         .expect("broker 2 leads");
-    (0..2).for_each(|_| write(&mut leader, &orders, b"new"));
+    for _ in 0..2 {
+        write(&mut leader, &orders, b"new");
+    }
     assert_verdict(
         &served,
         &["PERMITTED topic orders: 2 records lost", "2 records never consumed", "requested"],
@@ -289,7 +299,9 @@ fn a_member_that_is_evicted_again_and_again_is_a_warning() {
 #[test]
 fn records_of_a_deleted_topic_can_be_reported_and_each_violation_is_named() {
     let (served, orders) = (Served::controlled(&[]), name("orders"));
-    (0..4).for_each(|_| write(&mut served.connect(), &orders, b"order"));
+    for _ in 0..4 {
+        write(&mut served.connect(), &orders, b"order");
+    }
     let mut member = Member::join(&served);
     read(&mut served.connect(), &orders, 4);
     assert_eq!(member.commit(4), NO_ERROR);

@@ -48,7 +48,7 @@ fn fetch(leader: &mut TcpStream, topic: TopicId, share_session_epoch: i32, kind:
     };
     let Response::ShareFetch(response) = send_request(leader, request, 1) else { panic!() };
     assert_eq!(response.error_code, NO_ERROR);
-    let acquired = each_partition(&response.responses).flat_map(|(_, one)| &one.acquired_records);
+    let acquired = each_partition(&response.responses).flat_map(|(_, partition)| &partition.acquired_records);
     acquired.map(|range| range.delivery_count).collect()
 }
 

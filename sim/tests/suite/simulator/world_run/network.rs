@@ -180,7 +180,9 @@ fn the_end_of_a_connection_comes_after_its_frames() {
     for ends_by_halt in [false, true] {
         let server = host(0, move |turn, input| {
             if let Some(Input::FrameReceived { connection, .. }) = input {
-                (0..5).for_each(|n| turn.send(connection, n));
+                for n in 0..5 {
+                    turn.send(connection, n);
+                }
                 turn.out.effects.push(if ends_by_halt {
                     Effect::Halt { reason: ExitReason::fatal("shutdown") }
                 } else {
@@ -297,17 +299,18 @@ fn all() -> Vec<u64> {
 
 #[test]
 fn a_message_is_in_flight_until_it_arrives() {
-    let recorder = Recorder::default()
-        .at(45 * MS, |control| _ = control.intercept(catch(63, true, Some(1), InterceptAction::Hold)))
-        .at(S, |control| {
-            let passing = control.in_flight_messages();
-            assert!(passing.iter().any(|one| one.api_key == 63), "{passing:?}");
-            assert!(
-                passing.iter().all(|one| one.is_response && (one.from, one.to) == (HostId(0), HostId(1)))
-            );
-            control.heal(kafkasim::world::EffectId(1));
-        })
-        .at(2 * S, |control| assert_eq!(control.in_flight_messages(), []));
+    let recorder =
+        Recorder::default()
+            .at(45 * MS, |control| _ = control.intercept(catch(63, true, Some(1), InterceptAction::Hold)))
+            .at(S, |control| {
+                let passing = control.in_flight_messages();
+                assert!(passing.iter().any(|message| message.api_key == 63), "{passing:?}");
+                assert!(passing.iter().all(
+                    |message| message.is_response && (message.from, message.to) == (HostId(0), HostId(1))
+                ));
+                control.heal(kafkasim::world::EffectId(1));
+            })
+            .at(2 * S, |control| assert_eq!(control.in_flight_messages(), []));
     assert_eq!(received_responses(&run(world(1, vec![responder(0), requester(1)]), recorder).0), all());
 }
 

@@ -149,7 +149,9 @@ fn a_replaced_file_is_old_or_new_and_new_once_the_token_came_back() {
     let mut sum = [0; 3];
     for seed in 0..40 {
         assert_eq!(at(seed, 15 * MS), [0, 1, 0], "both are through at 10 ms");
-        at(seed, 7 * MS).iter().zip(&mut sum).for_each(|(n, sum)| *sum += n);
+        for (n, sum) in at(seed, 7 * MS).iter().zip(&mut sum) {
+            *sum += n;
+        }
     }
     assert_eq!(sum[0] + sum[1], 40, "the first is through at 5 ms");
     assert!(sum[0] > 5 && sum[1] > 5, "{sum:?}");

@@ -112,7 +112,9 @@ impl Recorder {
     /// Sets the alarm for the next action, since a simulation has only one alarm.
     fn schedule_next(&self, control: &mut dyn Control) {
         let next = self.alarms.iter().map(|(at, _)| *at).min();
-        next.into_iter().for_each(|at| control.wake_at(Instant(at)));
+        if let Some(at) = next {
+            control.wake_at(Instant(at));
+        }
     }
 
     /// Returns the times of this host's inputs and events whose text contains `what`.
