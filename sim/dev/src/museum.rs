@@ -182,13 +182,14 @@ impl Museum<'_> {
             if !searches.is_empty() && searches.iter().all(|search| search.violated_check.is_none()) {
                 break;
             }
-            let one = |index: usize| {
+            let search_campaign = |index: usize| {
                 let first = Seed((numbers.start + index as u64) * SEED_STRIDE + 1);
                 search_for_defect(&search_spaces, first, EXPLORE_LIMIT_US, BranchMode::BEST)
                     .map_err(|error| error.to_string())
             };
             let count = numbers.end.saturating_sub(numbers.start) as usize;
-            let pool = WorkerPool::new(count, self.args.jobs.count(), one).map_err(Failure::explore)?;
+            let pool =
+                WorkerPool::new(count, self.args.jobs.count(), search_campaign).map_err(Failure::explore)?;
             let mut failure = None;
             pool.receive(
                 || self.is_interrupted(),

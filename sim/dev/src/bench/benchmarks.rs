@@ -286,9 +286,9 @@ fn seeds() -> Result<u64, BenchError> {
     let plans =
         (1..=FAILOVER_SEEDS).map(|seed| workloads::FAILOVER.plan(seed)).collect::<Result<Vec<_>, _>>()?;
     let clock = Stopwatch::start();
-    plans.iter().for_each(|plan| {
+    for plan in &plans {
         run_plan(plan);
-    });
+    }
     Ok(FAILOVER_SEEDS.saturating_mul(60_000_000) / clock.cpu_us().max(1))
 }
 

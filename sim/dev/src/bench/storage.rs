@@ -53,7 +53,9 @@ pub(super) fn cleaning() -> Result<u64, BenchError> {
     let dirty_range = log.dirty_range(NOW).ok_or_else(|| failed("nothing is dirty"))?;
     log.begin_cleaning(dirty_range, NOW, disk, out).map_err(failed)?;
     while log.clean(NOW, disk, out).map_err(failed)? != CleaningStatus::Finished {
-        disk.complete_all().into_iter().for_each(|token| _ = log.on_synced(token, &Ok(()), out));
+        for token in disk.complete_all() {
+            _ = log.on_synced(token, &Ok(()), out);
+        }
     }
     Ok(log.first_dirty_offset() as u64 * 1_000_000 / clock.cpu_us().max(1))
 }
@@ -61,9 +63,13 @@ pub(super) fn cleaning() -> Result<u64, BenchError> {
 /// Returns the CPU time, in milliseconds, needed to recover 1,000 logs.
 pub(super) fn recovery() -> Result<u64, BenchError> {
     let disk = &mut MemoryDisk::new();
-    (0..1_000).try_for_each(|partition| filled_log(partition, 100, disk).map(drop))?;
+    for partition in 0..1_000 {
+        filled_log(partition, 100, disk)?;
+    }
     disk.process_crash();
     let clock = Stopwatch::start();
-    list_partitions(disk).into_iter().try_for_each(|id| open(id, disk).map(drop))?;
+    for id in list_partitions(disk) {
+        open(id, disk)?;
+    }
     Ok(clock.cpu_us().div_ceil(1_000))
 }

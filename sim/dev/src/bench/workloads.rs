@@ -41,7 +41,9 @@ impl BenchScenario {
         let mut plan =
             Plan::build(&self.parsed()?, Seed(seed)).map_err(|error| self.internal(error.to_string()))?;
         if self.is_full_speed {
-            plan.producers.iter_mut().for_each(|producer| producer.interval_us = 0);
+            for producer in &mut plan.producers {
+                producer.interval_us = 0;
+            }
         }
         Ok(plan)
     }

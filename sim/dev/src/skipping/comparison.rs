@@ -162,12 +162,17 @@ type Quantity = (&'static str, fn(&CheckResults) -> Option<u64>);
 /// difference among the runs that have a loss or an outage.
 pub const QUANTITIES: [Quantity; 6] = [
     ("failover times", |run| {
-        run.measurements.failovers.iter().find_map(|one| one.elected_us?.checked_sub(one.fault_us?))
+        run.measurements
+            .failovers
+            .iter()
+            .find_map(|failover| failover.elected_us?.checked_sub(failover.fault_us?))
     }),
     ("lost records", |run| highest(run.ledger.iter().map(|ledger| ledger.lost))),
     ("redeliveries", |run| highest(run.measurements.groups.values().map(|group| group.duplicates))),
     ("highest lags", |run| highest(run.measurements.groups.values().map(|group| group.max_lag.records))),
-    ("write outages", |run| highest(run.measurements.availability.values().map(|one| one.unwritable_us))),
+    ("write outages", |run| {
+        highest(run.measurements.availability.values().map(|availability| availability.unwritable_us))
+    }),
     ("stalls of readers", |run| {
         let stalls = run.measurements.readers.iter().flat_map(|reader| &reader.stalls);
         highest(stalls.map(|stall| stall.to_us - stall.from_us))
@@ -192,15 +197,20 @@ impl Distance {
     pub fn between(mut samples: [Vec<u64>; 2]) -> Option<Distance> {
         /// `sqrt(-ln(0.01 / 2) / 2)`.
         const FACTOR: f64 = 1.628;
-        samples.iter_mut().for_each(|sample| sort(sample));
+        for sample in &mut samples {
+            sort(sample);
+        }
         let share = |sample: &[u64], value: u64| {
-            sample.partition_point(|one| *one <= value) as f64 / sample.len() as f64
+            sample.partition_point(|sampled| *sampled <= value) as f64 / sample.len() as f64
         };
-        let [one, other] = &samples;
+        let [first, second] = &samples;
         let differences =
-            one.iter().chain(other).map(|value| (share(one, *value) - share(other, *value)).abs());
-        let limit = FACTOR * (1.0 / one.len() as f64 + 1.0 / other.len() as f64).sqrt();
-        limit.is_finite().then(|| Distance { statistic: differences.fold(0.0, f64::max), limit })
+            first.iter().chain(second).map(|value| (share(first, *value) - share(second, *value)).abs());
+        let limit = FACTOR * (1.0 / first.len() as f64 + 1.0 / second.len() as f64).sqrt();
+        if !limit.is_finite() {
+            return None;
+        }
+        Some(Distance { statistic: differences.fold(0.0, f64::max), limit })
     }
 }
 

@@ -64,10 +64,12 @@ pub fn skipping(args: &SkippingArgs, screen: &Screen) -> Result<Exit, Failure> {
     progress.finish();
     let (seeds, all): (Vec<u64>, Vec<Comparison>) =
         results.into_iter().flatten().collect::<Result<_, _>>()?;
-    for (seed, one) in seeds.iter().zip(&all).filter(|(_, one)| !one.differences.is_empty()) {
-        let problem = Problem { check: "skipping".to_owned(), summary: one.differences.join("; ") };
+    for (seed, comparison) in
+        seeds.iter().zip(&all).filter(|(_, comparison)| !comparison.differences.is_empty())
+    {
+        let problem = Problem { check: "skipping".to_owned(), summary: comparison.differences.join("; ") };
         let (name, text) = (&format!("{kind}-{seed}"), file(*seed));
-        findings::Reproduction { name, text, verdict: one.verdict }
+        findings::Reproduction { name, text, verdict: comparison.verdict }
             .save_failure(&args.out, &problem, screen)?;
     }
     let (text, is_same) = summary(&all);
@@ -87,21 +89,23 @@ fn plan(text: &str, seed: u64) -> Result<Plan, Failure> {
 /// Returns the summary, and whether skipping changed nothing.
 fn summary(all: &[Comparison]) -> (String, bool) {
     let total = |of: &dyn Fn(&Comparison) -> u64| all.iter().map(of).sum::<u64>();
-    let different = total(&|one| u64::from(!one.differences.is_empty()));
+    let different = total(&|comparison| u64::from(!comparison.differences.is_empty()));
     let mut is_same = different == 0;
     let mut details = format!(
         "  {} results compared; {} needed more than one run without skipping\n",
-        total(&|one| one.results as u64),
-        counted(total(&|one| u64::from(one.needed_reruns)), "scenario"),
+        total(&|comparison| comparison.results as u64),
+        counted(total(&|comparison| u64::from(comparison.needed_reruns)), "scenario"),
     );
     for (index, what) in [(1, "skipped steady state"), (2, "batched records")] {
-        let scenarios = counted(total(&|one| u64::from(one.time_us[index] > 0)), "scenario");
-        let percent = total(&|one| one.time_us[index]) * 100 / total(&|one| one.time_us[0]).max(1);
+        let scenarios = counted(total(&|comparison| u64::from(comparison.time_us[index] > 0)), "scenario");
+        let percent = total(&|comparison| comparison.time_us[index]) * 100
+            / total(&|comparison| comparison.time_us[0]).max(1);
         details += &format!("  {scenarios} {what}, {percent} % of all simulated time\n");
     }
     for (index, (name, _)) in QUANTITIES.iter().enumerate() {
-        let samples =
-            [0, 1].map(|side| Vec::from_iter(all.iter().filter_map(|one| one.quantities[index][side])));
+        let samples = [0, 1].map(|side| {
+            Vec::from_iter(all.iter().filter_map(|comparison| comparison.quantities[index][side]))
+        });
         let [with, without] = [samples[0].len(), samples[1].len()];
         let Some(Distance { statistic, limit }) = Distance::between(samples) else { continue };
         is_same &= statistic <= limit;
