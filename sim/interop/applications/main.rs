@@ -70,7 +70,9 @@ fn main() -> Result {
         tokio::runtime::Runtime::new()?.block_on(run(&servers.ok_or("serve has not started")?, version));
 
     Command::new("kill").arg(server.id().to_string()).status()?;
-    lines.for_each(|line| println!("{line}"));
+    for line in lines {
+        println!("{line}");
+    }
     let status = server.wait()?;
     result?;
     assert!(status.success(), "the verdict of serve is not the expected one: {status}");
