@@ -206,7 +206,7 @@ impl<K: Ord, V> VecMap<K, V> {
         } else {
             self.0.append(&mut pairs);
         }
-        sort_by(&mut self.0, |one, other| one.0.cmp(&other.0));
+        sort_by(&mut self.0, |left, right| left.0.cmp(&right.0));
         let mut kept = 0;
         for at in 0..self.len() {
             if self.0.get(at + 1).is_none_or(|next| next.0 != self.0[at].0) {

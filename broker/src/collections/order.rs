@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 
 /// Sorts like `slice::sort_by`, keeping equal items in order. Takes one pass if the items are already sorted.
 pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
-    for (one, other) in swaps(items.len(), &|one, other| compare(&items[one], &items[other])) {
-        items.swap(one, other);
+    for (left, right) in swaps(items.len(), &|left, right| compare(&items[left], &items[right])) {
+        items.swap(left, right);
     }
 }
 
 /// Sorts stably by a key, like `slice::sort_by_key`.
 pub fn sort_by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
-    sort_by(items, |one, other| key(one).cmp(&key(other)));
+    sort_by(items, |left, right| key(left).cmp(&key(right)));
 }
 
 /// Sorts stably, like `slice::sort`.
@@ -33,7 +33,7 @@ fn swaps(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<(usize
         return Vec::new();
     }
     let mut sources: Vec<usize> = (0..count).collect();
-    sources.sort_by(|one, other| compare(*one, *other));
+    sources.sort_by(|left, right| compare(*left, *right));
     let mut swaps = Vec::new();
     for start in 0..count {
         // Follow the permutation's cycle, moving the right item into each position.

@@ -99,9 +99,9 @@ proptest! {
     }
 
     #[test]
-    fn sets_behave_like_btree_sets(one in vec(0..8_u8, 0..8), other in vec(0..8_u8, 0..8)) {
-        let sets = [&one, &other].map(|all| all.iter().copied().collect::<VecSet<u8>>());
-        let trees = [&one, &other].map(|all| all.iter().copied().collect::<BTreeSet<u8>>());
+    fn sets_behave_like_btree_sets(left in vec(0..8_u8, 0..8), right in vec(0..8_u8, 0..8)) {
+        let sets = [&left, &right].map(|all| all.iter().copied().collect::<VecSet<u8>>());
+        let trees = [&left, &right].map(|all| all.iter().copied().collect::<BTreeSet<u8>>());
         let ([a, b], [x, y]) = (&sets, &trees);
         prop_assert!(a.iter().eq(x.iter()));
         prop_assert!(a.union(b).eq(x.union(y)));

@@ -155,7 +155,7 @@ impl ConfigDef {
             ConfigKind::List if self.name.ends_with("throttled.replicas") => {
                 let is_number = |text: &str| text.parse::<u32>().is_ok();
                 let is_replica =
-                    |one: &str| one.split_once(':').is_some_and(|(a, b)| is_number(a) && is_number(b));
+                    |pair: &str| pair.split_once(':').is_some_and(|(a, b)| is_number(a) && is_number(b));
                 value == "*" || split_list(value).all(is_replica)
             }
             ConfigKind::List => split_list(value).all(is_word),

@@ -98,8 +98,11 @@ pub(crate) fn rejection(version: i16, request: &Request, error: ErrorCode) -> Op
             DeleteAclsResponse::default().with_filter_results(vec![rejected; r.filters.len()]).into()
         }
         Request::AlterUserScramCredentials(r) => {
-            let users =
-                r.deletions.iter().map(|one| &one.name).chain(r.upsertions.iter().map(|one| &one.name));
+            let users = r
+                .deletions
+                .iter()
+                .map(|deletion| &deletion.name)
+                .chain(r.upsertions.iter().map(|upsertion| &upsertion.name));
             let rejected =
                 AlterUserScramCredentialsResult::default().with_error_code(code).with_error_message(None);
             let results =

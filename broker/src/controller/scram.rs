@@ -21,9 +21,11 @@ pub(super) fn alter_credentials(
     image: &MetadataImage,
     request: &AlterUserScramCredentialsRequest,
 ) -> ControllerResult {
-    let deletions = request.deletions.iter().map(|one| (&one.name, delete(image, one)));
+    let deletions = request.deletions.iter().map(|deletion| (&deletion.name, delete(image, deletion)));
     let mut changes: VecMap<&StrBytes, Change> = VecMap::new();
-    for (user, change) in deletions.chain(request.upsertions.iter().map(|one| (&one.name, upsert(one)))) {
+    for (user, change) in
+        deletions.chain(request.upsertions.iter().map(|upsertion| (&upsertion.name, upsert(upsertion))))
+    {
         let change = match changes.remove(user) {
             None => change,
             Some(Ok(_)) => Err((ErrorCode::DuplicateResource, "A request may name a user only once.")),

@@ -85,8 +85,8 @@ impl Content {
     /// Packs the oldest `count` of the recent extents.
     fn pack(&mut self, count: usize) {
         let range = self.older..self.older + count;
-        let is_joined = |one: &Extent, next: &Extent| {
-            one.end() == next.start && one.packable().is_some() && next.packable().is_some()
+        let is_joined = |extent: &Extent, next: &Extent| {
+            extent.end() == next.start && extent.packable().is_some() && next.packable().is_some()
         };
         let pack = |group: &[Extent]| match group[0].packable() {
             None => group[0].clone(),
@@ -146,8 +146,9 @@ impl Content {
         if at >= end {
             return Bytes::new();
         }
-        let range =
-            |one: &Extent| at.saturating_sub(one.start) as usize..(end.min(one.end()) - one.start) as usize;
+        let range = |extent: &Extent| {
+            at.saturating_sub(extent.start) as usize..(end.min(extent.end()) - extent.start) as usize
+        };
         let extents = self.overlapping(at, end);
         if let [only @ Extent { data: Data::Plain(bytes), .. }] = extents {
             return bytes.slice(range(only));

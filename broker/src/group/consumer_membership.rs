@@ -68,7 +68,7 @@ pub(super) fn consumer_group_heartbeat(
         if request
             .server_assignor
             .as_ref()
-            .is_some_and(|wanted| known.iter().all(|one| one != wanted.as_str()))
+            .is_some_and(|wanted| known.iter().all(|name| name != wanted.as_str()))
         {
             return Err(ErrorCode::UnsupportedAssignor);
         }

@@ -67,7 +67,8 @@ impl MemberTimer {
             .consumer_group(coordinator_partition, &self.group)
             .and_then(|group| group.members.get(&self.member));
         let thread = groups.streams_member(coordinator_partition, &self.group, &self.member);
-        let state = consumer.map(|one| one.current.state).or(thread.map(|one| one.current.state));
+        let state =
+            consumer.map(|consumer| consumer.current.state).or(thread.map(|thread| thread.current.state));
         match self.kind {
             TimeoutKind::Session => {
                 let share_group = groups.share_group(coordinator_partition, &self.group);

@@ -87,7 +87,10 @@ pub(super) fn accept_offsets(
     let group: Arc<str> = Arc::from(request.group_id.as_str());
     // Check the topics first, so that no group is created for a request without any valid partition.
     let has_any = request.topics.iter().any(|topic| {
-        topic.partitions.iter().any(|one| exists(&topic.name, one.partition_index, context).is_ok())
+        topic
+            .partitions
+            .iter()
+            .any(|partition| exists(&topic.name, partition.partition_index, context).is_ok())
     });
     let allowed = match has_any {
         true => verified
@@ -206,10 +209,16 @@ fn check_member_epoch(
 ) -> Result<(), ErrorCode> {
     let (group, id, epoch) = (&*request.group_id, &*request.member_id, request.generation_id_or_member_epoch);
     let partitions = request.topics.iter().flat_map(|topic| {
-        let is_taken = |one: &&OffsetCommitRequestPartition| {
-            exists(&topic.name, one.partition_index, context).and(check_metadata(groups, one)).is_ok()
+        let is_taken = |partition: &&OffsetCommitRequestPartition| {
+            exists(&topic.name, partition.partition_index, context)
+                .and(check_metadata(groups, partition))
+                .is_ok()
         };
-        topic.partitions.iter().filter(is_taken).map(|one| (topic.name.as_str(), one.partition_index))
+        topic
+            .partitions
+            .iter()
+            .filter(is_taken)
+            .map(|partition| (topic.name.as_str(), partition.partition_index))
     });
     if let Some(streams) = groups.streams_group(coordinator_partition, group) {
         return streams.check_commit(id, epoch, version, partitions);

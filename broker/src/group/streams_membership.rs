@@ -349,7 +349,7 @@ pub(super) fn describe_streams_groups(
 /// Returns each member's interactive query endpoint with the partitions that it serves.
 fn endpoints(group: &StreamsGroup, image: &MetadataImage) -> Vec<EndpointPartitions> {
     let partitions = |tasks: &Tasks| {
-        group.partitions(tasks, image).into_iter().map(|one| (one.topic, one.partition)).collect()
+        group.partitions(tasks, image).into_iter().map(|input| (input.topic, input.partition)).collect()
     };
     let reachable = group.members.values().filter_map(|member| {
         Some(EndpointPartitions {

@@ -372,8 +372,8 @@ mod tests {
             ends in any::<[prop::sample::Index; 2]>(),
         ) {
             let (packed, all) = (PackedAppends::new(appends.iter()), appends.concat());
-            let [one, other] = ends.map(|end| end.index(all.len() + 1));
-            for range in [0..all.len(), one.min(other)..one.max(other)] {
+            let [first, second] = ends.map(|end| end.index(all.len() + 1));
+            for range in [0..all.len(), first.min(second)..first.max(second)] {
                 let mut out = Vec::new();
                 packed.unpack(range.clone(), &mut out);
                 prop_assert_eq!(&out[..], &all[range]);

@@ -127,7 +127,7 @@ impl Field for ProducerState {
 
 impl Field for LogSnapshot {
     fn write(&self, out: &mut Writer) {
-        out.put(&Vec::from_iter(self.epochs.entries().iter().map(|one| (one.epoch, one.start_offset))));
+        out.put(&Vec::from_iter(self.epochs.entries().iter().map(|entry| (entry.epoch, entry.start_offset))));
         out.put(&Vec::from_iter(self.producers.by_id.clone())).put(&self.producers.has_expired_producers);
         out.put(&Vec::from_iter(self.transactions.open.clone()));
     }

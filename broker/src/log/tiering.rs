@@ -114,11 +114,13 @@ impl PartitionLog {
         let is_unbounded = self.settings.defects.has(Defect::UnstableSegmentUploaded);
         let bound = if is_unbounded { self.log_end_offset() } else { self.last_stable_offset() };
         let (tiering, now_ms) = (self.settings.tiering, self.settings.wall_clock_ms(now));
-        self.local_segments().skip_while(move |one| one.end <= uploaded + 1).take_while(move |one| {
-            !one.is_active
-                && one.end <= bound
-                && tiering.is_some_and(|own| own.copies && one.is_due(own, now_ms))
-        })
+        self.local_segments().skip_while(move |segment| segment.end <= uploaded + 1).take_while(
+            move |segment| {
+                !segment.is_active
+                    && segment.end <= bound
+                    && tiering.is_some_and(|own| own.copies && segment.is_due(own, now_ms))
+            },
+        )
     }
 
     /// Reads all batches of a segment. Fails on a disk error.
@@ -132,11 +134,15 @@ impl PartitionLog {
     /// Returns how much of the local log waits for the object store.
     pub(crate) fn local_usage(&self, tiering: Tiering, now: Instant) -> LocalUsage {
         let now_ms = self.settings.wall_clock_ms(now);
-        let breaching = self.local_segments().take_while(|one| one.breaches_local_retention(tiering, now_ms));
+        let breaching =
+            self.local_segments().take_while(|segment| segment.breaches_local_retention(tiering, now_ms));
         LocalUsage {
-            bytes: self.local_segments().map(|one| one.bytes).sum(),
-            excess_bytes: breaching.map(|one| one.bytes).sum(),
-            pending_bytes: self.upload_candidates(self.highest_uploaded, now).map(|one| one.bytes).sum(),
+            bytes: self.local_segments().map(|segment| segment.bytes).sum(),
+            excess_bytes: breaching.map(|segment| segment.bytes).sum(),
+            pending_bytes: self
+                .upload_candidates(self.highest_uploaded, now)
+                .map(|segment| segment.bytes)
+                .sum(),
         }
     }
 
@@ -151,8 +157,9 @@ impl PartitionLog {
     ) -> Result<(), LogError> {
         let (from, now_ms) = (self.log_start, self.settings.wall_clock_ms(now));
         let (mut to, mut must_roll) = (from, false);
-        let breaching = self.local_segments().take_while(|one| one.breaches_local_retention(tiering, now_ms));
-        for segment in breaching.take_while(|one| one.end <= self.high_watermark) {
+        let breaching =
+            self.local_segments().take_while(|segment| segment.breaches_local_retention(tiering, now_ms));
+        for segment in breaching.take_while(|segment| segment.end <= self.high_watermark) {
             must_roll = segment.is_active;
             if segment.end - 1 > self.highest_uploaded {
                 break;
@@ -216,8 +223,8 @@ impl PartitionLog {
     /// Emits the state of the remote part of the log, if there is one.
     pub(super) fn emit_remote_prefix(&self, source: PrefixSource, out: &mut Outbox) {
         let Some(RemotePrefix { log_start, state }) = self.remote.as_deref() else { return };
-        let epochs = state.epochs.entries().iter().map(|one| (one.epoch, one.start_offset)).collect();
-        let producers = state.producers.iter().map(|(id, one)| (id, one.last_offset())).collect();
+        let epochs = state.epochs.entries().iter().map(|entry| (entry.epoch, entry.start_offset)).collect();
+        let producers = state.producers.iter().map(|(id, producer)| (id, producer.last_offset())).collect();
         let offsets = *log_start..self.log_start;
         TieredChange::PrefixLoaded { source, offsets, epochs, producers }.emit(&self.id, out);
     }

@@ -123,7 +123,7 @@ impl<'a> ConfigLayers<'a> {
         });
         let defaults = config.synonyms().filter_map(|name| ConfigDef::find("broker", name));
         let all = set.chain(defaults.map(|def| (ConfigSource::Default, def.name, self.default_of(def))));
-        all.filter(|one| one.2 != "null")
+        all.filter(|setting| setting.2 != "null")
             .map(|(source, name, value)| (source, name.into(), value.into()))
             .collect()
     }

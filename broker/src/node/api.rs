@@ -157,7 +157,7 @@ pub(super) fn requested_names(request: &MetadataRequest) -> impl Iterator<Item =
 
 fn distinct<T: Ord + Copy>(all: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
     let mut seen = VecSet::new();
-    all.filter(move |one| seen.insert(*one))
+    all.filter(move |element| seen.insert(*element))
 }
 
 /// Returns the broker to report as the controller. With KRaft it is any unfenced one, because each forwards

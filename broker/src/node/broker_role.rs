@@ -114,7 +114,8 @@ impl BrokerRole {
 
     /// Ends the log recovery if its time is over, and returns whether it has done so.
     pub fn finish_recovery(&mut self, now: Instant, out: &mut Outbox) -> bool {
-        let is_over = self.recovery.take_if(|one| one.ends_at.is_some_and(|at| at <= now)).is_some();
+        let is_over =
+            self.recovery.take_if(|recovery| recovery.ends_at.is_some_and(|at| at <= now)).is_some();
         if is_over {
             out.emit(Observation::LoadEnded { load: Load::Logs, is_finished: true });
         }

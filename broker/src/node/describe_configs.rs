@@ -38,12 +38,12 @@ pub(super) fn describe_configs(
             }
         };
         let keys = requested.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
-        configs.retain(|one| keys.is_none_or(|keys| keys.contains(&one.name)));
-        configs.iter_mut().filter(|_| !request.include_synonyms).for_each(|one| one.synonyms.clear());
+        configs.retain(|config| keys.is_none_or(|keys| keys.contains(&config.name)));
+        configs.iter_mut().filter(|_| !request.include_synonyms).for_each(|config| config.synonyms.clear());
         configs
             .iter_mut()
             .filter(|_| !request.include_documentation)
-            .for_each(|one| one.documentation = None);
+            .for_each(|config| config.documentation = None);
         result.with_error_message(None).with_configs(configs)
     });
     DescribeConfigsResponse::default().with_results(results.collect())
@@ -88,12 +88,18 @@ fn describe(
         ResourceType::Broker => (
             ConfigSource::Broker,
             own,
-            known.map(|one| entry(one.name, Some(one), layers.resolve_broker(one))).collect(),
+            known
+                .map(|definition| entry(definition.name, Some(definition), layers.resolve_broker(definition)))
+                .collect(),
         ),
         _ => (
             ConfigSource::Topic,
             own,
-            known.map(|one| entry(one.name, Some(one), layers.resolve(resource, one, own))).collect(),
+            known
+                .map(|definition| {
+                    entry(definition.name, Some(definition), layers.resolve(resource, definition, own))
+                })
+                .collect(),
         ),
     };
     if source == ConfigSource::Broker && !config.zookeeper.is_empty() {
@@ -124,7 +130,8 @@ fn zookeeper_entries(config: &NodeConfig) -> Vec<DescribeConfigsResourceResult> 
             .with_config_source(ConfigSource::Static as i8)
             .with_documentation(None)
     };
-    let servers: Vec<_> = config.zookeeper.iter().map(|one| format!("{}:{}", one.host, one.port)).collect();
+    let servers: Vec<_> =
+        config.zookeeper.iter().map(|server| format!("{}:{}", server.host, server.port)).collect();
     let given =
         config.broker.given.iter().filter(|(name, _)| Coordination::KRaft.lacks_config(name).is_some());
     let connect = entry("zookeeper.connect", &servers.join(","));

@@ -29,7 +29,8 @@ impl Node {
     /// Returns the error of a request that needs no handler: one for ACLs in a cluster without an authorizer,
     /// one for SASL on a connection that is not authenticating, or ApiVersions for another node.
     fn immediate_error(&self, request: &Request) -> Option<ErrorCode> {
-        let has_authorizer = || self.config.security.as_ref().is_some_and(|one| one.authorizer.is_some());
+        let has_authorizer =
+            || self.config.security.as_ref().is_some_and(|security| security.authorizer.is_some());
         match request {
             Request::DescribeAcls(_) | Request::CreateAcls(_) | Request::DeleteAcls(_)
                 if !has_authorizer() =>

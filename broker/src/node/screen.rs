@@ -120,10 +120,9 @@ impl Amendment {
         }
         let access = self.access.clone();
         for kind in permissions(to.api_key).iter().map(|needed| needed.resource) {
-            let is_unknown =
-                |one: Resource<'_>| matches!(one, Resource::Topic(id) if image.topic(&id).is_none());
-            let is_denied = |one: Resource<'_>| {
-                let name = match one {
+            let is_unknown = |resource: Resource<'_>| matches!(resource, Resource::Topic(id) if image.topic(&id).is_none());
+            let is_denied = |resource: Resource<'_>| {
+                let name = match resource {
                     Resource::Named(name) => name,
                     Resource::Topic(id) => image.topic(&id).map_or("", |topic| &topic.name),
                 };

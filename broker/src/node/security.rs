@@ -51,8 +51,10 @@ pub(super) fn describe_credentials(
     let results = mentions.into_iter().map(|(user, count)| {
         let own = image.scram_credentials.values().filter(|credential| credential.name == user);
         let infos: Vec<_> = own
-            .map(|one| {
-                CredentialInfo::default().with_mechanism(one.mechanism).with_iterations(one.iterations)
+            .map(|credential| {
+                CredentialInfo::default()
+                    .with_mechanism(credential.mechanism)
+                    .with_iterations(credential.iterations)
             })
             .collect();
         let result = DescribeUserScramCredentialsResult::default().with_user(text(user));

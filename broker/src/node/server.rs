@@ -100,7 +100,11 @@ impl Server {
 
     /// Removes and returns the amendment of a request, if it is in progress.
     pub(super) fn take_amendment(&mut self, to: ReplyTo) -> Option<Box<Amendment>> {
-        self.connections.get_mut(&to.connection).filter(|one| one.in_progress == Some(to))?.amendment.take()
+        self.connections
+            .get_mut(&to.connection)
+            .filter(|connection| connection.in_progress == Some(to))?
+            .amendment
+            .take()
     }
 
     /// Returns the `client.id` of the connection's last request, or an empty string if it had none.

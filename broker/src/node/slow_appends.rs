@@ -78,7 +78,10 @@ impl Node {
                 for topic in &produce.topic_data {
                     let id = broker.image.topic_id(topic.name.0.as_str()).unwrap_or(topic.topic_id);
                     wait.1.extend(
-                        topic.partition_data.iter().filter_map(|one| broker.log_dir_of(id, one.index)),
+                        topic
+                            .partition_data
+                            .iter()
+                            .filter_map(|partition| broker.log_dir_of(id, partition.index)),
                     );
                 }
             }
@@ -110,12 +113,13 @@ impl Node {
             && let Some(broker) = self.broker_with_slow_disk(disk)
         {
             for topic in &fetch.responses {
-                let filled = topic
-                    .partitions
-                    .iter()
-                    .filter(|one| one.records.as_ref().is_some_and(|records| !records.is_empty()));
+                let filled = topic.partitions.iter().filter(|partition| {
+                    partition.records.as_ref().is_some_and(|records| !records.is_empty())
+                });
                 wait.1
-                    .extend(filled.filter_map(|one| broker.log_dir_of(topic.topic_id, one.partition_index)));
+                    .extend(filled.filter_map(|partition| {
+                        broker.log_dir_of(topic.topic_id, partition.partition_index)
+                    }));
             }
         }
         if wait.end(disk) == now {

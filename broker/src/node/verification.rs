@@ -240,7 +240,10 @@ impl BrokerRole {
         let has_any = request.topics.iter().any(|requested| {
             let known = self.image.topic_by_name(&requested.name);
             known.is_some_and(|known| {
-                requested.partitions.iter().any(|one| known.partitions.contains_key(&one.partition_index))
+                requested
+                    .partitions
+                    .iter()
+                    .any(|partition| known.partitions.contains_key(&partition.partition_index))
             })
         });
         let topic = self.image.topic_by_name(OFFSETS_TOPIC).filter(|_| has_any);

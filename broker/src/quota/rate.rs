@@ -161,8 +161,8 @@ mod tests {
         rate.record(1_000_000, WINDOW, at(0));
         assert!(throttled(&mut rate, 1_000, 10_999) > 0 && !rate.is_idle(WINDOW, at(10_999)));
         assert_eq!(throttled(&mut rate, 1_000, 11_000), 0);
-        let one = Window { samples: 1, sample_ms: 1_000 };
-        rate.record(5, one, at(20_000));
-        assert_eq!(rate.throttle_time(1, one, at(20_500)), Duration::from_millis(4_500));
+        let single_sample = Window { samples: 1, sample_ms: 1_000 };
+        rate.record(5, single_sample, at(20_000));
+        assert_eq!(rate.throttle_time(1, single_sample, at(20_500)), Duration::from_millis(4_500));
     }
 }

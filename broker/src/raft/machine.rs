@@ -396,9 +396,9 @@ impl Raft {
     /// Emits the held events that describe changes to the log. These changes have already happened, and the
     /// node may stop before the other held outputs are released.
     fn emit_log_events(&mut self, out: &mut Outbox) {
-        let is_log_event = |one: &Outgoing| {
+        let is_log_event = |outgoing: &Outgoing| {
             matches!(
-                one,
+                outgoing,
                 Outgoing::Event(
                     Observation::Appended { .. }
                         | Observation::Truncated { .. }

@@ -192,7 +192,8 @@ impl<K: Field + Ord + Clone> Field for Option<VecSet<(K, i32)>> {
 impl<K: Field + Ord + Clone> Field for VecSet<(K, i32)> {
     fn write(&self, out: &mut Writer) {
         let all: Vec<_> = self.iter().collect();
-        let list = |same: &[&(K, i32)]| (same[0].0.clone(), same.iter().map(|one| one.1).collect());
+        let list =
+            |same: &[&(K, i32)]| (same[0].0.clone(), same.iter().map(|partition| partition.1).collect());
         out.put(&all.chunk_by(|a, b| a.0 == b.0).map(list).collect::<Vec<(K, Vec<i32>)>>());
     }
 

@@ -66,7 +66,9 @@ impl Reconciler<'_> {
     /// logs. Kafka renames their directories, which stay on the disk.
     fn drop_strays(&mut self, request: &LeaderAndIsrRequest, scope: &mut Scope<'_>) {
         let named: VecSet<PartitionKey> = (request.topic_states.iter())
-            .flat_map(|topic| topic.partition_states.iter().map(|one| (topic.topic_id, one.partition_index)))
+            .flat_map(|topic| {
+                topic.partition_states.iter().map(|state| (topic.topic_id, state.partition_index))
+            })
             .collect();
         let logs = self.log_ids().into_iter().map(|(id, topic_id)| (topic_id, id.partition));
         for key in logs.filter(|key| !named.contains(key)) {

@@ -165,7 +165,10 @@ pub(super) fn produce(
                 }
                 Err(failure) => {
                     let partition = topic_id.ok().and_then(|id| partitions.get(&(id, number)));
-                    failure.write_to(&mut entry, partition.map_or(-1, |one| one.log.log_start_offset()));
+                    failure.write_to(
+                        &mut entry,
+                        partition.map_or(-1, |partition| partition.log.log_start_offset()),
+                    );
                     has_failed = true;
                     if let (ErrorCode::NotLeaderOrFollower, Ok(id)) = (failure.error, topic_id) {
                         misdirected.push(((id, number), at));

@@ -37,6 +37,7 @@ pub(super) fn preferred_read_replica(
         let is_in_sync = leadership.isr.committed().binary_search(&remote.id).is_ok();
         is_in_sync && has_offset(remote) && is_in_client_rack(remote.id)
     };
-    let furthest = leadership.remotes.iter().filter(can_serve).max_by_key(|one| (one.log_end, one.id))?;
+    let furthest =
+        leadership.remotes.iter().filter(can_serve).max_by_key(|remote| (remote.log_end, remote.id))?;
     (!is_in_client_rack(partitions.rules().me)).then_some(furthest.id)
 }

@@ -92,7 +92,7 @@ impl Access {
         };
         acl.permission_type == permission
             && (acl.principal == *self.principal || acl.principal == ALL_USERS)
-            && [All, operation].iter().chain(implying).any(|one| acl.operation == *one as i8)
+            && [All, operation].iter().chain(implying).any(|granting| acl.operation == *granting as i8)
             && covers_host(acl, self.host)
     }
 }

@@ -73,8 +73,8 @@ fn of_topics(request: &Request, code: i16) -> Option<Response> {
         }
         Request::DescribeTopicPartitions(r) => {
             use describe_topic_partitions_response::DescribeTopicPartitionsResponseTopic as Topic;
-            let topics = each(&r.topics, |one| {
-                Topic::default().with_error_code(code).with_name(Some(one.name.clone()))
+            let topics = each(&r.topics, |topic| {
+                Topic::default().with_error_code(code).with_name(Some(topic.name.clone()))
             });
             DescribeTopicPartitionsResponse::default().with_topics(topics).into()
         }
@@ -83,7 +83,7 @@ fn of_topics(request: &Request, code: i16) -> Option<Response> {
             let failed = PartitionResponse::default().with_error_code(code);
             let topics = each(&r.topics, |topic| {
                 let partitions =
-                    each(&topic.partition_indexes, |one| failed.clone().with_partition_index(*one));
+                    each(&topic.partition_indexes, |index| failed.clone().with_partition_index(*index));
                 TopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions)
             });
             DescribeProducersResponse::default().with_topics(topics).into()
@@ -92,19 +92,20 @@ fn of_topics(request: &Request, code: i16) -> Option<Response> {
             use delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
             let failed = DeleteRecordsPartitionResult::default().with_error_code(code).with_low_watermark(-1);
             let topics = each(&r.topics, |topic| {
-                let partitions =
-                    each(&topic.partitions, |one| failed.clone().with_partition_index(one.partition_index));
+                let partitions = each(&topic.partitions, |partition| {
+                    failed.clone().with_partition_index(partition.partition_index)
+                });
                 DeleteRecordsTopicResult::default().with_name(topic.name.clone()).with_partitions(partitions)
             });
             DeleteRecordsResponse::default().with_topics(topics).into()
         }
         Request::DescribeConfigs(r) => {
             let failed = describe_configs_response::DescribeConfigsResult::default().with_error_code(code);
-            let results = each(&r.resources, |one| {
+            let results = each(&r.resources, |resource| {
                 failed
                     .clone()
-                    .with_resource_type(one.resource_type)
-                    .with_resource_name(one.resource_name.clone())
+                    .with_resource_type(resource.resource_type)
+                    .with_resource_name(resource.resource_name.clone())
             });
             DescribeConfigsResponse::default().with_results(results).into()
         }
@@ -209,7 +210,7 @@ fn of_cluster(request: &Request, code: i16) -> Option<Response> {
             use alter_replica_log_dirs_response::*;
             let failed = AlterReplicaLogDirPartitionResult::default().with_error_code(code);
             let results = r.dirs.iter().flat_map(|dir| &dir.topics).map(|topic| {
-                let partitions = each(&topic.partitions, |one| failed.clone().with_partition_index(*one));
+                let partitions = each(&topic.partitions, |index| failed.clone().with_partition_index(*index));
                 AlterReplicaLogDirTopicResult::default()
                     .with_topic_name(topic.name.clone())
                     .with_partitions(partitions)
@@ -228,7 +229,7 @@ fn single_group_offsets(request: &OffsetFetchRequest, version: i16, error: Error
     let failed =
         OffsetFetchResponsePartition::default().with_error_code(error.code()).with_committed_offset(-1);
     OffsetFetchResponse::default().with_topics(each(request.topics.as_deref().unwrap_or_default(), |topic| {
-        let partitions = each(&topic.partition_indexes, |one| failed.clone().with_partition_index(*one));
+        let partitions = each(&topic.partition_indexes, |index| failed.clone().with_partition_index(*index));
         OffsetFetchResponseTopic::default().with_name(topic.name.clone()).with_partitions(partitions)
     }))
 }
@@ -237,8 +238,9 @@ fn deleted_offsets(request: &OffsetDeleteRequest, code: i16) -> OffsetDeleteResp
     use offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
     let failed = OffsetDeleteResponsePartition::default().with_error_code(code);
     OffsetDeleteResponse::default().with_topics(each(&request.topics, |topic| {
-        let partitions =
-            each(&topic.partitions, |one| failed.clone().with_partition_index(one.partition_index));
+        let partitions = each(&topic.partitions, |partition| {
+            failed.clone().with_partition_index(partition.partition_index)
+        });
         OffsetDeleteResponseTopic::default().with_name(topic.name.clone()).with_partitions(partitions)
     }))
 }
@@ -248,7 +250,8 @@ fn markers(request: &WriteTxnMarkersRequest, code: i16) -> WriteTxnMarkersRespon
     let failed = WritableTxnMarkerPartitionResult::default().with_error_code(code);
     WriteTxnMarkersResponse::default().with_markers(each(&request.markers, |marker| {
         let topics = each(&marker.topics, |topic| {
-            let partitions = each(&topic.partition_indexes, |one| failed.clone().with_partition_index(*one));
+            let partitions =
+                each(&topic.partition_indexes, |index| failed.clone().with_partition_index(*index));
             WritableTxnMarkerTopicResult::default().with_name(topic.name.clone()).with_partitions(partitions)
         });
         WritableTxnMarkerResult::default().with_producer_id(marker.producer_id).with_topics(topics)
@@ -262,8 +265,9 @@ fn reassignments(
     use alter_partition_reassignments_response::{ReassignablePartitionResponse, ReassignableTopicResponse};
     let failed = ReassignablePartitionResponse::default().with_error_code(code);
     let topics = each(&request.topics, |topic| {
-        let partitions =
-            each(&topic.partitions, |one| failed.clone().with_partition_index(one.partition_index));
+        let partitions = each(&topic.partitions, |partition| {
+            failed.clone().with_partition_index(partition.partition_index)
+        });
         ReassignableTopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions)
     });
     AlterPartitionReassignmentsResponse::default().with_error_code(code).with_responses(topics)
@@ -278,7 +282,7 @@ fn listed_reassignments(
     };
     let topics = each(request.topics.as_deref().unwrap_or_default(), |topic| {
         let partitions =
-            each(&topic.partition_indexes, |one| Partition::default().with_partition_index(*one));
+            each(&topic.partition_indexes, |index| Partition::default().with_partition_index(*index));
         OngoingTopicReassignment::default().with_name(topic.name.clone()).with_partitions(partitions)
     });
     ListPartitionReassignmentsResponse::default().with_error_code(code).with_topics(topics)

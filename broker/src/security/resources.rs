@@ -67,13 +67,13 @@ pub(crate) fn take_denied(
     };
     match (request, kind) {
         (Request::DescribeConfigs(r), _) => {
-            take!(r.resources, |one| is_config(one.resource_type, &one.resource_name))
+            take!(r.resources, |resource| is_config(resource.resource_type, &resource.resource_name))
         }
         (Request::AlterConfigs(r), _) => {
-            take!(r.resources, |one| is_config(one.resource_type, &one.resource_name))
+            take!(r.resources, |resource| is_config(resource.resource_type, &resource.resource_name))
         }
         (Request::IncrementalAlterConfigs(r), _) => {
-            take!(r.resources, |one| is_config(one.resource_type, &one.resource_name))
+            take!(r.resources, |resource| is_config(resource.resource_type, &resource.resource_name))
         }
         (Request::FindCoordinator(r), _) if coordinator_kind(r.key_type) == Some(kind) => {
             take!(r.coordinator_keys, |key| is_named(key))

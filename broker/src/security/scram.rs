@@ -35,12 +35,12 @@ impl Mechanism {
 
     /// Returns the mechanism with this name in SASL.
     pub fn from_name(name: &str) -> Option<Mechanism> {
-        Mechanism::ALL.into_iter().find(|one| one.name() == name)
+        Mechanism::ALL.into_iter().find(|mechanism| mechanism.name() == name)
     }
 
     /// Returns the mechanism with Kafka's code.
     pub fn from_code(code: i8) -> Option<Mechanism> {
-        Mechanism::ALL.into_iter().find(|one| *one as i8 == code)
+        Mechanism::ALL.into_iter().find(|mechanism| *mechanism as i8 == code)
     }
 
     fn algorithms(self) -> (hmac::Algorithm, pbkdf2::Algorithm) {
@@ -104,7 +104,10 @@ impl Challenge {
         let (name, client_nonce) =
             (attributes.next()?.strip_prefix("n=")?, attributes.next()?.strip_prefix("r=")?);
         let is_same_user = acting_as.is_empty() || acting_as.strip_prefix("a=") == Some(name);
-        if !is_same_user || client_nonce.is_empty() || attributes.any(|one| one == "tokenauth=true") {
+        if !is_same_user
+            || client_nonce.is_empty()
+            || attributes.any(|attribute| attribute == "tokenauth=true")
+        {
             return None;
         }
         let user = name.replace("=2C", ",").replace("=3D", "=");

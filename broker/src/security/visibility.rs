@@ -50,12 +50,14 @@ impl Access {
                 self.restrict_operations(&mut r.cluster_authorized_operations, Cluster, CLUSTER_NAME);
             }
             Response::ConsumerGroupDescribe(r) => {
-                r.groups.iter_mut().for_each(|one| self.restrict_consumers(one))
+                r.groups.iter_mut().for_each(|group| self.restrict_consumers(group))
             }
             Response::StreamsGroupDescribe(r) => {
-                r.groups.iter_mut().for_each(|one| self.restrict_streams(one))
+                r.groups.iter_mut().for_each(|group| self.restrict_streams(group))
             }
-            Response::ShareGroupDescribe(r) => r.groups.iter_mut().for_each(|one| self.restrict_shares(one)),
+            Response::ShareGroupDescribe(r) => {
+                r.groups.iter_mut().for_each(|group| self.restrict_shares(group))
+            }
             Response::CreateTopics(r) => self.restrict_created(r),
             _ => {}
         }

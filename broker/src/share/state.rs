@@ -157,8 +157,9 @@ mod tests {
                 let first = std::mem::replace(next, *next + run.len() as Offset);
                 Some(run[0].map(|(count, state)| (first, *next - 1, state, count)))
             });
-            let seen =
-                merged.iter().map(|one| (one.first_offset, one.last_offset, one.state, one.delivery_count));
+            let seen = merged
+                .iter()
+                .map(|batch| (batch.first_offset, batch.last_offset, batch.state, batch.delivery_count));
             assert_eq!(Vec::from_iter(seen), Vec::from_iter(expected.flatten()));
         }
     }

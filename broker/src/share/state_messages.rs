@@ -63,26 +63,29 @@ pub(super) fn operations(request: &Request) -> Option<Vec<(ShareKey, StateOperat
             .collect()
     }
     Some(match request {
-        Request::InitializeShareGroupState(r) => each(&r.group_id, &r.topics, |one| {
+        Request::InitializeShareGroupState(r) => each(&r.group_id, &r.topics, |partition| {
             (
-                one.partition,
-                StateOperation::Initialize { state_epoch: one.state_epoch, start_offset: one.start_offset },
+                partition.partition,
+                StateOperation::Initialize {
+                    state_epoch: partition.state_epoch,
+                    start_offset: partition.start_offset,
+                },
             )
         }),
-        Request::ReadShareGroupState(r) => {
-            each(&r.group_id, &r.topics, |one| (one.0, StateOperation::Read { leader_epoch: one.1 }))
-        }
-        Request::WriteShareGroupState(r) => each(&r.group_id, &r.topics, |one| {
-            let WrittenPartition { state_epoch, leader_epoch, start_offset, .. } = *one;
-            let (complete_count, batches) = (one.complete_count.0, one.state_batches.clone());
+        Request::ReadShareGroupState(r) => each(&r.group_id, &r.topics, |partition| {
+            (partition.0, StateOperation::Read { leader_epoch: partition.1 })
+        }),
+        Request::WriteShareGroupState(r) => each(&r.group_id, &r.topics, |partition| {
+            let WrittenPartition { state_epoch, leader_epoch, start_offset, .. } = *partition;
+            let (complete_count, batches) = (partition.complete_count.0, partition.state_batches.clone());
             let change = PartitionState { state_epoch, leader_epoch, start_offset, complete_count, batches };
-            (one.partition, StateOperation::Write(change))
+            (partition.partition, StateOperation::Write(change))
         }),
         Request::DeleteShareGroupState(r) => {
-            each(&r.group_id, &r.topics, |one| (one.partition, StateOperation::Delete))
+            each(&r.group_id, &r.topics, |partition| (partition.partition, StateOperation::Delete))
         }
         Request::ReadShareGroupStateSummary(r) => {
-            each(&r.group_id, &r.topics, |one| (one.0, StateOperation::Summarize))
+            each(&r.group_id, &r.topics, |partition| (partition.0, StateOperation::Summarize))
         }
         _ => return None,
     })
@@ -145,27 +148,28 @@ pub(super) fn result(response: &Response) -> Option<(i16, PartitionState)> {
     let plain = |results| {
         each_partition::<PartitionResult>(results)
             .next()
-            .map(|(_, one)| (one.error_code, PartitionState::default()))
+            .map(|(_, result)| (result.error_code, PartitionState::default()))
     };
     match response {
         Response::InitializeShareGroupState(r) => plain(&r.results),
         Response::WriteShareGroupState(r) => plain(&r.results),
         Response::DeleteShareGroupState(r) => plain(&r.results),
-        Response::ReadShareGroupState(r) => each_partition(&r.results).next().map(|(_, one)| {
-            let (ReadPartition { state_epoch, start_offset, .. }, batches) = (one, one.state_batches.clone());
+        Response::ReadShareGroupState(r) => each_partition(&r.results).next().map(|(_, result)| {
+            let (ReadPartition { state_epoch, start_offset, .. }, batches) =
+                (result, result.state_batches.clone());
             let state = PartitionState {
                 state_epoch: *state_epoch,
                 start_offset: *start_offset,
                 batches,
                 ..Default::default()
             };
-            (one.error_code, state)
+            (result.error_code, state)
         }),
-        Response::ReadShareGroupStateSummary(r) => each_partition(&r.results).next().map(|(_, one)| {
-            let PartitionSummary { state_epoch, leader_epoch, start_offset, .. } = *one;
-            let (complete_count, batches) = (one.complete_count.0, Vec::new());
+        Response::ReadShareGroupStateSummary(r) => each_partition(&r.results).next().map(|(_, result)| {
+            let PartitionSummary { state_epoch, leader_epoch, start_offset, .. } = *result;
+            let (complete_count, batches) = (result.complete_count.0, Vec::new());
             (
-                one.error_code,
+                result.error_code,
                 PartitionState { state_epoch, leader_epoch, start_offset, complete_count, batches },
             )
         }),

@@ -105,11 +105,11 @@ impl<'a> RemoteLog<'a> {
                 break;
             }
             let aborted = indexes.aborted.into_iter();
-            found.extend(
-                aborted.filter(|one| own.contains(&one.last_offset) && one.first_offset < offsets.end),
-            );
+            found.extend(aborted.filter(|transaction| {
+                own.contains(&transaction.last_offset) && transaction.first_offset < offsets.end
+            }));
         }
-        sort_by_key(&mut found, |one| one.first_offset);
+        sort_by_key(&mut found, |transaction| transaction.first_offset);
         found.dedup();
         Ok(found)
     }

@@ -93,10 +93,10 @@ impl RemoteSegment {
             offsets: local.start..local.end,
             max_timestamp: local.largest_timestamp,
             bytes: local.bytes,
-            epochs: epochs.entries().iter().map(|one| (one.epoch, one.start_offset)).collect(),
+            epochs: epochs.entries().iter().map(|entry| (entry.epoch, entry.start_offset)).collect(),
         };
         let mut aborted = log.transactions().aborted(local.start, local.end);
-        aborted.retain(|one| one.last_offset < local.end);
+        aborted.retain(|transaction| transaction.last_offset < local.end);
         let mut indexes = Writer::plain();
         indexes.put(&SegmentIndexes { before: log.snapshot_at(local.start, disk)?, aborted });
         Ok((segment, SegmentObjects { records: log.read_segment(local, disk)?, indexes: indexes.finish() }))

@@ -204,7 +204,7 @@ impl MetadataTopic {
                         .into_iter()
                         .flatten()
                         .flatten()
-                        .for_each(|one| apply(&mut self.segments, one, out));
+                        .for_each(|update| apply(&mut self.segments, update, out));
                 }
             }
         }

@@ -129,11 +129,13 @@ fn unknown_partition_result(
     let exists = |topic: &str, partition| {
         context.image.topic_by_name(topic).is_some_and(|known| known.partitions.contains_key(&partition))
     };
-    let error = |one: &TopicPartition| match exists(&one.topic, one.partition) {
+    let error = |partition: &TopicPartition| match exists(&partition.topic, partition.partition) {
         true => Err(ErrorCode::OperationNotAttempted),
         false => Err(ErrorCode::UnknownTopicOrPartition),
     };
-    let is_known =
-        transaction.topics.iter().all(|topic| topic.partitions.iter().all(|one| exists(&topic.name, *one)));
+    let is_known = transaction
+        .topics
+        .iter()
+        .all(|topic| topic.partitions.iter().all(|index| exists(&topic.name, *index)));
     (!is_known).then(|| results(transaction, error))
 }

@@ -13,8 +13,8 @@ const TOPIC: usize = 24;
 const PARTITION: usize = 44;
 
 fn estimate<T, P>(topics: &[T], partitions: fn(&T) -> &[P], records: fn(&P) -> Option<&Bytes>) -> usize {
-    let partition = |one| PARTITION + records(one).map_or(0, Bytes::len);
-    let topic = |one| TOPIC + partitions(one).iter().map(partition).sum::<usize>();
+    let partition = |data| PARTITION + records(data).map_or(0, Bytes::len);
+    let topic = |topic| TOPIC + partitions(topic).iter().map(partition).sum::<usize>();
     MESSAGE + topics.iter().map(topic).sum::<usize>()
 }
 
@@ -22,9 +22,9 @@ fn estimate<T, P>(topics: &[T], partitions: fn(&T) -> &[P], records: fn(&P) -> O
 pub(super) fn of_request(request: &Request, version: i16) -> usize {
     match request {
         Request::Produce(all) => {
-            estimate(&all.topic_data, |one| &one.partition_data, |one| one.records.as_ref())
+            estimate(&all.topic_data, |topic| &topic.partition_data, |partition| partition.records.as_ref())
         }
-        Request::Fetch(all) => estimate(&all.topics, |one| &one.partitions, |_| None),
+        Request::Fetch(all) => estimate(&all.topics, |topic| &topic.partitions, |_| None),
         other => other.size(version),
     }
 }
@@ -32,8 +32,10 @@ pub(super) fn of_request(request: &Request, version: i16) -> usize {
 /// Returns the capacity for the body of a response.
 pub(super) fn of_response(response: &Response, version: i16) -> usize {
     match response {
-        Response::Produce(all) => estimate(&all.responses, |one| &one.partition_responses, |_| None),
-        Response::Fetch(all) => estimate(&all.responses, |one| &one.partitions, |one| one.records.as_ref()),
+        Response::Produce(all) => estimate(&all.responses, |topic| &topic.partition_responses, |_| None),
+        Response::Fetch(all) => {
+            estimate(&all.responses, |topic| &topic.partitions, |partition| partition.records.as_ref())
+        }
         other => other.size(version),
     }
 }

@@ -81,7 +81,9 @@ fn produce(request: &ProduceRequest, code: i16) -> ProduceResponse {
         TopicProduceResponse::default()
             .with_name(topic.name.clone())
             .with_topic_id(topic.topic_id)
-            .with_partition_responses(each(&topic.partition_data, |one| failed.clone().with_index(one.index)))
+            .with_partition_responses(each(&topic.partition_data, |partition| {
+                failed.clone().with_index(partition.index)
+            }))
     }))
 }
 
@@ -97,8 +99,8 @@ fn fetch(request: &FetchRequest, error: ErrorCode) -> Option<FetchResponse> {
         FetchableTopicResponse::default()
             .with_topic(topic.topic.clone())
             .with_topic_id(topic.topic_id)
-            .with_partitions(each(&topic.partitions, |one| {
-                failed.clone().with_partition_index(one.partition)
+            .with_partitions(each(&topic.partitions, |partition| {
+                failed.clone().with_partition_index(partition.partition)
             }))
     });
     (!topics.is_empty()).then(|| FetchResponse::default().with_responses(topics))
@@ -108,8 +110,9 @@ fn list_offsets(request: &ListOffsetsRequest, code: i16) -> ListOffsetsResponse 
     use list_offsets_response::*;
     let failed = ListOffsetsPartitionResponse::default().with_error_code(code);
     ListOffsetsResponse::default().with_topics(each(&request.topics, |topic| {
-        let partitions =
-            each(&topic.partitions, |one| failed.clone().with_partition_index(one.partition_index));
+        let partitions = each(&topic.partitions, |partition| {
+            failed.clone().with_partition_index(partition.partition_index)
+        });
         ListOffsetsTopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions)
     }))
 }
@@ -118,7 +121,8 @@ fn epoch_end_offsets(request: &OffsetForLeaderEpochRequest, code: i16) -> Offset
     use offset_for_leader_epoch_response::*;
     let failed = EpochEndOffset::default().with_error_code(code);
     OffsetForLeaderEpochResponse::default().with_topics(each(&request.topics, |topic| {
-        let partitions = each(&topic.partitions, |one| failed.clone().with_partition(one.partition));
+        let partitions =
+            each(&topic.partitions, |partition| failed.clone().with_partition(partition.partition));
         OffsetForLeaderTopicResult::default().with_topic(topic.topic.clone()).with_partitions(partitions)
     }))
 }
@@ -140,8 +144,9 @@ fn offset_commit(request: &OffsetCommitRequest, code: i16) -> OffsetCommitRespon
     use offset_commit_response::*;
     let failed = OffsetCommitResponsePartition::default().with_error_code(code);
     OffsetCommitResponse::default().with_topics(each(&request.topics, |topic| {
-        let partitions =
-            each(&topic.partitions, |one| failed.clone().with_partition_index(one.partition_index));
+        let partitions = each(&topic.partitions, |partition| {
+            failed.clone().with_partition_index(partition.partition_index)
+        });
         OffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(partitions)
     }))
 }
@@ -166,7 +171,8 @@ fn offset_fetch(request: &OffsetFetchRequest, error: ErrorCode) -> OffsetFetchRe
             return response.with_error_code(error.code());
         }
         response.with_topics(each(group.topics.as_deref().unwrap_or_default(), |topic| {
-            let partitions = each(&topic.partition_indexes, |one| failed.clone().with_partition_index(*one));
+            let partitions =
+                each(&topic.partition_indexes, |index| failed.clone().with_partition_index(*index));
             OffsetFetchResponseTopics::default().with_name(topic.name.clone()).with_partitions(partitions)
         }))
     }))
@@ -176,7 +182,7 @@ fn add_partitions(request: &AddPartitionsToTxnRequest, code: i16) -> AddPartitio
     use add_partitions_to_txn_response::*;
     let failed = AddPartitionsToTxnPartitionResult::default().with_partition_error_code(code);
     let topics = each(&request.v3_and_below_topics, |topic| {
-        let partitions = each(&topic.partitions, |one| failed.clone().with_partition_index(*one));
+        let partitions = each(&topic.partitions, |index| failed.clone().with_partition_index(*index));
         AddPartitionsToTxnTopicResult::default()
             .with_name(topic.name.clone())
             .with_results_by_partition(partitions)
@@ -188,8 +194,9 @@ fn txn_offset_commit(request: &TxnOffsetCommitRequest, code: i16) -> TxnOffsetCo
     use txn_offset_commit_response::*;
     let failed = TxnOffsetCommitResponsePartition::default().with_error_code(code);
     TxnOffsetCommitResponse::default().with_topics(each(&request.topics, |topic| {
-        let partitions =
-            each(&topic.partitions, |one| failed.clone().with_partition_index(one.partition_index));
+        let partitions = each(&topic.partitions, |partition| {
+            failed.clone().with_partition_index(partition.partition_index)
+        });
         TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(partitions)
     }))
 }

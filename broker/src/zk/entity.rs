@@ -75,13 +75,13 @@ impl Entity {
     /// Returns the entity, name and value that a config or quota record sets.
     pub fn changed_by(record: &MetadataRecord) -> Option<(Entity, String, Option<String>)> {
         match record {
-            MetadataRecord::Config(one) => {
-                let entity = Entity::Resource(one.resource_type, one.resource_name.clone());
-                Some((entity, one.name.clone(), one.value.clone()))
+            MetadataRecord::Config(config) => {
+                let entity = Entity::Resource(config.resource_type, config.resource_name.clone());
+                Some((entity, config.name.clone(), config.value.clone()))
             }
-            MetadataRecord::ClientQuota(one) => {
-                let value = one.value.0.map(|quota| quota.get().to_string());
-                Some((Entity::Quota(one.entity.clone()), one.key.name().to_owned(), value))
+            MetadataRecord::ClientQuota(change) => {
+                let value = change.value.0.map(|quota| quota.get().to_string());
+                Some((Entity::Quota(change.entity.clone()), change.key.name().to_owned(), value))
             }
             _ => None,
         }

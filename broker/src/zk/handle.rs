@@ -64,8 +64,8 @@ impl Zk {
     pub async fn call_all(&self, requests: Vec<Request>) -> Vec<ZkResult> {
         let awaited: Vec<_> = requests.into_iter().map(|request| self.submit(request)).collect();
         let mut results = Vec::with_capacity(awaited.len());
-        for one in awaited {
-            results.push(one.result().await);
+        for call in awaited {
+            results.push(call.result().await);
         }
         results
     }

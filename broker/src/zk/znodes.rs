@@ -118,7 +118,7 @@ pub struct BrokerInfo {
 impl BrokerInfo {
     /// Creates a registration with these listeners.
     pub fn new(endpoints: &[Endpoint], rack: Option<String>) -> BrokerInfo {
-        let text = |one: &Endpoint| format!("{}://{}:{}", one.name, one.host, one.port);
+        let text = |endpoint: &Endpoint| format!("{}://{}:{}", endpoint.name, endpoint.host, endpoint.port);
         BrokerInfo { endpoints: endpoints.iter().map(text).collect(), rack }
     }
 

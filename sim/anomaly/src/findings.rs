@@ -81,7 +81,7 @@ impl<'a> Findings<'a> {
             self.outcomes.extend(causes.clone());
         }
         let setting = causes
-            .filter(|one| self.outcomes.contains(one))
+            .filter(|outcome| self.outcomes.contains(outcome))
             .find_map(|(key, cause)| history.keys[key].permits.get(cause));
         let key = key.map(|key| &history.keys[key]);
         let severity = match severity {

@@ -135,7 +135,7 @@ impl Progress {
         if is_later && is_same_generation && !is_intentional {
             findings.error(Anomaly::CommitRegression, key, || {
                 (
-                    [before, commit].map(|one| step(order, "committed", key, one)).into(),
+                    [before, commit].map(|commit| step(order, "committed", key, commit)).into(),
                     json!({"offsets": [before.0, commit.0]}),
                 )
             });

@@ -126,9 +126,9 @@ impl<'a> VersionOrder<'a> {
     fn claims(&self) -> Vec<Access> {
         let history = self.history;
         let (mut claims, mut is_claimed) = (Vec::new(), vec![false; history.observations.len()]);
-        for (op, one) in history.ops.iter().enumerate() {
-            let sends = if self.is_committed[op] { &one.sends[..] } else { &[] };
-            for (list, is_read) in [(sends, false), (&one.reads[..], true)] {
+        for (op, operation) in history.ops.iter().enumerate() {
+            let sends = if self.is_committed[op] { &operation.sends[..] } else { &[] };
+            for (list, is_read) in [(sends, false), (&operation.reads[..], true)] {
                 for number in list.iter().map(|number| *number as usize) {
                     if !std::mem::replace(&mut is_claimed[number], true) {
                         claims.push(Access { op, seen: history.observations[number], is_read });

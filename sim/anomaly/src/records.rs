@@ -28,7 +28,8 @@ fn inconsistent_offsets(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
             };
             findings.error(Anomaly::InconsistentOffsets, key, || witness(claims().take(2), detail()));
             let was_sent = |claim: &Access| order.record_infos[claim.seen.record].writer.is_some();
-            if let (Some(sent), Some(other)) = (claims().find(was_sent), claims().find(|one| !was_sent(one)))
+            if let (Some(sent), Some(other)) =
+                (claims().find(was_sent), claims().find(|claim| !was_sent(claim)))
             {
                 findings.error(Anomaly::ValueCorruption, key, || witness([sent, other], detail()));
             }

@@ -162,8 +162,8 @@ impl SequenceChecker<'_, '_> {
 
     /// Returns the positions of two records in their partition's reconstructed log, or `None` if either is
     /// unknown.
-    fn indices(&self, [one, other]: [Access; 2]) -> Option<(usize, usize)> {
-        self.order.index[one.seen.record].zip(self.order.index[other.seen.record])
+    fn indices(&self, [first, second]: [Access; 2]) -> Option<(usize, usize)> {
+        self.order.index[first.seen.record].zip(self.order.index[second.seen.record])
     }
 
     fn check_monotonic(&mut self, anomaly: Anomaly, severity: Severity, pair: [Access; 2]) {

@@ -71,7 +71,10 @@ impl Connection {
         let Ok(socket) = Handle::new(|_, _, _| Ok::<_, Infallible>(Socket::default()));
         let to = Address::new(host, port);
         socket.call(|_, _, out| out.effects.push(Effect::Connect { connection: id(), to }));
-        match socket.wait(None, |one, _, _| (one.is_opened || one.is_closed).then_some(one.is_opened)).await {
+        match socket
+            .wait(None, |state, _, _| (state.is_opened || state.is_closed).then_some(state.is_opened))
+            .await
+        {
             Some(true) => Ok(Connection(socket)),
             _ => Err(io::Error::new(
                 ErrorKind::ConnectionRefused,

@@ -48,13 +48,15 @@ impl Journal {
 
     /// Describes the first output in which another run differs, if there is one.
     pub fn first_difference(&self, other: &Journal) -> Option<String> {
-        let (one, other) = (lock(&self.0), lock(&other.0));
-        let index = (0..one.len().max(other.len())).find(|index| one.get(*index) != other.get(*index))?;
-        let pair = [one.get(index), other.get(index)];
+        let (first, second) = (lock(&self.0), lock(&other.0));
+        let index =
+            (0..first.len().max(second.len())).find(|index| first.get(*index) != second.get(*index))?;
+        let pair = [first.get(index), second.get(index)];
         let instance = &pair.iter().flatten().min_by_key(|entry| entry.at)?.instance;
-        let [one, other] = pair.map(|entry| entry.map_or("no further output".to_owned(), Entry::to_string));
-        let other = if one == other { "the same, with other contents" } else { &other };
-        Some(format!("{instance} is not deterministic\n  first run   {one}\n  second run  {other}"))
+        let [first, second] =
+            pair.map(|entry| entry.map_or("no further output".to_owned(), Entry::to_string));
+        let second = if first == second { "the same, with other contents" } else { &second };
+        Some(format!("{instance} is not deterministic\n  first run   {first}\n  second run  {second}"))
     }
 }
 

@@ -40,10 +40,11 @@ impl ApplicationMachine {
 
     fn run(&mut self, now: Instant, out: &mut Outputs) {
         let _current = self.process.enter();
-        if let Some(Poll::Ready(error)) = self.executor.as_mut().map(|one| one.run(&self.process)) {
+        if let Some(Poll::Ready(error)) = self.executor.as_mut().map(|executor| executor.run(&self.process)) {
             (self.executor, self.error) = (None, error);
         }
-        let has_timers = self.executor.as_ref().is_some_and(|one| one.may_have_timers(&self.process));
+        let has_timers =
+            self.executor.as_ref().is_some_and(|executor| executor.may_have_timers(&self.process));
         let mut state = self.process.state();
         if state.calls > 0 {
             self.active_at = now;

@@ -194,7 +194,7 @@ impl State {
             return;
         };
         let own = (index, *connection);
-        let known = self.connections.iter().find(|(_, one)| **one == own).map(|(id, _)| *id);
+        let known = self.connections.iter().find(|(_, connection)| **connection == own).map(|(id, _)| *id);
         *connection = known.unwrap_or(ConnectionId::outgoing(self.next_connection));
         match effect {
             Effect::Connect { connection, .. } => {

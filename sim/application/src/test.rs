@@ -155,12 +155,12 @@ impl Test {
             ));
         }
         if let Some(name) =
-            self.programs.functions.keys().find(|name| tables.iter().all(|one| one.name != **name))
+            self.programs.functions.keys().find(|name| tables.iter().all(|table| table.name != **name))
         {
             return Err(format!("{path} does not run `{name}`: add an [[application]] with name = {name:?}"));
         }
         if let Some(id) =
-            parsed.scenario.group_ids().find(|id| tables.iter().any(|one| one.group_id() == *id))
+            parsed.scenario.group_ids().find(|id| tables.iter().any(|table| table.group_id() == *id))
         {
             return Err(format!(
                 "{path}: an [[application]] cannot share the group `{id}` with simulated members: use more \

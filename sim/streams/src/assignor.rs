@@ -100,7 +100,10 @@ impl InstanceTasks {
             }
         }
         for task in moving {
-            threads.iter_mut().min_by_key(|one| one.active.len()).map(|least| least.active.insert(task));
+            threads
+                .iter_mut()
+                .min_by_key(|thread| thread.active.len())
+                .map(|least| least.active.insert(task));
         }
         for task in &self.standby {
             let least = (0..held.len()).min_by_key(|n| threads[*n].active.len() + threads[*n].standby.len());
@@ -119,7 +122,7 @@ mod tests {
 
     fn assign(standbys: usize, instances: &[&[(TaskId, i64)]]) -> (Vec<InstanceTasks>, bool) {
         let instances: Vec<TaskOffsetSums> =
-            instances.iter().map(|one| one.iter().copied().collect()).collect();
+            instances.iter().map(|instance| instance.iter().copied().collect()).collect();
         let tasks = [(ONE, Some(500)), (TWO, Some(500))].into();
         Assignor { standbys, warmups: 2, acceptable_lag: 100 }.assign(
             &tasks,

@@ -39,10 +39,10 @@ pub(crate) fn cast(value: &Value, from: &Type, to: &Type) -> Option<Value> {
 fn cast_nested(value: &Value, from: &Type, to: &Type) -> Option<Value> {
     match (from, to) {
         (Type::Array(from), Type::Array(to)) => {
-            value.fields().iter().map(|one| cast(one, from, to)).collect::<Option<_>>().map(Value::Row)
+            value.fields().iter().map(|inner| cast(inner, from, to)).collect::<Option<_>>().map(Value::Row)
         }
         (Type::Map(from_key, from), Type::Map(to_key, to)) => {
-            let entry = |(key, one)| cast(&key, from_key, to_key).zip(cast(&one, from, to));
+            let entry = |(key, inner)| cast(&key, from_key, to_key).zip(cast(&inner, from, to));
             value.entries().map(entry).collect::<Option<Vec<_>>>().map(Value::map)
         }
         (Type::Struct(from), Type::Struct(to)) => {
@@ -128,15 +128,16 @@ pub(crate) fn to_text(value: &Value, kind: &Type) -> String {
         }
         (Value::Double(_), _) => double_text(value.number().unwrap_or_default()),
         (Value::Row(all), Type::Array(element)) => {
-            format!("[{}]", list(&mut all.iter().map(|one| to_text(one, element)), ", "))
+            format!("[{}]", list(&mut all.iter().map(|inner| to_text(inner, element)), ", "))
         }
         (Value::Row(_), Type::Map(key_kind, kind)) => {
-            let entry = |(key, one)| format!("{}={}", to_text(&key, key_kind), to_text(&one, kind));
+            let entry = |(key, inner)| format!("{}={}", to_text(&key, key_kind), to_text(&inner, kind));
             format!("{{{}}}", list(&mut in_hash_order(value).into_iter().map(entry), ", "))
         }
         (Value::Row(all), Type::Struct(fields)) => {
-            let known = fields.iter().zip(all.iter()).filter(|(_, one)| !one.is_null());
-            let mut texts = known.map(|(field, one)| format!("{}={}", field.name, to_text(one, &field.kind)));
+            let known = fields.iter().zip(all.iter()).filter(|(_, inner)| !inner.is_null());
+            let mut texts =
+                known.map(|(field, inner)| format!("{}={}", field.name, to_text(inner, &field.kind)));
             format!("Struct{{{}}}", list(&mut texts, ","))
         }
         _ => value.to_string(),

@@ -26,7 +26,10 @@ impl Script {
     ///
     /// Returns why it cannot be one.
     pub fn global_table(&self, name: &str) -> Result<usize, String> {
-        let found = self.relations.iter().position(|one| one.name.eq_ignore_ascii_case(name) && one.is_table);
+        let found = self
+            .relations
+            .iter()
+            .position(|relation| relation.name.eq_ignore_ascii_case(name) && relation.is_table);
         let table = found.ok_or_else(|| format!("the script has no table named {name}"))?;
         let readers = || self.queries.iter().filter(|query| query.inputs().any(|input| input == table));
         if self.queries.iter().any(|query| query.into == table) {
@@ -201,8 +204,9 @@ impl PullQuery {
     pub fn evaluate(&self, script: &Script, changes: impl IntoIterator<Item = Record>) -> Vec<Value> {
         let schema = &script.relations[self.from].schema;
         let rows = table(changes.into_iter().map(|record| schema.widen(record, Position::default())));
-        let rows =
-            rows.iter().filter(|(key, row)| self.filter.as_ref().is_none_or(|one| one.is_true(key, row)));
+        let rows = rows
+            .iter()
+            .filter(|(key, row)| self.filter.as_ref().is_none_or(|filter| filter.is_true(key, row)));
         rows.map(|(key, row)| Value::row(self.select.iter().map(|column| column.eval(key, row)))).collect()
     }
 

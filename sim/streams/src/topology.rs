@@ -198,7 +198,11 @@ impl Topology {
     pub fn partitions(&self, existing: impl Fn(&str) -> Option<u32>) -> Result<Vec<u32>, (TopicId, String)> {
         let mut counts: Vec<u32> = Vec::new();
         for (id, topic) in self.topics.iter().enumerate() {
-            let own = self.script.relations.get(id).and_then(|one| existing(&one.topic).or(one.partitions));
+            let own = self
+                .script
+                .relations
+                .get(id)
+                .and_then(|relation| existing(&relation.topic).or(relation.partitions));
             let count = own.or(topic.partitioned_like.map(|partitioned_like| counts[partitioned_like]));
             counts.push(count.ok_or_else(|| (id, format!("topic {} does not exist", topic.name)))?);
         }
@@ -442,10 +446,10 @@ impl Builder {
     /// Merges the sub-topologies of two flows, so that the same task reads both.
     fn merge_subtopologies(&mut self, left: &Flow, right: &Flow) {
         self.built.copartitioned.push([left.topic, right.topic]);
-        let (one, other) = (self.subtopology(left), self.subtopology(right));
-        if one != other {
-            let removed = self.built.subtopologies.remove(one.max(other));
-            let kept = &mut self.built.subtopologies[one.min(other)];
+        let (first, second) = (self.subtopology(left), self.subtopology(right));
+        if first != second {
+            let removed = self.built.subtopologies.remove(first.max(second));
+            let kept = &mut self.built.subtopologies[first.min(second)];
             kept.sources.extend(removed.sources);
             kept.stores.extend(removed.stores);
         }

@@ -122,7 +122,7 @@ impl Type {
             Type::Array(element) => Type::Array(element.with_carry_digit().into()),
             Type::Map(key, value) => Type::Map(key.clone(), value.with_carry_digit().into()),
             Type::Struct(fields) => Type::Struct(
-                fields.iter().map(|one| Column::new(&one.name, one.kind.with_carry_digit())).collect(),
+                fields.iter().map(|field| Column::new(&field.name, field.kind.with_carry_digit())).collect(),
             ),
             other => other.clone(),
         }
@@ -132,8 +132,8 @@ impl Type {
     pub(crate) fn wider(&self, other: &Type) -> Option<Type> {
         let wider = if self.numeric_rank()? < other.numeric_rank()? { other } else { self };
         let Type::Decimal { .. } = wider else { return Some(wider.clone()) };
-        let (one, other) = (self.digits()?, other.digits()?);
-        Some(Type::decimal(one.0.max(other.0), one.1.max(other.1)))
+        let (own, other) = (self.digits()?, other.digits()?);
+        Some(Type::decimal(own.0.max(other.0), own.1.max(other.1)))
     }
 
     /// Returns whether `CAST` converts this type to another.

@@ -160,16 +160,17 @@ impl GroupHarness {
     /// Creates a stable group in generation 1 with two members, m1 and m2.
     fn stable() -> Self {
         let mut harness = GroupHarness::new();
-        let (one, two) = (harness.join(""), harness.join(""));
+        let (first, second) = (harness.join(""), harness.join(""));
         harness.advance(DELAY * 2);
-        assert_eq!((harness.joined(one).generation_id, harness.joined(two).generation_id), (1, 1));
-        let (one, two) = (harness.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]), harness.sync("m2", 1, &[]));
+        assert_eq!((harness.joined(first).generation_id, harness.joined(second).generation_id), (1, 1));
+        let (first, second) =
+            (harness.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]), harness.sync("m2", 1, &[]));
         assert!(
-            !harness.has_response(one) && !harness.has_response(two),
+            !harness.has_response(first) && !harness.has_response(second),
             "the assignment was sent before it was committed"
         );
         harness.commit(1, Ok(()));
-        assert_eq!((harness.synced(one), harness.synced(two)), ((0, &b"a"[..]), (0, &b"b"[..])));
+        assert_eq!((harness.synced(first), harness.synced(second)), ((0, &b"a"[..]), (0, &b"b"[..])));
         assert_eq!((harness.group.state(), &harness.assigned[..]), (GroupState::Stable, &[1][..]));
         harness
     }
@@ -192,13 +193,13 @@ impl GroupHarness {
 #[test]
 fn the_initial_join_phase_waits_for_members_that_start_together() {
     let mut harness = GroupHarness::new();
-    let one = harness.join("");
+    let first = harness.join("");
     harness.advance(Duration::from_secs(2));
-    let two = harness.join("");
+    let second = harness.join("");
     harness.advance(Duration::from_secs(2));
-    assert!(!harness.has_response(one), "a new member extends the join phase");
+    assert!(!harness.has_response(first), "a new member extends the join phase");
     harness.advance(Duration::from_secs(2));
-    let (leader, other) = (harness.joined(one), harness.joined(two));
+    let (leader, other) = (harness.joined(first), harness.joined(second));
     assert_eq!((leader.leader.as_str(), other.leader.as_str()), ("m1", "m1"));
     assert_eq!(
         (leader.members.len(), other.members.len()),
@@ -242,16 +243,16 @@ fn a_pending_member_that_leaves_triggers_a_rebalance() {
 #[test]
 fn a_new_member_triggers_a_rebalance_that_removes_members_that_do_not_rejoin() {
     let mut harness = GroupHarness::stable();
-    let three = harness.join("");
+    let third = harness.join("");
     assert_eq!(harness.heartbeat("m1", 1), Err(ErrorCode::RebalanceInProgress));
-    let one = harness.join("m1");
-    assert!(!harness.has_response(three), "m2 is missing");
+    let first = harness.join("m1");
+    assert!(!harness.has_response(third), "m2 is missing");
     // m2 sends heartbeats but does not rejoin, so it is removed when the join phase ends.
     for _ in 0..10 {
         harness.advance(Duration::from_secs(6));
         let _ = harness.heartbeat("m2", 1);
     }
-    assert_eq!((harness.joined(one).generation_id, harness.joined(three).generation_id), (2, 2));
+    assert_eq!((harness.joined(first).generation_id, harness.joined(third).generation_id), (2, 2));
     assert_eq!(harness.heartbeat("m2", 1), Err(ErrorCode::UnknownMemberId));
 }
 
@@ -287,10 +288,10 @@ fn an_assignment_that_cannot_be_committed_is_not_sent() {
     let mut harness = GroupHarness::new();
     harness.join("");
     harness.advance(DELAY);
-    let one = harness.sync("m1", 1, &[("m1", b"a")]);
+    let first = harness.sync("m1", 1, &[("m1", b"a")]);
     assert_eq!(harness.stored.last(), Some(&Persist::Assignment));
     harness.commit(1, Err(ErrorCode::CoordinatorNotAvailable));
-    assert_eq!(harness.synced(one), (ErrorCode::CoordinatorNotAvailable.code(), &b""[..]));
+    assert_eq!(harness.synced(first), (ErrorCode::CoordinatorNotAvailable.code(), &b""[..]));
     assert_eq!((harness.group.state(), harness.assigned.len()), (GroupState::PreparingRebalance, 0));
     // The write result for an older generation changes nothing.
     harness.join("m1");
@@ -378,13 +379,13 @@ fn commits_are_for_members_of_the_generation() {
 #[test]
 fn members_need_a_protocol_in_common_and_vote_for_it() {
     let mut harness = GroupHarness::new();
-    let one = harness.join_as("", None, &["sticky", "range"], 3);
-    let two = harness.join_as("", None, &["range", "sticky", "own"], 3);
-    let three = harness.join_as("", None, &["range", "sticky"], 3);
+    let first = harness.join_as("", None, &["sticky", "range"], 3);
+    let second = harness.join_as("", None, &["range", "sticky", "own"], 3);
+    let third = harness.join_as("", None, &["range", "sticky"], 3);
     let stranger = harness.join_as("", None, &["own"], 3);
     assert_eq!(harness.joined(stranger).error_code, ErrorCode::InconsistentGroupProtocol.code());
     harness.advance(DELAY * 2);
-    for number in [one, two, three] {
+    for number in [first, second, third] {
         assert_eq!(harness.joined(number).protocol_name.as_deref(), Some("range"));
     }
 }

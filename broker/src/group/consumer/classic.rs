@@ -198,7 +198,7 @@ impl ConsumerGroup {
         let waits = || {
             let missing =
                 self.targets.get(id).into_iter().flat_map(|all| all.difference(&member.current.assigned));
-            missing.into_iter().any(|one| self.is_held(one))
+            missing.into_iter().any(|partition| self.is_held(partition))
         };
         member.current.epoch < self.epoch.epoch
             || match member.current.state {

@@ -105,16 +105,17 @@ impl ConsumerGroup {
     /// between the member's assigned and revoking sets stays held (KAFKA-16147).
     fn update_held(&mut self, before: &CurrentAssignment, after: &CurrentAssignment, defects: &DefectSet) {
         // In a compacted log the new owner's record may precede the previous owner's release (KAFKA-19862).
-        let has = |current: &CurrentAssignment, one| {
-            current.assigned.contains(one) || current.revoking.contains(one)
+        let has = |current: &CurrentAssignment, partition| {
+            current.assigned.contains(partition) || current.revoking.contains(partition)
         };
-        let is_free =
-            |one: &_| !has(after, *one) && !self.members.values().any(|member| has(&member.current, *one));
-        before.held().filter(is_free).for_each(|one| _ = self.held.remove(one));
+        let is_free = |partition: &_| {
+            !has(after, *partition) && !self.members.values().any(|member| has(&member.current, *partition))
+        };
+        before.held().filter(is_free).for_each(|partition| _ = self.held.remove(partition));
         self.held.extend(after.held().copied());
         if defects.has(Defect::RemoveEpochsAfterAdd) {
             let removed = before.revoking.difference(&after.revoking);
-            removed.for_each(|one| _ = self.held.remove(one));
+            removed.for_each(|partition| _ = self.held.remove(partition));
         }
     }
 
@@ -184,8 +185,9 @@ impl ConsumerGroup {
         }
         let owned_since_epoch = self.members.get(id).is_some_and(|ConsumerMember { current, .. }| {
             epoch < current.epoch
-                && partitions
-                    .all(|one| current.assignment_epochs.get(&one).is_some_and(|since| *since <= epoch))
+                && partitions.all(|partition| {
+                    current.assignment_epochs.get(&partition).is_some_and(|since| *since <= epoch)
+                })
         });
         if owned_since_epoch { Ok(()) } else { self.check_epoch(id, epoch) }
     }

@@ -131,9 +131,9 @@ impl ConsumerGroup {
             heartbeat.request.instance_id.as_ref().and_then(|instance| self.static_member(instance));
         // A classic member never announces a temporary leave, so it can always be replaced (KAFKA-17317).
         // A member without an epoch has just been admitted by the upgrade that this heartbeat started.
-        let is_held = static_member.is_some_and(|(id, one)| {
-            let is_upgrading = *id == heartbeat.member && one.current.epoch == JOIN_EPOCH;
-            !one.is_classic() && !is_upgrading && one.current.epoch != LEAVE_STATIC_EPOCH
+        let is_held = static_member.is_some_and(|(id, holder)| {
+            let is_upgrading = *id == heartbeat.member && holder.current.epoch == JOIN_EPOCH;
+            !holder.is_classic() && !is_upgrading && holder.current.epoch != LEAVE_STATIC_EPOCH
         });
         if is_joining && is_held {
             return Err(ErrorCode::UnreleasedInstanceId);

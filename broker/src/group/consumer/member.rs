@@ -106,7 +106,8 @@ impl CurrentAssignment {
     /// Fills in the assignment epochs: each partition keeps its epoch from `before`, or gets `epoch` if it is
     /// new.
     pub fn with_assignment_epochs(self, before: &VecMap<PartitionKey, i32>, epoch: i32) -> Self {
-        let assignment_epochs = self.held().map(|one| (*one, *before.get(one).unwrap_or(&epoch))).collect();
+        let assignment_epochs =
+            self.held().map(|partition| (*partition, *before.get(partition).unwrap_or(&epoch))).collect();
         CurrentAssignment { assignment_epochs, ..self }
     }
 }

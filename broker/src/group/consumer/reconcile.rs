@@ -55,7 +55,8 @@ impl ConsumerGroup {
                 ..Default::default()
             }
         } else {
-            let is_free = |one: &&(_, _)| !self.is_held(one) || current.revoking.contains(one);
+            let is_free =
+                |partition: &&(_, _)| !self.is_held(partition) || current.revoking.contains(partition);
             let free: Assignment = target.difference(&kept).filter(is_free).copied().collect();
             let is_complete = kept.len() + free.len() == target.len();
             CurrentAssignment {

@@ -92,10 +92,10 @@ impl Field for CurrentAssignment {
             let all: Vec<_> = held.iter().collect();
             let topics = all.chunk_by(|a, b| a.0 == b.0).map(|topic| HeldOfTopic {
                 topic: topic[0].0,
-                partitions: topic.iter().map(|one| one.1).collect(),
+                partitions: topic.iter().map(|partition| partition.1).collect(),
                 assignment_epochs: topic
                     .iter()
-                    .map(|one| self.assignment_epochs.get(*one).copied())
+                    .map(|partition| self.assignment_epochs.get(*partition).copied())
                     .collect(),
             });
             out.put(&topics.collect::<Vec<_>>());

@@ -24,9 +24,9 @@ pub(super) fn assign(
     let mut targets: Targets =
         subscriptions.keys().map(|member| (member.clone(), Assignment::new())).collect();
     let is_homogeneous =
-        subscriptions.values().zip(subscriptions.values().skip(1)).all(|(one, next)| one == next);
+        subscriptions.values().zip(subscriptions.values().skip(1)).all(|(previous, next)| previous == next);
     let partitions = Vec::from_iter(partitions.iter().copied());
-    for pool in partitions.chunk_by(|one, next| is_homogeneous || one.0 == next.0) {
+    for pool in partitions.chunk_by(|previous, next| is_homogeneous || previous.0 == next.0) {
         let members = Vec::from_iter(
             subscriptions.iter().filter(|(_, topics)| topics.contains(&pool[0].0)).map(|(id, _)| id),
         );
@@ -59,8 +59,9 @@ fn share(members: usize, partitions: usize, is_owned: impl Fn(usize, usize) -> b
     }
     for holders in &mut holders {
         while holders.len() < sharing
-            && let Some(member) =
-                (0..members).filter(|one| !holders.contains(one)).min_by_key(|one| Reverse(capacity[*one]))
+            && let Some(member) = (0..members)
+                .filter(|member| !holders.contains(member))
+                .min_by_key(|member| Reverse(capacity[*member]))
         {
             holders.push(member);
             capacity[member] -= 1;

@@ -41,7 +41,7 @@ impl KnownPartitions {
         let each = |topics: &[NamedPartitions]| {
             topics
                 .iter()
-                .flat_map(|topic| topic.partitions.iter().map(|one| (topic.topic_id, *one)))
+                .flat_map(|topic| topic.partitions.iter().map(|index| (topic.topic_id, *index)))
                 .collect()
         };
         let deleting = stored.deleting.iter().map(|(topic, _)| *topic).collect();
@@ -166,7 +166,7 @@ impl ShareGroup {
     pub(super) fn reconcile(&self, id: &Arc<str>, image: &MetadataImage) -> Option<ShareRecord> {
         let ShareMember { subscription, current } = self.members.get(id)?;
         let is_subscribed = |(topic, _): &&(TopicId, i32)| {
-            image.topic(topic).is_some_and(|one| subscription.topics.contains(&one.name))
+            image.topic(topic).is_some_and(|known| subscription.topics.contains(&known.name))
         };
         let partitions: Assignment = self
             .targets

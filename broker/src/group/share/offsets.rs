@@ -64,8 +64,10 @@ pub(in crate::group) fn describe(
         let known = topic
             .partitions
             .iter()
-            .filter(|one| context.image.partition(&topic.topic_id, one.partition).is_some());
-        keys.extend(known.map(|one| ShareKey::new(&group.group_id, topic.topic_id, one.partition)));
+            .filter(|partition| context.image.partition(&topic.topic_id, partition.partition).is_some());
+        keys.extend(
+            known.map(|partition| ShareKey::new(&group.group_id, topic.topic_id, partition.partition)),
+        );
     }
     groups.read_share_state(Purpose::DescribeOffsets(to, described), keys, context);
 }
@@ -229,10 +231,10 @@ pub(super) fn response(purpose: Purpose, group: Option<&Arc<str>>, results: &Res
         }
         Purpose::AlterOffsets(to, mut responses) => {
             for AlteredTopic { topic_id, partitions, .. } in &mut responses {
-                for one in partitions {
-                    let result =
-                        group.and_then(|group| results.get(&ShareKey::new(group, *topic_id, one.partition)));
-                    one.error_code = result.map_or(one.error_code, code);
+                for partition in partitions {
+                    let result = group
+                        .and_then(|group| results.get(&ShareKey::new(group, *topic_id, partition.partition)));
+                    partition.error_code = result.map_or(partition.error_code, code);
                 }
             }
             let response = AlterShareGroupOffsetsResponse { responses, ..Default::default() }.into();
@@ -252,13 +254,14 @@ pub(super) fn response(purpose: Purpose, group: Option<&Arc<str>>, results: &Res
 
 fn add_offsets(GroupOffsets { group_id, topics, .. }: &mut GroupOffsets, results: &Results) {
     for TopicOffsets { topic_id, partitions, .. } in topics {
-        for one in partitions {
-            match results.get(&ShareKey::new(group_id, *topic_id, one.partition)) {
+        for partition in partitions {
+            match results.get(&ShareKey::new(group_id, *topic_id, partition.partition)) {
                 Some(Ok((state, high_watermark))) => {
-                    (one.start_offset, one.leader_epoch) = (state.start_offset, state.leader_epoch);
-                    one.lag = InVersion(state.lag(*high_watermark));
+                    (partition.start_offset, partition.leader_epoch) =
+                        (state.start_offset, state.leader_epoch);
+                    partition.lag = InVersion(state.lag(*high_watermark));
                 }
-                Some(Err(error)) => one.error_code = error.code(),
+                Some(Err(error)) => partition.error_code = error.code(),
                 None => {}
             }
         }

@@ -122,11 +122,13 @@ impl<'a> StickyAssignor<'a> {
     /// state for it.
     fn previous_standby(&self, task: &Task) -> Option<usize> {
         let candidates = self.members.iter().enumerate().filter_map(|(n, member)| {
-            let reported =
-                member.offsets.iter().find(|one| (&one.subtopology_id, one.partition) == (&task.0, task.1));
+            let reported = member
+                .offsets
+                .iter()
+                .find(|position| (&position.subtopology_id, position.partition) == (&task.0, task.1));
             let is_standby = member.assigned.standby.contains(task);
             let has_stores = (is_standby || reported.is_some()) && !self.has_task(member.process, task);
-            has_stores.then(|| (Reverse((is_standby, reported.map(|one| one.offset))), n))
+            has_stores.then(|| (Reverse((is_standby, reported.map(|position| position.offset))), n))
         });
         let mut candidates: Vec<_> = candidates.collect();
         sort(&mut candidates);
@@ -170,9 +172,9 @@ impl<'a> StickyAssignor<'a> {
     }
 
     /// Compares two processes by their number of tasks per thread.
-    fn by_load(&self, one: &'a str, other: &'a str) -> Ordering {
-        let [one, other] = [one, other].map(|process| &self.threads[&process]);
+    fn by_load(&self, left: &'a str, right: &'a str) -> Ordering {
+        let [left, right] = [left, right].map(|process| &self.threads[&process]);
         let tasks = |threads: &[usize]| threads.iter().map(|n| self.count(*n)).sum::<usize>();
-        (tasks(one) * other.len()).cmp(&(tasks(other) * one.len()))
+        (tasks(left) * right.len()).cmp(&(tasks(right) * left.len()))
     }
 }

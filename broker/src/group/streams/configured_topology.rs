@@ -99,7 +99,8 @@ impl<'a> PartitionCounts<'a> {
         if missing.is_empty() {
             return Ok(ConfiguredTopology { tasks, ..ConfiguredTopology::default() });
         }
-        let detail = format!("Internal topics are missing: {}", listed(missing.iter().map(|one| &one.name)));
+        let detail =
+            format!("Internal topics are missing: {}", listed(missing.iter().map(|topic| &topic.name)));
         let not_ready = Some(Status::new(Status::MISSING_INTERNAL_TOPICS, detail));
         Ok(ConfiguredTopology { not_ready, missing, ..ConfiguredTopology::default() })
     }
@@ -117,7 +118,9 @@ impl<'a> PartitionCounts<'a> {
     fn decide_repartition_topics(&mut self) -> Result<(), TopologyError> {
         let read =
             || self.subtopologies.iter().flat_map(|subtopology| &subtopology.repartition_source_topics);
-        self.decided.extend(read().filter(|one| one.partitions != 0).map(|one| (&one.name, one.partitions)));
+        self.decided.extend(
+            read().filter(|topic| topic.partitions != 0).map(|topic| (&topic.name, topic.partitions)),
+        );
         let sinks = |subtopology: &'a Subtopology| {
             subtopology.repartition_sink_topics.iter().map(move |sink| (subtopology, sink))
         };
@@ -128,7 +131,7 @@ impl<'a> PartitionCounts<'a> {
                 let own = subtopology
                     .repartition_source_topics
                     .iter()
-                    .map(|one| self.decided.get(&&one.name).copied());
+                    .map(|topic| self.decided.get(&&topic.name).copied());
                 let most = own
                     .chain(subtopology.source_topics.iter().map(|name| self.existing(name)))
                     .flatten()
@@ -140,7 +143,10 @@ impl<'a> PartitionCounts<'a> {
                 return Err(TopologyError::Invalid);
             }
         }
-        read().all(|one| self.decided.contains_key(&&one.name)).then_some(()).ok_or(TopologyError::Invalid)
+        read()
+            .all(|topic| self.decided.contains_key(&&topic.name))
+            .then_some(())
+            .ok_or(TopologyError::Invalid)
     }
 
     /// Enforces co-partitioning: the repartition topics of a group get the partition count of the topics
@@ -155,7 +161,7 @@ impl<'a> PartitionCounts<'a> {
         }
         let sources = at(&subtopology.source_topics, &group.source_topics)?;
         let own = at(&subtopology.repartition_source_topics, &group.repartition_source_topics)?;
-        let fixed = own.iter().filter(|one| one.partitions != 0).map(|one| &one.name);
+        let fixed = own.iter().filter(|topic| topic.partitions != 0).map(|topic| &topic.name);
         let given: Vec<_> = sources.into_iter().chain(fixed).collect();
         let counts: VecSet<i32> = given.iter().filter_map(|name| self.count(name)).collect();
         if counts.len() > 1 {
@@ -164,9 +170,9 @@ impl<'a> PartitionCounts<'a> {
                 listed(given.into_iter())
             )));
         }
-        let largest = own.iter().filter_map(|one| self.count(&one.name)).max();
+        let largest = own.iter().filter_map(|topic| self.count(&topic.name)).max();
         let count = counts.first().copied().or(largest);
-        self.decided.extend(own.into_iter().filter_map(|one| Some((&one.name, count?))));
+        self.decided.extend(own.into_iter().filter_map(|topic| Some((&topic.name, count?))));
         Ok(())
     }
 

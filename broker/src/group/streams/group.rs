@@ -98,8 +98,10 @@ impl StreamsGroup {
         image: &MetadataImage,
     ) -> Vec<TopicPartition> {
         let mut all = self.input_partitions(tasks);
-        all.retain(|one| {
-            image.topic_by_name(&one.topic).is_some_and(|topic| topic.partitions.contains_key(&one.partition))
+        all.retain(|partition| {
+            image
+                .topic_by_name(&partition.topic)
+                .is_some_and(|topic| topic.partitions.contains_key(&partition.partition))
         });
         all
     }

@@ -9,7 +9,7 @@ use crate::wire::streams::{Task, TaskAssignment, Tasks};
 /// Returns whether a member that reports `owned` might still own any of the tasks in `some`. Without a
 /// report, it might.
 fn may_have(owned: Option<&TaskAssignment>, some: &TaskAssignment) -> bool {
-    let meet = |one: &Tasks, other: &Tasks| one.intersection(other).next().is_some();
+    let meet = |left: &Tasks, right: &Tasks| left.intersection(right).next().is_some();
     owned.is_none_or(|owned| meet(&owned.active, &some.active) || meet(&owned.standby, &some.standby))
 }
 
@@ -65,19 +65,19 @@ impl StreamsGroup {
     /// same process.
     fn free_for(&self, member: &StreamsMember, target: &TaskAssignment) -> (TaskAssignment, bool) {
         let current_tasks = &member.current.assigned;
-        let copies = |one: &StreamsMember, task: &Task| {
-            one.current.assigned.standby.contains(task) || one.current.revoking.standby.contains(task)
+        let copies = |peer: &StreamsMember, task: &Task| {
+            peer.current.assigned.standby.contains(task) || peer.current.revoking.standby.contains(task)
         };
-        let runs = |one: &StreamsMember, task: &Task| one.current.assignment_epochs.contains_key(task);
+        let runs = |peer: &StreamsMember, task: &Task| peer.current.assignment_epochs.contains_key(task);
         let threads =
-            || self.members.values().filter(|one| one.metadata.process_id == member.metadata.process_id);
+            || self.members.values().filter(|peer| peer.metadata.process_id == member.metadata.process_id);
         let may_run = |task: &&Task| {
-            !self.members.values().any(|one| runs(one, task))
-                && (current_tasks.standby.contains(*task) || !threads().any(|one| copies(one, task)))
+            !self.members.values().any(|peer| runs(peer, task))
+                && (current_tasks.standby.contains(*task) || !threads().any(|peer| copies(peer, task)))
         };
         let may_copy = |task: &&Task| {
             !threads()
-                .any(|one| copies(one, task) || runs(one, task) && !current_tasks.active.contains(*task))
+                .any(|peer| copies(peer, task) || runs(peer, task) && !current_tasks.active.contains(*task))
         };
         let lacks = TaskAssignment {
             active: &target.active - &current_tasks.active,

@@ -56,7 +56,11 @@ impl RecordFilter {
                 .wall_clock_ms(now)
                 .saturating_add(log.settings.compaction.delete_retention_ms),
             offset_map: BTreeMap::new(),
-            aborted: aborted.map(|one| ((one.producer_id, one.last_offset), one.first_offset)).collect(),
+            aborted: aborted
+                .map(|transaction| {
+                    ((transaction.producer_id, transaction.last_offset), transaction.first_offset)
+                })
+                .collect(),
             producers: log.producers.clone(),
             committed_producers,
             in_transaction: VecSet::new(),

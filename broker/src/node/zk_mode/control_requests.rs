@@ -216,7 +216,7 @@ fn topics_without_logs(request: &LeaderAndIsrRequest, broker: &BrokerRole) -> Ve
     let topics = request.topic_states.iter();
     topics
         .filter(|topic| {
-            topic.partition_states.iter().any(|one| lacks_log(topic.topic_id, one.partition_index))
+            topic.partition_states.iter().any(|state| lacks_log(topic.topic_id, state.partition_index))
         })
         .map(|topic| config_of(&topic.topic_name))
         .collect()

@@ -24,7 +24,8 @@ pub(super) fn update(
     me: NodeId,
 ) -> MetadataDelta {
     let mut delta = MetadataDelta::default();
-    let brokers: VecMap<_, _> = request.live_brokers.iter().map(|one| (one.id, registration(one))).collect();
+    let brokers: VecMap<_, _> =
+        request.live_brokers.iter().map(|broker| (broker.id, registration(broker))).collect();
     let all = image.brokers.keys().chain(brokers.keys());
     delta.changed_brokers = all.filter(|id| image.brokers.get(id) != brokers.get(id)).copied().collect();
     let controller = if request.is_kraft_controller { me } else { request.controller_id };
@@ -83,9 +84,10 @@ fn partition(state: &UpdateMetadataPartition) -> PartitionRegistration {
 
 /// Converts a live broker. The request does not say what its broker epoch is.
 fn registration(broker: &LiveBroker) -> BrokerRegistration {
-    let endpoints = broker.endpoints.iter().filter_map(|one| {
-        let (name, host, port) = (one.listener.to_string(), one.host.clone(), one.port.try_into().ok()?);
-        Some(Endpoint { name, host, port, security_protocol: one.security_protocol })
+    let endpoints = broker.endpoints.iter().filter_map(|endpoint| {
+        let (name, host, port) =
+            (endpoint.listener.to_string(), endpoint.host.clone(), endpoint.port.try_into().ok()?);
+        Some(Endpoint { name, host, port, security_protocol: endpoint.security_protocol })
     });
     BrokerRegistration {
         id: broker.id,

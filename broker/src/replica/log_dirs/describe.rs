@@ -23,11 +23,12 @@ pub(in crate::replica) fn describe(
     request: &DescribeLogDirsRequest,
     version: i16,
 ) -> DescribeLogDirsResponse {
-    let is_requested = |one: &TopicPartition| {
+    let is_requested = |partition: &TopicPartition| {
         let mut topics = request.topics.iter().flatten();
         request.topics.is_none()
             || topics.any(|requested| {
-                *requested.topic.as_str() == *one.topic && requested.partitions.contains(&one.partition)
+                *requested.topic.as_str() == *partition.topic
+                    && requested.partitions.contains(&partition.partition)
             })
     };
     let describe = |dir: &LogDirState| {

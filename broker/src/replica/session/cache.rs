@@ -191,11 +191,11 @@ mod tests {
         let mut sessions = FetchSessionCache::new(Instant::ZERO);
         let mut ids = Vec::new();
         for (reader, size) in all {
-            let mut one = session(&mut sessions, *reader, *size, Instant::ZERO);
-            sessions.cache(&mut one);
-            one.used_at = used_at;
-            ids.push(one.id);
-            sessions.put(one);
+            let mut cached = session(&mut sessions, *reader, *size, Instant::ZERO);
+            sessions.cache(&mut cached);
+            cached.used_at = used_at;
+            ids.push(cached.id);
+            sessions.put(cached);
         }
         (sessions, ids)
     }

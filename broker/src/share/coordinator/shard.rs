@@ -122,13 +122,13 @@ impl ShareShard {
         self.validate(key, &operation)?;
         image.partition(&key.partition.0, key.partition.1).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         let write = |change: &PartitionState| {
-            stored.map(|one| one.record_for(key, change, updates_per_snapshot, now))
+            stored.map(|stored| stored.record_for(key, change, updates_per_snapshot, now))
         };
         let none = PartitionState { start_offset: NO_START_OFFSET, ..PartitionState::default() };
         Ok(match operation {
             StateOperation::Initialize { state_epoch, start_offset } => {
                 let snapshot = ShareSnapshot {
-                    snapshot_epoch: stored.map_or(0, |one| one.current.snapshot_epoch.wrapping_add(1)),
+                    snapshot_epoch: stored.map_or(0, |stored| stored.current.snapshot_epoch.wrapping_add(1)),
                     state_epoch,
                     leader_epoch: 0,
                     start_offset,
@@ -186,17 +186,16 @@ impl ShareShard {
     /// Returns new snapshots of the share-partitions whose last one is at least `age` old, so that the old ones can be
     /// pruned. Returns none if all are still idle since this was last done.
     pub fn snapshots_of_idle(&self, age: Duration, now: Instant) -> Vec<ShareStateRecord> {
-        let is_copy = |one: &Stored| {
-            one.updates == 0 && one.current.create_timestamp_ms != one.current.write_timestamp_ms
+        let is_copy = |stored: &Stored| {
+            stored.updates == 0 && stored.current.create_timestamp_ms != stored.current.write_timestamp_ms
         };
         if self.0.values().all(is_copy) {
             return Vec::new();
         }
-        let old = self
-            .0
-            .iter()
-            .filter(|(_, one)| now.as_unix_ms() - one.current.write_timestamp_ms >= age.as_millis() as i64);
-        old.map(|(key, one)| ShareStateRecord::snapshot(key, Some(one.snapshot(now)))).collect()
+        let old = self.0.iter().filter(|(_, stored)| {
+            now.as_unix_ms() - stored.current.write_timestamp_ms >= age.as_millis() as i64
+        });
+        old.map(|(key, stored)| ShareStateRecord::snapshot(key, Some(stored.snapshot(now)))).collect()
     }
 }
 

@@ -83,8 +83,9 @@ impl Destination {
     /// topic's size limit when decompressed.
     fn contents(&self, batch: &Batch, span: Span) -> Vec<(Offset, Content)> {
         let copy = |bytes: Option<&[u8]>| bytes.map(<[u8]>::to_vec);
-        let mut all =
-            batch.map_records(|one| (one.offset, (copy(one.key), copy(one.value)))).unwrap_or_default();
+        let mut all = batch
+            .map_records(|record| (record.offset, (copy(record.key), copy(record.value))))
+            .unwrap_or_default();
         let bytes: usize =
             all.iter().flat_map(|(_, (key, value))| key.iter().chain(value)).map(Vec::len).sum();
         let is_copied =

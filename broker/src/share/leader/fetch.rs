@@ -190,9 +190,10 @@ fn acquire(
     let mut acquired = window.acquire(offset, &spans, acquisition);
     if acquisition.config.is_read_committed && !spans.is_empty() {
         let is_aborted = |header: &&BatchHeader| {
-            let mut own = transactions.iter().filter(|one| one.producer_id == header.producer_id);
+            let mut own = transactions.iter().filter(|aborted| aborted.producer_id == header.producer_id);
             !header.is_control()
-                && own.any(|one| (one.first_offset..=one.last_offset).contains(&header.base_offset))
+                && own
+                    .any(|aborted| (aborted.first_offset..=aborted.last_offset).contains(&header.base_offset))
         };
         let aborted = Vec::from_iter(batches.iter().map(|batch| &batch.header).filter(is_aborted).map(span));
         acquired = window.archive_aborted(acquired, &aborted);

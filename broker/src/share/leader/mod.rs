@@ -76,7 +76,7 @@ impl<'a> LeaderContext<'a> {
         self.check_readable(key, None)?;
         self.replica
             .partition(&key.0, key.1)
-            .filter(|one| one.is_leader())
+            .filter(|replica| replica.is_leader())
             .ok_or(ErrorCode::NotLeaderOrFollower)
     }
 }
@@ -183,7 +183,7 @@ impl SharePartitionManager {
     ) {
         let is_fetch = pending.to.api_key == ApiKey::ShareFetch;
         for (topic, (partition, batches)) in
-            each_partition(request.topics).filter(|(_, one)| !is_fetch || !one.1.is_empty())
+            each_partition(request.topics).filter(|(_, partition)| !is_fetch || !partition.1.is_empty())
         {
             let key = (topic, *partition);
             let spans = context.check_readable(&key, access).and_then(|()| request.spans(batches));

@@ -229,7 +229,7 @@ impl SharePartitions {
         self.loaded
             .iter_mut()
             .filter(|(key, _)| *key.group == *group)
-            .for_each(|(_, one)| one.is_abandoned = true);
+            .for_each(|(_, partition)| partition.is_abandoned = true);
         self.unload_abandoned();
     }
 
@@ -237,7 +237,8 @@ impl SharePartitions {
         let is_busy = |load: u64| {
             self.coordinators.tokens().chain(self.dead_letters.tokens()).any(|token| token.load == load)
         };
-        let idle = self.loaded.iter().filter(|(_, one)| one.is_abandoned && !is_busy(one.load));
+        let idle =
+            self.loaded.iter().filter(|(_, partition)| partition.is_abandoned && !is_busy(partition.load));
         let idle = Vec::from_iter(idle.map(|(key, _)| key.clone()));
         self.unload(|key| idle.contains(key));
     }

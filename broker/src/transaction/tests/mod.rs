@@ -294,7 +294,7 @@ fn admin_requests_see_only_committed_state() {
     harness.call(|coordinator, context| {
         let all = coordinator.describe(&request, context).transaction_states;
         let codes = [NO_ERROR, ErrorCode::TransactionalIdNotFound.code(), ErrorCode::InvalidRequest.code()];
-        assert_eq!(all.iter().map(|one| one.error_code).collect::<Vec<_>>(), codes);
+        assert_eq!(all.iter().map(|result| result.error_code).collect::<Vec<_>>(), codes);
         assert_eq!((&*all[0].transaction_state, all[0].producer_id.0), ("Ongoing", FIRST_ID));
         assert_eq!(all[0].topics[0].partitions, [0, 1]);
     });

@@ -89,7 +89,8 @@ impl AdminManager {
             self.start(to, request, config, image, now);
         }
         let is_visible = |write: &Write| configs.is_idle() && write.is_visible(image);
-        let is_over = |one: &mut Pending| one.deadline <= now || one.writes.iter().all(is_visible);
+        let is_over =
+            |pending: &mut Pending| pending.deadline <= now || pending.writes.iter().all(is_visible);
         for Pending { to, mut response, writes, .. } in self.waiting.extract_if(.., is_over) {
             for topic in writes.iter().filter(|write| !write.is_visible(image)).filter_map(Write::topic) {
                 fail_topic(&mut response, topic, ErrorCode::RequestTimedOut);
@@ -160,16 +161,20 @@ fn timeout(request: &Request) -> Option<Duration> {
 /// Replaces a topic's successful result with an error.
 fn fail_topic(response: &mut Response, topic: &str, error: ErrorCode) {
     let code = match response {
-        Response::CreateTopics(all) => {
-            all.topics.iter_mut().find(|one| one.name.as_str() == topic).map(|one| &mut one.error_code)
-        }
-        Response::CreatePartitions(all) => {
-            all.results.iter_mut().find(|one| one.name.as_str() == topic).map(|one| &mut one.error_code)
-        }
+        Response::CreateTopics(all) => all
+            .topics
+            .iter_mut()
+            .find(|result| result.name.as_str() == topic)
+            .map(|result| &mut result.error_code),
+        Response::CreatePartitions(all) => all
+            .results
+            .iter_mut()
+            .find(|result| result.name.as_str() == topic)
+            .map(|result| &mut result.error_code),
         Response::DeleteTopics(all) => {
             let mut results = all.responses.iter_mut();
-            let own = results.find(|one| one.name.as_ref().is_some_and(|name| name.as_str() == topic));
-            own.map(|one| &mut one.error_code)
+            let own = results.find(|result| result.name.as_ref().is_some_and(|name| name.as_str() == topic));
+            own.map(|result| &mut result.error_code)
         }
         _ => None,
     };

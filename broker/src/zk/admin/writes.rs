@@ -99,9 +99,11 @@ impl Write {
     /// deleted topic (`DelayedCreatePartitions`, `DelayedDeleteTopics`).
     pub fn is_visible(&self, image: &MetadataImage) -> bool {
         match self {
-            Write::CreateTopic { id, replicas, .. } | Write::AddPartitions { id, replicas, .. } => replicas
-                .keys()
-                .all(|number| image.partition(id, *number).is_some_and(|one| one.leader.is_some())),
+            Write::CreateTopic { id, replicas, .. } | Write::AddPartitions { id, replicas, .. } => {
+                replicas.keys().all(|number| {
+                    image.partition(id, *number).is_some_and(|partition| partition.leader.is_some())
+                })
+            }
             Write::DeleteTopic { id, .. } => image.topic(id).is_none(),
             Write::Config { .. } => true,
         }
@@ -148,7 +150,10 @@ pub(super) async fn apply(zk: Zk, writes: Vec<Write>, is_migrating: bool) -> Exi
 async fn check_controller_is_broker(zk: &Zk) -> ZkResult<()> {
     let data = zk.data(znodes::CONTROLLER, false).await?;
     let controller: Option<ControllerInfo> = data.and_then(|(data, _)| znodes::decode(&data));
-    controller.filter(|one| one.kraft_controller_epoch <= 0).map(drop).ok_or(KeeperError::BadVersion)
+    controller
+        .filter(|registration| registration.kraft_controller_epoch <= 0)
+        .map(drop)
+        .ok_or(KeeperError::BadVersion)
 }
 
 async fn create_topic(

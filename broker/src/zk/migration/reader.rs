@@ -66,8 +66,9 @@ async fn try_read(zk: &Zk, defects: &DefectSet) -> ZkResult<Stored> {
     }
     let names: VecSet<&String> = topics.iter().map(|(name, _)| name).collect();
     let mut entities = all_entities(zk).await?;
-    entities
-        .retain(|one| !matches!(one, Entity::Resource(ResourceType::Topic, name) if !names.contains(&name)));
+    entities.retain(
+        |entity| !matches!(entity, Entity::Resource(ResourceType::Topic, name) if !names.contains(&name)),
+    );
     let configs = zk.all_data(entities.iter().filter_map(Entity::path).collect(), false).await?;
     for (entity, data) in entities.iter().zip(configs) {
         let config = data.and_then(|(data, _)| znodes::decode(&data)).unwrap_or_default();

@@ -64,8 +64,8 @@ pub(super) async fn write_change(
 fn changed_configs(before: &MetadataImage, after: &MetadataImage) -> VecMap<Entity, EntityConfig> {
     let (old, mut new) = (configs(before), configs(after));
     let of_topic = |topic: &TopicImage| Entity::Resource(ResourceType::Topic, topic.name.to_string());
-    let only_in = |one: &MetadataImage, other: &MetadataImage| -> VecSet<Entity> {
-        one.topics.values().filter(|topic| other.topic(&topic.id).is_none()).map(of_topic).collect()
+    let only_in = |left: &MetadataImage, right: &MetadataImage| -> VecSet<Entity> {
+        left.topics.values().filter(|topic| right.topic(&topic.id).is_none()).map(of_topic).collect()
     };
     let (created, deleted) = (only_in(after, before), only_in(before, after));
     for entity in old.keys().filter(|entity| !deleted.contains(*entity)).chain(created.iter()) {
@@ -153,7 +153,11 @@ async fn put_all(to: &Leadership, contents: Vec<Content>) -> Result<(), Failure>
         contents.iter().zip(errors).filter(|(_, error)| *error == Some(KeeperError::NoNode))
     {
         let ancestors = path.match_indices('/').skip(1).map(|(end, _)| &path[..end]);
-        creations.extend(ancestors.filter(|one| created.insert(*one)).map(|one| create(one, Bytes::new())));
+        creations.extend(
+            ancestors
+                .filter(|ancestor| created.insert(*ancestor))
+                .map(|ancestor| create(ancestor, Bytes::new())),
+        );
         creations.push(create(path, data.clone()));
         created.insert(path);
     }

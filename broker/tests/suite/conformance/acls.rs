@@ -123,7 +123,8 @@ fn the_permissions_of_the_table_suffice_for_every_api() {
     let mut fixture = secured(None);
     let alice = Client::of(&mut fixture.cluster, fixture.leader, "alice");
     for api in offered(Listener::Client) {
-        let needed = permissions(api).iter().map(|one| (one.operation, one.resource, "*"));
+        let needed =
+            permissions(api).iter().map(|permission| (permission.operation, permission.resource, "*"));
         allow_only(&mut fixture, &Vec::from_iter(needed));
         let version = wire::versions(api).1;
         let request = sample(&fixture, Listener::Client, api, version);
@@ -171,8 +172,9 @@ fn a_client_sees_and_writes_only_its_topics_until_its_acl_is_deleted() {
     let alice = Client::of(&mut fixture.cluster, fixture.leader, "alice");
     let all = MetadataRequest::default().with_topics(None).with_include_topic_authorized_operations(true);
     let Some(Response::Metadata(all)) = alice.call(&mut fixture.cluster, &all.into(), 12) else { panic!() };
-    let listed =
-        Vec::from_iter(all.topics.iter().map(|one| (one.name.clone(), one.topic_authorized_operations)));
+    let listed = Vec::from_iter(
+        all.topics.iter().map(|topic| (topic.name.clone(), topic.topic_authorized_operations)),
+    );
     assert_eq!(
         listed,
         [(Some(topic_name(TOPIC)), 1 << Read as i32 | 1 << Write as i32 | 1 << Describe as i32)]
@@ -188,7 +190,8 @@ fn a_client_sees_and_writes_only_its_topics_until_its_acl_is_deleted() {
     let Some(Response::Produce(done)) = alice.call(&mut fixture.cluster, &Request::Produce(both), 12) else {
         panic!()
     };
-    let results = done.responses.iter().map(|one| (one.name.as_str(), one.partition_responses[0].error_code));
+    let results =
+        done.responses.iter().map(|topic| (topic.name.as_str(), topic.partition_responses[0].error_code));
     assert_eq!(Vec::from_iter(results), [(TOPIC, NO_ERROR), ("secret", Topic.denied().code())]);
 
     let Request::Fetch(fetch) = net::fetch(fixture.topic_id, 0) else { panic!() };

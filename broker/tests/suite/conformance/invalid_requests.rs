@@ -61,13 +61,13 @@ fn topics() -> Vec<Case> {
 
 /// Builds a CreatePartitions request for `count` partitions, assigning each new one to one of `brokers`.
 fn grow_on(count: i32, brokers: &[i32]) -> Request {
-    let one = |id: &i32| {
+    let assignment = |id: &i32| {
         create_partitions_request::CreatePartitionsAssignment::default().with_broker_ids(vec![BrokerId(*id)])
     };
     let topic = create_partitions_request::CreatePartitionsTopic::default()
         .with_name(topic_name(TOPIC))
         .with_count(count)
-        .with_assignments(Some(brokers.iter().map(one).collect()));
+        .with_assignments(Some(brokers.iter().map(assignment).collect()));
     CreatePartitionsRequest::default().with_topics(vec![topic]).with_timeout_ms(30_000).into()
 }
 
@@ -109,14 +109,14 @@ fn partitions() -> Vec<Case> {
 
 /// Builds a request that changes several configs of one resource atomically.
 fn alter(kind: i8, resource: &str, configs: &[(&str, &str)]) -> Request {
-    let one = |(name, value): &(&str, &str)| {
+    let setting = |(name, value): &(&str, &str)| {
         let config = incremental_alter_configs_request::AlterableConfig::default().with_name(text(name));
         config.with_value(Some(text(value)))
     };
     let resource = incremental_alter_configs_request::AlterConfigsResource::default()
         .with_resource_type(kind)
         .with_resource_name(text(resource))
-        .with_configs(configs.iter().map(one).collect());
+        .with_configs(configs.iter().map(setting).collect());
     IncrementalAlterConfigsRequest::default().with_resources(vec![resource]).into()
 }
 
@@ -161,18 +161,19 @@ fn quotas() -> Vec<Case> {
     use ErrorCode::InvalidRequest;
     let (client, rate) = (("client-id", Some("p")), "producer_byte_rate");
     let good = (rate, 1_000.0);
-    let one = |what, quota| (what, alter_client_quota(&[client], &[good, quota]), 1, InvalidRequest);
+    let with_bad_quota =
+        |what, quota| (what, alter_client_quota(&[client], &[good, quota]), 1, InvalidRequest);
     let of = |what, entity: &[_]| (what, alter_client_quota(entity, &[good]), 1, InvalidRequest);
     vec![
         of("a quota with an empty entity", &[]),
         of("a quota of a client twice", &[client, client]),
         of("a quota of no name", &[("user", Some(""))]),
         of("a quota with an unknown entity type", &[("planet", None)]),
-        one("one good quota and one unknown", ("telepathy_rate", 1.0)),
-        one("one good quota and one of nothing", ("consumer_byte_rate", 0.0)),
-        one("one good quota and one of half a byte", ("consumer_byte_rate", 0.5)),
-        one("the same quota twice", good),
-        one("connections of what is no address", ("connection_creation_rate", 50.0)),
+        with_bad_quota("one good quota and one unknown", ("telepathy_rate", 1.0)),
+        with_bad_quota("one good quota and one of nothing", ("consumer_byte_rate", 0.0)),
+        with_bad_quota("one good quota and one of half a byte", ("consumer_byte_rate", 0.5)),
+        with_bad_quota("the same quota twice", good),
+        with_bad_quota("connections of what is no address", ("connection_creation_rate", 50.0)),
     ]
 }
 

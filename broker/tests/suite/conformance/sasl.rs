@@ -37,8 +37,9 @@ pub fn secured(session_lifetime: Option<Duration>) -> Fixture {
         plain_passwords: ["alice", "admin"].map(|user| (user.into(), PASSWORD.into())).into_iter().collect(),
         session_lifetime,
     };
-    let credential =
-        |one: Mechanism| one.credential("carol", &salted(one, PASSWORD), "salt".into(), ITERATIONS);
+    let credential = |mechanism: Mechanism| {
+        mechanism.credential("carol", &salted(mechanism, PASSWORD), "salt".into(), ITERATIONS)
+    };
     let super_users = ["User:admin".to_owned()].into_iter().collect();
     let security = SecurityConfig {
         sasl: Some(sasl),
@@ -183,7 +184,8 @@ fn a_session_ends_unless_the_same_user_authenticates_again() {
     cluster.run_for(LIFETIME * 2);
     assert!(renewed.log_in(cluster, ("PLAIN", 1), "alice", PASSWORD));
     assert!(!changed.log_in(cluster, ("PLAIN", 1), "admin", PASSWORD));
-    let is_served = [renewed, expired, changed].map(|one| one.call(cluster, &metadata(TOPIC), 12).is_some());
+    let is_served = [renewed, expired, changed]
+        .map(|connection| connection.call(cluster, &metadata(TOPIC), 12).is_some());
     assert_eq!(is_served, [true, false, false]);
 }
 
@@ -211,7 +213,8 @@ fn changed_credentials_survive_a_controller_failover() {
     assert_eq!(["carol", "dave"].map(log_in), [false, true]);
     let all = cluster.call(controller, DescribeUserScramCredentialsRequest::default().into());
     let Some(Response::DescribeUserScramCredentials(all)) = all else { panic!("no response") };
-    let users =
-        Vec::from_iter(all.results.iter().map(|one| (one.user.as_str(), one.credential_infos[0].mechanism)));
+    let users = Vec::from_iter(
+        all.results.iter().map(|result| (result.user.as_str(), result.credential_infos[0].mechanism)),
+    );
     assert_eq!(users, [("carol", 2), ("dave", 1)]);
 }

@@ -163,7 +163,7 @@ impl Cluster {
     pub fn thaw(&mut self, id: NodeId, process: Node) {
         self.machines.get_mut(&id).expect("a known node").process = Some(process);
         for ((node, connection), _) in
-            Vec::from_iter(self.peers.extract_if(.., |one, other| one.0 == id || other.0 == id))
+            Vec::from_iter(self.peers.extract_if(.., |left, right| left.0 == id || right.0 == id))
         {
             self.post(node, LATENCY, Input::ConnectionClosed { connection });
         }

@@ -54,9 +54,9 @@ impl Mutation {
         if bytes.is_empty() {
             return;
         }
-        let range = |one: &Index, other: &Index| {
-            let (one, other) = (one.index(bytes.len()), other.index(bytes.len()));
-            one.min(other)..one.max(other) + 1
+        let range = |first: &Index, second: &Index| {
+            let (first, second) = (first.index(bytes.len()), second.index(bytes.len()));
+            first.min(second)..first.max(second) + 1
         };
         match self {
             Mutation::Flip(at, mask) => {
@@ -70,15 +70,15 @@ impl Mutation {
                 bytes.put_slice(&rest[lie.len().min(rest.len())..]);
             }
             Mutation::Truncate(at) => bytes.truncate(at.index(bytes.len())),
-            Mutation::Duplicate(one, other) => {
-                let range = range(one, other);
+            Mutation::Duplicate(first, second) => {
+                let range = range(first, second);
                 let rest = bytes.split_off(range.end);
                 let chunk = bytes[range].to_vec();
                 bytes.put_slice(&chunk);
                 bytes.put_slice(&rest);
             }
-            Mutation::Zero(one, other) => {
-                let range = range(one, other);
+            Mutation::Zero(first, second) => {
+                let range = range(first, second);
                 bytes[range].fill(0);
             }
         }

@@ -37,7 +37,7 @@ fn damage() -> impl Strategy<Value = Damage> {
     prop_oneof![
         4 => (file(), vec(mutation(), 1..3)).prop_map(|(file, changes)| Damage::Changed(file, changes)),
         2 => (file(), vec(any::<u8>(), 1..100)).prop_map(|(file, bytes)| Damage::Garbage(file, bytes)),
-        1 => (file(), file()).prop_map(|(one, other)| Damage::Swapped(one, other)),
+        1 => (file(), file()).prop_map(|(left, right)| Damage::Swapped(left, right)),
         1 => file().prop_map(Damage::Missing),
     ]
 }
@@ -120,10 +120,10 @@ fn corrupt(damage: &Damage, disk: &mut MemoryDisk) {
             let (path, content) = pick(file);
             write(path, [&content[..], &bytes[..]].concat().into());
         }
-        Damage::Swapped(one, other) => {
-            let ((one, first), (other, second)) = (pick(one), pick(other));
-            write(one, second.clone());
-            write(other, first.clone());
+        Damage::Swapped(left, right) => {
+            let ((left, first), (right, second)) = (pick(left), pick(right));
+            write(left, second.clone());
+            write(right, first.clone());
         }
         Damage::Missing(file) => disk.remove(&pick(file).0).expect("a disk that works"),
     }
@@ -134,7 +134,7 @@ fn first_damage(before: &[(String, Bytes)], disk: &MemoryDisk) -> Offset {
     let mut end = 0;
     for (path, content) in before.iter().filter(|(path, _)| path.ends_with(".log")) {
         let now = disk.read_file(path).expect("a disk that works").unwrap_or_default();
-        let same = content.iter().zip(&now).take_while(|(one, other)| one == other).count();
+        let same = content.iter().zip(&now).take_while(|(before, after)| before == after).count();
         end = batches(content.slice(..same)).flatten().last().map_or(end, |batch| batch.header.next_offset());
         if now != *content {
             break;

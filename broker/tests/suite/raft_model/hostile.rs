@@ -44,7 +44,7 @@ fn topic(w: &Fields) -> TopicName {
     TopicName(StrBytes::from_static_str(if w.sane_topic { METADATA_TOPIC } else { "other" }))
 }
 
-macro_rules! one {
+macro_rules! single_topic {
     ($module:ident, $w:expr, $partition:expr) => {
         vec![$module::TopicData::default().with_topic_name(topic($w)).with_partitions(vec![$partition])]
     };
@@ -54,7 +54,7 @@ fn request(w: &Fields) -> Request {
     let (a, b) = (w.a, BrokerId(w.b));
     match w.kind % 5 {
         0 => VoteRequest::default()
-            .with_topics(one!(
+            .with_topics(single_topic!(
                 vote_request,
                 w,
                 vote_request::PartitionData::default()
@@ -66,14 +66,14 @@ fn request(w: &Fields) -> Request {
             ))
             .into(),
         1 => BeginQuorumEpochRequest::default()
-            .with_topics(one!(
+            .with_topics(single_topic!(
                 begin_quorum_epoch_request,
                 w,
                 begin_quorum_epoch_request::PartitionData::default().with_leader_epoch(a).with_leader_id(b)
             ))
             .into(),
         2 => EndQuorumEpochRequest::default()
-            .with_topics(one!(
+            .with_topics(single_topic!(
                 end_quorum_epoch_request,
                 w,
                 end_quorum_epoch_request::PartitionData::default()
@@ -132,7 +132,7 @@ fn response(call: &Call, w: &Fields) -> Response {
     let (epoch, leader) = (w.a, BrokerId(w.b));
     match call.request.api_key() {
         ApiKey::Vote => VoteResponse::default()
-            .with_topics(one!(
+            .with_topics(single_topic!(
                 vote_response,
                 w,
                 vote_response::PartitionData::default()
@@ -143,7 +143,7 @@ fn response(call: &Call, w: &Fields) -> Response {
             ))
             .into(),
         ApiKey::BeginQuorumEpoch => BeginQuorumEpochResponse::default()
-            .with_topics(one!(
+            .with_topics(single_topic!(
                 begin_quorum_epoch_response,
                 w,
                 begin_quorum_epoch_response::PartitionData::default()

@@ -46,7 +46,7 @@ fn a_crash_of_the_leader_forgets_sessions_and_locks_but_not_stored_counts() {
         assert_eq!(queue.fetch("A"), "1 x3, 3 x1, 5 x1");
         let last = queue.stored().pop();
         assert!(
-            matches!(&last, Some(ShareStateRecord::Update { value: Some(one), .. }) if one.leader_epoch == epoch),
+            matches!(&last, Some(ShareStateRecord::Update { value: Some(update), .. }) if update.leader_epoch == epoch),
             "{last:?}"
         );
     }
@@ -206,7 +206,7 @@ fn the_state_topic_is_pruned_to_the_last_snapshot_and_loads_again() {
         queue
             .stored()
             .iter()
-            .map(|one| if matches!(one, ShareStateRecord::Snapshot { .. }) { 'S' } else { 'u' })
+            .map(|record| if matches!(record, ShareStateRecord::Snapshot { .. }) { 'S' } else { 'u' })
             .collect()
     };
     assert_eq!(kinds(&mut queue), "SuuSuu");

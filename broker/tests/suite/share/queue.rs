@@ -75,9 +75,9 @@ pub fn range(first: Offset, last: Offset) -> String {
 
 /// Formats acquired ranges as `0-4 x1, 7 x2`.
 pub fn ranges(acquired: &[AcquiredRecords]) -> String {
-    let each = acquired
-        .iter()
-        .map(|one| format!("{} x{}", range(one.first_offset, one.last_offset), one.delivery_count));
+    let each = acquired.iter().map(|acquired| {
+        format!("{} x{}", range(acquired.first_offset, acquired.last_offset), acquired.delivery_count)
+    });
     Vec::from_iter(each).join(", ")
 }
 
@@ -217,8 +217,8 @@ impl Queue {
 
     /// Sends acknowledgements like `ACCEPT 0-2, RELEASE 3`, in the session's epoch or another one. Returns the error's name.
     pub fn acknowledge_in(&mut self, member: &str, epoch: Option<i32>, acknowledgements: &str) -> String {
-        let batches = Vec::from_iter(acknowledgements.split(", ").filter_map(|one| {
-            let (kind, offsets) = one.split_once(' ')?;
+        let batches = Vec::from_iter(acknowledgements.split(", ").filter_map(|acknowledgement| {
+            let (kind, offsets) = acknowledgement.split_once(' ')?;
             let (first, last) = offsets.split_once('-').unwrap_or((offsets, offsets));
             let kind = ["GAP", "ACCEPT", "RELEASE", "REJECT", "RENEW"]
                 .iter()
@@ -277,7 +277,7 @@ impl Queue {
     /// Returns the records of the state topic.
     pub fn stored(&mut self) -> Vec<ShareStateRecord> {
         let decoded = |batch: &Batch| {
-            batch.map_records(|one| records::decode(one.key.unwrap(), one.value).unwrap().unwrap())
+            batch.map_records(|record| records::decode(record.key.unwrap(), record.value).unwrap().unwrap())
         };
         self.read(SHARE_STATE_TOPIC).iter().filter_map(decoded).flatten().collect()
     }

@@ -92,8 +92,8 @@ impl Script {
                 call!(self.queue, FIRST, InitProducerId, request.clone())
             });
             self.producer = attempts
-                .find(|one| one.error_code == 0)
-                .map(|one| (one.producer_id.0, one.producer_epoch))
+                .find(|response| response.error_code == 0)
+                .map(|response| (response.producer_id.0, response.producer_epoch))
                 .unwrap();
             batch = batch.producer(self.producer.0, self.producer.1, 0).transactional();
         } else if step.starts_with('X') {
@@ -150,10 +150,12 @@ impl Script {
             queue.session(member).epoch = epoch.unwrap_or(queue.session(member).epoch);
             let max_records = number_after("MaxRecords", step).unwrap_or(500) as i32;
             let fetched = queue.fetch_up_to(member, max_records, step.contains("record-limit"));
-            for one in fetched.acquired_records.iter().filter(|_| step.ends_with("then accepts")) {
+            for acquired in fetched.acquired_records.iter().filter(|_| step.ends_with("then accepts")) {
                 assert_eq!(
-                    queue
-                        .acknowledge(member, &format!("ACCEPT {}", range(one.first_offset, one.last_offset))),
+                    queue.acknowledge(
+                        member,
+                        &format!("ACCEPT {}", range(acquired.first_offset, acquired.last_offset))
+                    ),
                     "NONE"
                 );
             }
@@ -182,24 +184,28 @@ fn describe_fetch(fetched: &FetchedPartition, with_batches: bool) -> String {
 
 fn describe_record(record: &ShareStateRecord) -> String {
     let (kind, leader_epoch, start, count, batches) = match record {
-        ShareStateRecord::Snapshot { value: Some(one), .. } => (
-            format!("snapshot, state epoch {}", one.state_epoch),
-            one.leader_epoch,
-            one.start_offset,
-            one.complete_count.0,
-            &one.batches,
+        ShareStateRecord::Snapshot { value: Some(snapshot), .. } => (
+            format!("snapshot, state epoch {}", snapshot.state_epoch),
+            snapshot.leader_epoch,
+            snapshot.start_offset,
+            snapshot.complete_count.0,
+            &snapshot.batches,
         ),
-        ShareStateRecord::Update { value: Some(one), .. } => {
-            ("update".to_owned(), one.leader_epoch, one.start_offset, one.complete_count.0, &one.batches)
-        }
+        ShareStateRecord::Update { value: Some(update), .. } => (
+            "update".to_owned(),
+            update.leader_epoch,
+            update.start_offset,
+            update.complete_count.0,
+            &update.batches,
+        ),
         tombstone => panic!("{tombstone:?}"),
     };
-    let each = |one: &StateBatch| {
+    let each = |batch: &StateBatch| {
         format!(
             "{} {} x{}",
-            range(one.first_offset, one.last_offset),
-            format!("{:?}", one.state).to_uppercase(),
-            one.delivery_count
+            range(batch.first_offset, batch.last_offset),
+            format!("{:?}", batch.state).to_uppercase(),
+            batch.delivery_count
         )
     };
     let batches =

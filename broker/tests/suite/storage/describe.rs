@@ -45,8 +45,9 @@ impl Node {
                 return list(&read, "nothing");
             };
             let mut aborted = data.aborted_transactions.iter().flatten();
-            if !aborted.any(|one| {
-                one.producer_id.0 == batch.header.producer_id && one.first_offset <= batch.header.base_offset
+            if !aborted.any(|transaction| {
+                transaction.producer_id.0 == batch.header.producer_id
+                    && transaction.first_offset <= batch.header.base_offset
             }) {
                 read.extend(records(&batch, next));
             }

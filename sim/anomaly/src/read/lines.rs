@@ -185,7 +185,7 @@ impl Reader {
         let word = fields.function.and_then(Item::text).ok_or(NO_OPERATION)?;
         let Some(function) = self.function(word, line) else {
             let mut actions =
-                fields.value.into_iter().flat_map(Item::items).filter_map(|one| one.items().next()?.text());
+                fields.value.into_iter().flat_map(Item::items).filter_map(|pair| pair.items().next()?.text());
             return match actions.any(|action| matches!(action, "send" | "poll")) {
                 true => Err(format!(
                     "`{word}` is unknown, so its records would be ignored: call it send, poll or txn"
@@ -256,7 +256,7 @@ impl Reader {
             Function::Send | Function::Poll | Function::Txn => {
                 fields.value.map(|list| self.names.micro_ops(list, op)).transpose()?;
                 let rebalances = fields.rebalances.into_iter().flat_map(Item::items);
-                lists.extend(rebalances.filter_map(|one| one.get("keys")));
+                lists.extend(rebalances.filter_map(|rebalance| rebalance.get("keys")));
             }
             Function::Assign | Function::Subscribe => lists.extend(fields.keys.or(fields.value)),
             Function::Seek | Function::Commit => {

@@ -75,8 +75,8 @@ impl Interner {
                     let key = self.key(key.ok_or(SEND)?)?;
                     let (offset, value) = match (parts.next().ok_or(SEND)?, parts.next(), parts.next()) {
                         (offset, Some(value), None) => (Some(offset), value),
-                        (one, None, _) => {
-                            one.pair().map_or((None, one), |(offset, value)| (Some(offset), value))
+                        (single, None, _) => {
+                            single.pair().map_or((None, single), |(offset, value)| (Some(offset), value))
                         }
                         _ => return Err(SEND),
                     };

@@ -115,9 +115,9 @@ impl Naive {
     }
 
     fn records(&self, key: char, counts: &mut Counts) {
-        self.log(key)
-            .iter()
-            .for_each(|slot| count(counts, "inconsistent-offsets", slot.iter().any(|one| *one != slot[0])));
+        self.log(key).iter().for_each(|slot| {
+            count(counts, "inconsistent-offsets", slot.iter().any(|value| *value != slot[0]))
+        });
         let all = self.0.iter().flat_map(|op| op.sends.iter().chain(&op.reads)).map(|seen| seen.0);
         let all: BTreeSet<Record> = all.filter(|record| record.0 == key).collect();
         for &record in &all {
@@ -142,7 +142,7 @@ impl Naive {
 
     fn sequences(&self, key: char, counts: &mut Counts) {
         let own = |list: &[Seen]| -> Vec<Record> {
-            list.iter().map(|seen| seen.0).filter(|one| one.0 == key).collect()
+            list.iter().map(|seen| seen.0).filter(|record| record.0 == key).collect()
         };
         let mut step = |skip: Option<&'static str>, back, from: Option<Record>, to: Option<&Record>| {
             let delta = from.zip(to).and_then(|(from, to)| self.delta(from, *to)).unwrap_or(1);
@@ -194,7 +194,8 @@ impl Naive {
         let (all, n) = (self.closure(ww, true, true), self.0.len());
         count(counts, "empty-transaction-graph", !all.concat().contains(&true));
         let component = |a: usize| (0..n).filter(|b| all[a][*b] && all[*b][a]).collect::<Vec<_>>();
-        for component in (0..n).map(component).filter(|one| !one.is_empty()).collect::<BTreeSet<_>>() {
+        for component in (0..n).map(component).filter(|members| !members.is_empty()).collect::<BTreeSet<_>>()
+        {
             let [g0, g1c, timed] = [(false, false), (true, false), (false, true)].map(|(wr, realtime)| {
                 let reach = self.closure(ww, wr, realtime);
                 component.iter().any(|op| reach[*op][*op])

@@ -78,8 +78,8 @@ fn each_anomaly_is_found_in_its_bad_history_and_not_in_the_near_miss() {
             let findings = report
                 .anomalies
                 .iter()
-                .find(|one| one.anomaly == anomaly.name() && one.severity == *severity);
-            (report.verdict, findings.map(|one| one.ops.len()))
+                .find(|finding| finding.anomaly == anomaly.name() && finding.severity == *severity);
+            (report.verdict, findings.map(|finding| finding.ops.len()))
         });
         let verdict = match severity {
             Error => Verdict::Violation,

@@ -146,7 +146,8 @@ pub(crate) fn invalid(error: ConfigError) -> KafkaError {
 fn address(server: &str) -> Option<Address> {
     match server.trim().split_once(':') {
         Some((host, port)) => Some(Address::new(host, port.parse().ok()?)),
-        None => Some(Address::new(server.trim(), Listener::Client.port())).filter(|one| !one.host.is_empty()),
+        None => Some(Address::new(server.trim(), Listener::Client.port()))
+            .filter(|address| !address.host.is_empty()),
     }
 }
 

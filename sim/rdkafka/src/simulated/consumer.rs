@@ -139,9 +139,12 @@ pub trait Consumer<C: ConsumerContext = DefaultConsumerContext> {
     /// Returns the offset after the last delivered record of each assigned partition.
     fn position(&self) -> KafkaResult<TopicPartitionList> {
         Ok(self.base().member.call(|member, _, _| {
-            let position =
-                |one| member.positions.get(one).map_or(Offset::Invalid, |next| Offset::Offset(*next));
-            TopicPartitionList::of(member.assigned.iter().map(|one| (one.clone(), position(one))))
+            let position = |partition| {
+                member.positions.get(partition).map_or(Offset::Invalid, |next| Offset::Offset(*next))
+            };
+            TopicPartitionList::of(
+                member.assigned.iter().map(|partition| (partition.clone(), position(partition))),
+            )
         }))
     }
 
@@ -170,7 +173,7 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         let stored = self.member.call(|member, _, _| {
             positions
                 .into_iter()
-                .map(|(one, position)| usize::from(member.store(one, position)))
+                .map(|(partition, position)| usize::from(member.store(partition, position)))
                 .sum::<usize>()
         });
         if stored == 0 && count > 0 { Err(KafkaError::StoreOffset(Code::State)) } else { Ok(()) }

@@ -108,7 +108,7 @@ impl Member {
             _ if topics.iter().any(|topic| topic.starts_with('^')) => "patterns are not simulated",
             _ => {
                 self.identity.topics =
-                    BTreeSet::from_iter(topics).into_iter().map(|one| Arc::from(*one)).collect();
+                    BTreeSet::from_iter(topics).into_iter().map(|topic| Arc::from(*topic)).collect();
                 let (identity, config) = (self.identity.clone(), self.config.clone());
                 self.group = Some(GroupConsumer::new(identity, config, &self.bootstrap, self.seed));
                 self.with_group(out, |group, out| group.pump(now, out));
@@ -129,7 +129,8 @@ impl Member {
             match event {
                 HistoryEvent::GroupAssigned { .. } => self.has_new_assignment = true,
                 HistoryEvent::OffsetsCommitted { offsets, .. } => {
-                    let offsets = offsets.into_iter().map(|(one, offset)| (one, Offset::Offset(offset)));
+                    let offsets =
+                        offsets.into_iter().map(|(partition, offset)| (partition, Offset::Offset(offset)));
                     self.events.push_back(Event::Commit(Ok(()), TopicPartitionList::of(offsets)));
                 }
                 HistoryEvent::CommitFailed { error } => {
@@ -162,7 +163,7 @@ impl Member {
     /// Polls the consumer, and returns the change of its assignment that the application must see next.
     fn rebalance(&mut self, now: Instant, out: &mut Outputs) -> Option<Event> {
         let (mut revoked, is_lost) = self.group.as_mut()?.pending_revocation();
-        revoked.retain(|one| self.assigned.contains(one));
+        revoked.retain(|partition| self.assigned.contains(partition));
         self.is_lost = is_lost && !revoked.is_empty();
         if !revoked.is_empty() {
             return Some(Event::Revoke(revoked));
@@ -173,17 +174,18 @@ impl Member {
             (decode(&polled, &out.history), group.readable_partitions())
         })?;
         self.records.extend(records);
-        let revoked = Vec::from_iter(self.assigned.iter().filter(|one| !owned.contains(one)).cloned());
+        let revoked =
+            Vec::from_iter(self.assigned.iter().filter(|partition| !owned.contains(partition)).cloned());
         if !revoked.is_empty() {
             return Some(Event::Revoke(revoked));
         }
-        let added = Vec::from_iter(owned.into_iter().filter(|one| !self.assigned.contains(one)));
+        let added = Vec::from_iter(owned.into_iter().filter(|partition| !self.assigned.contains(partition)));
         let is_assigned = std::mem::take(&mut self.has_new_assignment) || !added.is_empty();
         if is_assigned { Some(Event::Assign(added)) } else { self.events.pop_front() }
     }
 
     fn next_record(&self) -> Option<usize> {
-        self.records.iter().position(|one| !self.paused.contains(&one.record.place))
+        self.records.iter().position(|message| !self.paused.contains(&message.record.place))
     }
 
     fn deliver(&mut self, now: Instant) -> Option<Event> {
@@ -202,12 +204,12 @@ impl Member {
     /// Stops reading partitions that are being revoked.
     pub fn release(&mut self, partitions: &[TopicPartition], now: Instant, out: &mut Outputs) {
         self.with_group(out, |group, out| group.release(partitions, now, out));
-        self.records.retain(|one| !partitions.contains(&one.record.place));
-        for one in partitions {
-            self.assigned.remove(one);
-            self.paused.remove(one);
-            self.positions.remove(one);
-            self.stored.remove(one);
+        self.records.retain(|message| !partitions.contains(&message.record.place));
+        for partition in partitions {
+            self.assigned.remove(partition);
+            self.paused.remove(partition);
+            self.positions.remove(partition);
+            self.stored.remove(partition);
         }
     }
 
@@ -251,20 +253,21 @@ impl Member {
     /// position.
     pub fn seek(
         &mut self,
-        one: &TopicPartition,
+        partition: &TopicPartition,
         offset: i64,
         now: Instant,
         out: &mut Outputs,
     ) -> Option<KafkaResult<()>> {
-        let Some(group) = self.group.as_ref().filter(|_| offset >= 0 && self.assigned.contains(one)) else {
+        let Some(group) = self.group.as_ref().filter(|_| offset >= 0 && self.assigned.contains(partition))
+        else {
             return Some(Err(KafkaError::Seek(format!(
-                "{one} is not assigned, or offset {offset} is negative"
+                "{partition} is not assigned, or offset {offset} is negative"
             ))));
         };
-        group.has_position(one).then(|| {
-            self.records.retain(|message| message.record.place != *one);
+        group.has_position(partition).then(|| {
+            self.records.retain(|message| message.record.place != *partition);
             self.with_group(out, |group, out| {
-                group.seek(one, (offset, NO_EPOCH), out);
+                group.seek(partition, (offset, NO_EPOCH), out);
                 group.pump(now, out);
             });
             Ok(())
@@ -278,10 +281,10 @@ impl Member {
         now: Instant,
         out: &mut Outputs,
     ) {
-        for (one, _) in partitions.entries() {
-            self.with_group(out, |group, _| group.pause(&one, is_paused));
-            self.paused.remove(&one);
-            self.paused.extend((is_paused && self.assigned.contains(&one)).then_some(one));
+        for (partition, _) in partitions.entries() {
+            self.with_group(out, |group, _| group.pause(&partition, is_paused));
+            self.paused.remove(&partition);
+            self.paused.extend((is_paused && self.assigned.contains(&partition)).then_some(partition));
         }
         self.with_group(out, |group, out| group.pump(now, out));
     }
@@ -315,20 +318,22 @@ impl Client for Member {
 /// them.
 fn decode(polled: &[Polled], history: &[HistoryEvent]) -> Vec<BorrowedMessage<'static>> {
     let mut messages = Vec::new();
-    for one in polled {
+    for fetched in polled {
         let lists = history.iter().filter_map(|event| match event {
-            HistoryEvent::Polled { partition, records, .. } if *partition == one.partition => Some(records),
+            HistoryEvent::Polled { partition, records, .. } if *partition == fetched.partition => {
+                Some(records)
+            }
             _ => None,
         });
         let mut wanted = lists.flatten().map(|(offset, _)| *offset).peekable();
-        let all = [&one.batches]
+        let all = [&fetched.batches]
             .into_iter()
-            .chain(&one.later_batches)
+            .chain(&fetched.later_batches)
             .flat_map(|bytes| batches(bytes.clone()).map_while(Result::ok));
-        for batch in all.filter(|batch| batch.header.next_offset() > one.first) {
+        for batch in all.filter(|batch| batch.header.next_offset() > fetched.first) {
             let records = batch.records().map_while(Result::ok);
             let records = records.filter(|record| wanted.next_if_eq(&record.offset).is_some());
-            messages.extend(records.map(|record| message(&one.partition, &batch, &record)));
+            messages.extend(records.map(|record| message(&fetched.partition, &batch, &record)));
             if wanted.peek().is_none() {
                 break;
             }

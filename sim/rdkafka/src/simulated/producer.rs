@@ -207,8 +207,10 @@ impl<C: ClientContext> Producer for FutureProducer<C> {
 impl<C: ClientContext> ProducerExt for FutureProducer<C> {
     async fn flush_and_wait(&self, timeout: Duration) -> KafkaResult<()> {
         self.sender().call(|sender, now, out| sender.flush(true, now, out));
-        let flushed =
-            self.sender().wait(Some(timeout), |one, _, _| (one.pending_count() == 0).then_some(())).await;
+        let flushed = self
+            .sender()
+            .wait(Some(timeout), |sender, _, _| (sender.pending_count() == 0).then_some(()))
+            .await;
         self.sender().call(|sender, now, out| sender.flush(false, now, out));
         flushed.ok_or(KafkaError::Flush(Code::OperationTimedOut))
     }

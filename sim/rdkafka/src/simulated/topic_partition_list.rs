@@ -122,11 +122,13 @@ impl TopicPartitionList {
     }
 
     pub(crate) fn of(entries: impl IntoIterator<Item = (TopicPartition, Offset)>) -> TopicPartitionList {
-        TopicPartitionList(entries.into_iter().map(|(one, offset)| (one, Mutex::new(offset))).collect())
+        TopicPartitionList(
+            entries.into_iter().map(|(partition, offset)| (partition, Mutex::new(offset))).collect(),
+        )
     }
 
     pub(crate) fn of_partitions<'a>(all: impl IntoIterator<Item = &'a TopicPartition>) -> TopicPartitionList {
-        TopicPartitionList::of(all.into_iter().map(|one| (one.clone(), Offset::Invalid)))
+        TopicPartitionList::of(all.into_iter().map(|partition| (partition.clone(), Offset::Invalid)))
     }
 
     pub(crate) fn entries(&self) -> impl Iterator<Item = (TopicPartition, Offset)> {
@@ -135,8 +137,8 @@ impl TopicPartitionList {
 
     /// Returns the entries that have an absolute offset, without a leader epoch.
     pub(crate) fn positions(&self) -> Vec<(TopicPartition, super::member::Position)> {
-        let position = |(one, offset)| match offset {
-            Offset::Offset(offset) => Some((one, (offset, broker::ids::NO_EPOCH))),
+        let position = |(partition, offset)| match offset {
+            Offset::Offset(offset) => Some((partition, (offset, broker::ids::NO_EPOCH))),
             _ => None,
         };
         self.entries().filter_map(position).collect()
@@ -151,12 +153,14 @@ impl Clone for TopicPartitionList {
 
 impl PartialEq for TopicPartitionList {
     fn eq(&self, other: &TopicPartitionList) -> bool {
-        self.count() == other.count() && self.entries().all(|own| other.entries().any(|one| one == own))
+        self.count() == other.count() && self.entries().all(|own| other.entries().any(|entry| entry == own))
     }
 }
 
 impl fmt::Debug for TopicPartitionList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_map().entries(self.entries().map(|(one, offset)| (one.to_string(), offset))).finish()
+        f.debug_map()
+            .entries(self.entries().map(|(partition, offset)| (partition.to_string(), offset)))
+            .finish()
     }
 }

@@ -40,45 +40,45 @@ pub(super) fn apply(call: &Call, values: &[Value]) -> Option<Value> {
 }
 
 /// Integers wrap on overflow, and a decimal result must be exact.
-fn arithmetic(symbol: char, one: &Value, other: &Value, result: &Type) -> Option<Value> {
+fn arithmetic(symbol: char, left: &Value, right: &Value, result: &Type) -> Option<Value> {
     match result {
         // As in Java, a null operand is concatenated as the text "null".
-        Type::String => Some(format!("{one}{other}").into()),
-        Type::Double => Some(calculate(symbol, one.number()?, other.number()?).into()),
+        Type::String => Some(format!("{left}{right}").into()),
+        Type::Double => Some(calculate(symbol, left.number()?, right.number()?).into()),
         Type::Decimal { .. } => {
-            let other = other.decimal().filter(|divisor| !divisor.is_zero() || !"/%".contains(symbol))?;
-            exactly(&calculate::<BigDecimal>(symbol, one.decimal()?, other), result)
+            let right = right.decimal().filter(|divisor| !divisor.is_zero() || !"/%".contains(symbol))?;
+            exactly(&calculate::<BigDecimal>(symbol, left.decimal()?, right), result)
         }
         _ => {
-            let other = other.int().filter(|divisor| *divisor != 0 || !"/%".contains(symbol))?;
-            let wide = calculate(symbol, i128::from(one.int()?), other.into());
+            let right = right.int().filter(|divisor| *divisor != 0 || !"/%".contains(symbol))?;
+            let wide = calculate(symbol, i128::from(left.int()?), right.into());
             Some(Value::Int(if *result == Type::Int { (wide as i32).into() } else { wide as i64 }))
         }
     }
 }
 
-fn calculate<T: bigdecimal::Num>(symbol: char, one: T, other: T) -> T {
+fn calculate<T: bigdecimal::Num>(symbol: char, left: T, right: T) -> T {
     match symbol {
-        '+' => one + other,
-        '-' => one - other,
-        '*' => one * other,
-        '/' => one / other,
-        _ => one % other,
+        '+' => left + right,
+        '-' => left - right,
+        '*' => left * right,
+        '/' => left / right,
+        _ => left % right,
     }
 }
 
 /// Compares two values that are not null. Returns `None` if one is a string that is not the time that the other needs.
-fn compare((one, kind): (&Value, &Type), (other, other_kind): (&Value, &Type)) -> Option<Ordering> {
+fn compare((left, left_kind): (&Value, &Type), (right, right_kind): (&Value, &Type)) -> Option<Ordering> {
     let is_decimal = |kind: &Type| matches!(kind, Type::Decimal { .. });
-    Some(match (kind, other_kind) {
-        _ if kind == other_kind => one.cmp(other),
-        _ if is_decimal(kind) || is_decimal(other_kind) => one.decimal()?.cmp(&other.decimal()?),
-        (Type::Double, _) | (_, Type::Double) => one.number()?.total_cmp(&other.number()?),
-        (Type::String, _) => parse(one.text()?, other_kind)?.cmp(other),
-        (_, Type::String) => one.cmp(&parse(other.text()?, kind)?),
-        (Type::Date, _) => cast(one, kind, other_kind)?.cmp(other),
-        (_, Type::Date) => one.cmp(&cast(other, other_kind, kind)?),
-        _ => one.cmp(other),
+    Some(match (left_kind, right_kind) {
+        _ if left_kind == right_kind => left.cmp(right),
+        _ if is_decimal(left_kind) || is_decimal(right_kind) => left.decimal()?.cmp(&right.decimal()?),
+        (Type::Double, _) | (_, Type::Double) => left.number()?.total_cmp(&right.number()?),
+        (Type::String, _) => parse(left.text()?, right_kind)?.cmp(right),
+        (_, Type::String) => left.cmp(&parse(right.text()?, left_kind)?),
+        (Type::Date, _) => cast(left, left_kind, right_kind)?.cmp(right),
+        (_, Type::Date) => left.cmp(&cast(right, right_kind, left_kind)?),
+        _ => left.cmp(right),
     })
 }
 
@@ -90,7 +90,7 @@ fn is_like(text: &str, pattern: &str, escape: Option<char>) -> Option<bool> {
     while let Some(next) = pattern.next() {
         let (wanted, is_literal) = if Some(next) == escape { (pattern.next()?, true) } else { (next, false) };
         let fits =
-            |at: &usize| text.get(*at).is_some_and(|one| wanted == '_' && !is_literal || *one == wanted);
+            |at: &usize| text.get(*at).is_some_and(|found| wanted == '_' && !is_literal || *found == wanted);
         lengths = match (wanted, lengths.first()) {
             ('%', Some(least)) if !is_literal => (*least..=text.len()).collect(),
             _ => lengths.into_iter().filter(fits).map(|at| at + 1).collect(),

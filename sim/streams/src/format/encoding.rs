@@ -65,8 +65,8 @@ impl Encoding {
             Encoding::Json { .. } => json::write(only()?, &columns[0].kind),
             Encoding::Kafka => field_text(only()?),
             Encoding::Delimited(delimiter) => {
-                let texts = fields.iter().map(|one| {
-                    if one.is_null() { String::new() } else { quoted(field_text(one), delimiter) }
+                let texts = fields.iter().map(|field| {
+                    if field.is_null() { String::new() } else { quoted(field_text(field), delimiter) }
                 });
                 Vec::from_iter(texts).join(&delimiter.to_string())
             }
@@ -85,9 +85,11 @@ fn with_defaults(row: &Value, columns: &[Column]) -> Value {
 fn or_default(value: &Value, kind: &Type) -> Value {
     match (value, kind) {
         (_, Type::Struct(fields)) => with_defaults(value, fields),
-        (_, Type::Array(element)) => Value::row(value.fields().iter().map(|one| or_default(one, element))),
+        (_, Type::Array(element)) => {
+            Value::row(value.fields().iter().map(|inner| or_default(inner, element)))
+        }
         (_, Type::Map(_, kind)) => {
-            Value::map(value.entries().map(|(key, one)| (key, or_default(&one, kind))))
+            Value::map(value.entries().map(|(key, inner)| (key, or_default(&inner, kind))))
         }
         (Value::Null, Type::Boolean) => false.into(),
         (Value::Null, Type::Int | Type::Bigint) => Value::Int(0),

@@ -78,7 +78,7 @@ pub fn quoted(text: &str) -> String {
 /// Converts valid JSON to a value of a type, as ksqlDB's deserializer does. Returns `None` if it does not match.
 pub(crate) fn read(text: &str, kind: &Type) -> Option<Value> {
     let list =
-        |element| elements(text)?.into_iter().map(|one| read(one, element)).collect::<Option<Vec<_>>>();
+        |element| elements(text)?.into_iter().map(|inner| read(inner, element)).collect::<Option<Vec<_>>>();
     match (text.as_bytes().first()?, kind) {
         (b'n', _) => Some(Value::Null),
         (b'[', Type::Array(element)) => list(element).map(Value::row),
@@ -88,7 +88,7 @@ pub(crate) fn read(text: &str, kind: &Type) -> Option<Value> {
         (b'{', Type::Struct(fields)) => read_object(text, fields),
         (b'{', Type::Map(_, kind)) => {
             let entries =
-                members(text)?.into_iter().map(|(key, one)| Some(((*key).into(), read(one, kind)?)));
+                members(text)?.into_iter().map(|(key, inner)| Some(((*key).into(), read(inner, kind)?)));
             entries.collect::<Option<Vec<_>>>().map(Value::map)
         }
         (_, Type::String) => Some(unquoted(text).into()),
@@ -123,9 +123,9 @@ pub(super) fn read_object(text: &str, columns: &[Column]) -> Option<Value> {
     };
     // Collecting into an `Option` would allocate twice.
     let mut is_valid = true;
-    let row = Value::row(columns.iter().map(field).map(|one| {
-        is_valid &= one.is_some();
-        one.unwrap_or_default()
+    let row = Value::row(columns.iter().map(field).map(|parsed| {
+        is_valid &= parsed.is_some();
+        parsed.unwrap_or_default()
     }));
     is_valid.then_some(row)
 }
@@ -144,9 +144,9 @@ pub fn object(fields: impl IntoIterator<Item = (impl AsRef<str>, String)>) -> St
 /// Returns a value as JSON. Times are numbers, and bytes are Base64.
 pub fn write(value: &Value, kind: &Type) -> String {
     match (value, kind) {
-        (Value::Row(all), Type::Array(element)) => array(all.iter().map(|one| write(one, element))),
+        (Value::Row(all), Type::Array(element)) => array(all.iter().map(|inner| write(inner, element))),
         (Value::Row(_), Type::Map(_, kind)) => {
-            object(value.entries().map(|(key, one)| (key.to_string(), write(&one, kind))))
+            object(value.entries().map(|(key, inner)| (key.to_string(), write(&inner, kind))))
         }
         (Value::Row(all), Type::Struct(fields)) => write_object(fields, all),
         (Value::Decimal(_), _) => value.to_string(),
@@ -156,7 +156,7 @@ pub fn write(value: &Value, kind: &Type) -> String {
 
 /// Returns a row as a JSON object.
 pub fn write_object(columns: &[Column], fields: &[Value]) -> String {
-    object(columns.iter().zip(fields).map(|(column, one)| (&column.name, write(one, &column.kind))))
+    object(columns.iter().zip(fields).map(|(column, field)| (&column.name, write(field, &column.kind))))
 }
 
 /// Converts a value to JSON without its type. Every row becomes an array, and a number that JSON lacks a string.

@@ -13,15 +13,15 @@ functions! {
     "ARRAY_CONTAINS" "(ARRAY<T>, T) BOOLEAN" "Whether the array has this element." |a| a[0].fields().contains(&a[1]);
     "ARRAY_DISTINCT" "(ARRAY<T>) ARRAY<T>" "The first occurrence of each element." |a| distinct(a.items(0)?, |_| true);
     "ARRAY_EXCEPT" "(ARRAY<T>, ARRAY<T>) ARRAY<T>" "The distinct elements that only the first array has."
-        |a| a.items(0).zip(a.items(1)).map(|(all, others)| distinct(all, |one| !others.contains(one)));
+        |a| a.items(0).zip(a.items(1)).map(|(all, others)| distinct(all, |element| !others.contains(element)));
     "ARRAY_INTERSECT" "(ARRAY<T>, ARRAY<T>) ARRAY<T>" "The distinct elements that both arrays have."
-        |a| a.items(0).zip(a.items(1)).map(|(all, others)| distinct(all, |one| others.contains(one)));
+        |a| a.items(0).zip(a.items(1)).map(|(all, others)| distinct(all, |element| others.contains(element)));
     "ARRAY_JOIN" "(ARRAY<P>, STRING?) STRING" "Concatenates the elements with a delimiter, by default a comma."
-        |a| Vec::from_iter(a.items(0)?.iter().map(|one| to_text(one, &Type::Null))).join(a.text_or(1, ",").unwrap_or(""));
+        |a| Vec::from_iter(a.items(0)?.iter().map(|element| to_text(element, &Type::Null))).join(a.text_or(1, ",").unwrap_or(""));
     "ARRAY_LENGTH" "(ARRAY<T>) INT" "The number of elements." |a| a.items(0)?.len();
     "ARRAY_MAX" "(ARRAY<P>) P" "The highest element that is not null." |a| a.items(0)?.iter().max().cloned();
-    "ARRAY_MIN" "(ARRAY<P>) P" "The lowest element that is not null." |a| a.items(0)?.iter().filter(|one| !one.is_null()).min().cloned();
-    "ARRAY_REMOVE" "(ARRAY<T>, T) ARRAY<T>" "Removes all occurrences of an element." |a| Value::row(a.items(0)?.iter().filter(|one| **one != a[1]).cloned());
+    "ARRAY_MIN" "(ARRAY<P>) P" "The lowest element that is not null." |a| a.items(0)?.iter().filter(|element| !element.is_null()).min().cloned();
+    "ARRAY_REMOVE" "(ARRAY<T>, T) ARRAY<T>" "Removes all occurrences of an element." |a| Value::row(a.items(0)?.iter().filter(|element| **element != a[1]).cloned());
     "ARRAY_SORT" "(ARRAY<P>, STRING?) ARRAY<P>" "Sorts in the direction `ASC` (the default) or `DESC`, with nulls last." |a| sorted(a.items(0)?, a.text_or(1, "ASC")?);
     "ARRAY_UNION" "(ARRAY<T>, ARRAY<T>) ARRAY<T>" "The distinct elements of both arrays." |a| distinct(&[a.items(0)?, a.items(1)?].concat(), |_| true);
     "AS_MAP" "(ARRAY<STRING>, ARRAY<T>) MAP<STRING, T>" "Pairs keys with values."
@@ -48,11 +48,11 @@ functions! {
 
 fn distinct(all: &[Value], is_kept: impl Fn(&Value) -> bool) -> Value {
     let mut seen = BTreeSet::new();
-    Value::row(all.iter().filter(|one| is_kept(one) && seen.insert(*one)).cloned())
+    Value::row(all.iter().filter(|element| is_kept(element) && seen.insert(*element)).cloned())
 }
 
 fn sorted(all: &[Value], direction: &str) -> Option<Value> {
-    let mut known = Vec::from_iter(all.iter().filter(|one| !one.is_null()).cloned());
+    let mut known = Vec::from_iter(all.iter().filter(|element| !element.is_null()).cloned());
     known.sort_unstable();
     match direction.to_uppercase().as_str() {
         "ASC" | "ASCENDING" => {}
@@ -65,8 +65,8 @@ fn sorted(all: &[Value], direction: &str) -> Option<Value> {
 
 fn cube(all: &[Value]) -> Option<Value> {
     let mut rows = vec![Vec::new()];
-    for one in (all.len() <= MAX_LENGTH.ilog2() as usize).then_some(all)? {
-        let options = BTreeSet::from([Value::Null, one.clone()]);
+    for element in (all.len() <= MAX_LENGTH.ilog2() as usize).then_some(all)? {
+        let options = BTreeSet::from([Value::Null, element.clone()]);
         rows = rows
             .iter()
             .flat_map(|row| options.iter().map(|last| [row, std::slice::from_ref(last)].concat()))
@@ -80,17 +80,20 @@ fn items(a: &Arguments<'_>) -> Option<Vec<Vec<Value>>> {
     let all = a.items(0)?;
     Some(match a.kind(0) {
         Type::Map(..) => in_hash_order(&a[0]).into_iter().map(|(key, value)| vec![key, value]).collect(),
-        _ => all.iter().map(|one| vec![one.clone()]).collect(),
+        _ => all.iter().map(|element| vec![element.clone()]).collect(),
     })
 }
 
 fn filter(a: &Arguments<'_>) -> Option<Value> {
     let mut kept = Vec::new();
-    for one in a.items(0)? {
-        let parameters =
-            if let Type::Map(..) = a.kind(0) { &one.fields()[..2] } else { std::slice::from_ref(one) };
+    for element in a.items(0)? {
+        let parameters = if let Type::Map(..) = a.kind(0) {
+            &element.fields()[..2]
+        } else {
+            std::slice::from_ref(element)
+        };
         let Value::Bool(is_kept) = a.apply(1, parameters)? else { return None };
-        kept.extend(is_kept.then(|| one.clone()));
+        kept.extend(is_kept.then(|| element.clone()));
     }
     Some(Value::row(kept))
 }

@@ -11,15 +11,15 @@ functions! {
         |a| extract(leading(a.text(0)?)?, a.text(1)?.strip_prefix('$')?);
     "IS_JSON_STRING" "(STRING) BOOLEAN" "Whether the text is valid JSON." |a| a.text(0).and_then(leading).is_some();
     "JSON_ARRAY_CONTAINS" "(STRING, ANY) BOOLEAN" "Whether the text is an array with this element."
-        |a| elements(a.text(0)?).unwrap_or_default().into_iter().any(|one| is_equal(one, &a[1], a.kind(1)));
+        |a| elements(a.text(0)?).unwrap_or_default().into_iter().any(|inner| is_equal(inner, &a[1], a.kind(1)));
     "JSON_ARRAY_LENGTH" "(STRING) INT" "The number of elements of an array." |a| elements(leading(a.text(0)?)?).map(|all| all.len());
     "JSON_CONCAT" "(STRING, STRING...) STRING" "Merges objects. If any argument is not one, concatenates all as arrays." |a| concatenate(a)?;
     "JSON_ITEMS" "(STRING) ARRAY<STRING>" "The JSON of each element of an array."
-        |a| Value::row(elements(a.text(0)?)?.into_iter().map(|one| compact(one).into()));
+        |a| Value::row(elements(a.text(0)?)?.into_iter().map(|inner| compact(inner).into()));
     "JSON_KEYS" "(STRING) ARRAY<STRING>" "The names of the fields of an object."
         |a| members(leading(a.text(0)?)?).map(|all| Value::row(all.iter().map(|(name, _)| (**name).into())));
     "JSON_RECORDS" "(STRING) MAP<STRING, STRING>" "The fields of an object. Strings lose their quotes."
-        |a| members(leading(a.text(0)?)?).map(|all| Value::map(all.iter().map(|(name, one)| ((**name).into(), unquoted(one).into()))));
+        |a| members(leading(a.text(0)?)?).map(|all| Value::map(all.iter().map(|(name, inner)| ((**name).into(), unquoted(inner).into()))));
     "TO_JSON_STRING" "(ANY) STRING" "The value as JSON, with times in ISO 8601 and fields in the order of their names." |a| to_json(&a[0], a.kind(0));
 }
 
@@ -56,7 +56,7 @@ fn is_equal(text: &str, value: &Value, kind: &Type) -> bool {
 }
 
 fn concatenate(a: &Arguments<'_>) -> Option<String> {
-    let texts = a.iter().map(|one| leading(one.text()?)).collect::<Option<Vec<_>>>()?;
+    let texts = a.iter().map(|argument| leading(argument.text()?)).collect::<Option<Vec<_>>>()?;
     let Some(objects) = texts.iter().map(|text| members(text)).collect::<Option<Vec<_>>>() else {
         let all = texts.iter().flat_map(|text| elements(text).unwrap_or_else(|| vec![text]));
         return Some(if let [only] = texts[..] { compact(only) } else { array(all.map(compact)) });
@@ -75,14 +75,16 @@ fn to_json(value: &Value, kind: &Type) -> String {
     let mut fields: Vec<(String, String)> = match (value, kind) {
         (Value::Int(_), _) if kind.is_time() => return json::quoted(&to_text(value, kind)),
         (Value::Double(_), _) if value.number().is_some_and(f64::is_finite) => return to_text(value, kind),
-        (Value::Row(all), Type::Array(element)) => return array(all.iter().map(|one| to_json(one, element))),
+        (Value::Row(all), Type::Array(element)) => {
+            return array(all.iter().map(|inner| to_json(inner, element)));
+        }
         (Value::Row(_), Type::Map(key_kind, kind)) => {
-            value.entries().map(|(key, one)| (to_text(&key, key_kind), to_json(&one, kind))).collect()
+            value.entries().map(|(key, inner)| (to_text(&key, key_kind), to_json(&inner, kind))).collect()
         }
         (Value::Row(all), Type::Struct(fields)) => fields
             .iter()
             .zip(all.iter())
-            .map(|(field, one)| (field.name.clone(), to_json(one, &field.kind)))
+            .map(|(field, inner)| (field.name.clone(), to_json(inner, &field.kind)))
             .collect(),
         _ => return json::write(value, kind),
     };

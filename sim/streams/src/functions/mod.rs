@@ -81,8 +81,11 @@ impl Function {
 
 /// Returns the titles of the reference page's sections, each with its functions.
 pub fn sections() -> Vec<(&'static str, Vec<&'static Header>)> {
-    let scalar = SECTIONS.iter().map(|(title, all)| (*title, all.iter().map(|one| &one.header).collect()));
-    scalar.chain([("Aggregates", aggregates::AGGREGATES.iter().map(|one| &one.header).collect())]).collect()
+    let scalar =
+        SECTIONS.iter().map(|(title, all)| (*title, all.iter().map(|function| &function.header).collect()));
+    scalar
+        .chain([("Aggregates", aggregates::AGGREGATES.iter().map(|aggregate| &aggregate.header).collect())])
+        .collect()
 }
 
 /// The arguments of one call. Each accessor returns `None` for null.
@@ -139,7 +142,7 @@ impl Arguments<'_> {
 
     /// Returns the arguments from this one on that are not null.
     fn known(&self, from: usize) -> impl Iterator<Item = Value> {
-        self[from..].iter().filter(|one| !one.is_null()).cloned()
+        self[from..].iter().filter(|argument| !argument.is_null()).cloned()
     }
 
     fn kind(&self, n: usize) -> &Type {

@@ -69,7 +69,9 @@ fn decoded(text: &str) -> Option<String> {
 /// Returns a decoded part of a URL, if it has that part. Returns `None` if the URL is malformed (RFC 3986).
 fn url_part(a: &Arguments<'_>, name: &str) -> Option<Option<String>> {
     let syntax = r"^(?:(?<scheme>[A-Za-z][A-Za-z0-9+.-]*):)?(?://(?:[^/?#@]*@)?(?:(?<host>[A-Za-z0-9.-]+|\[[0-9A-Fa-f:.]+\])(?::(?<port>\d*))?|[^/?#]*))?(?<path>/[^?#]*|[^:/?#][^?#]*|)(?:\?(?<query>[^#]*))?(?:#(?<fragment>[^#]*))?$";
-    let url = a.text(0).filter(|url| !url.contains(|one| one <= ' ' || "\"<>\\^`{|}".contains(one)))?;
+    let url = a
+        .text(0)
+        .filter(|url| !url.contains(|character| character <= ' ' || "\"<>\\^`{|}".contains(character)))?;
     decoded(url)?;
     Some(Regex::new(syntax).ok()?.captures(url)?.name(name).and_then(|part| decoded(part.as_str())))
 }

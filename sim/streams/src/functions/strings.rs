@@ -22,7 +22,7 @@ functions! {
     "ENCODE" "(STRING, STRING, STRING) STRING" "Converts a string from one of the encodings `hex`, `utf8`, `ascii` and `base64` to another."
         |a| encode(&decode(a.text(0)?, a.text(1)?)?, a.text(2)?).filter(|_| a[1] != a[2])?;
     "FIELD" "(STRING, STRING...) INT" "The position of the first argument among the others, or 0."
-        |a| a[1..].iter().position(|one| !one.is_null() && *one == a[0]).map_or(0, |n| n + 1);
+        |a| a[1..].iter().position(|candidate| !candidate.is_null() && *candidate == a[0]).map_or(0, |n| n + 1);
     "FROM_BYTES" "(BYTES, STRING) STRING" "Converts bytes to a string in an encoding of `ENCODE`."
         |a| encode(a.bytes(0)?, a.text(1)?).map(|text| if a.text(1) == Some("hex") { text.to_uppercase() } else { text })?;
     "INITCAP" "(STRING) STRING" "Converts the first letter of each word to upper case, and the others to lower case." |a| capitalized(a.text(0)?);
@@ -52,7 +52,7 @@ functions! {
         |a| split_to_map(a.text(0)?, a.text(1)?, a.text(2)?);
     "SUBSTRING" "(S, INT, INT?) S" "The part from a position, counted from 1 or from the end if negative, with at most a length." |a| substring(a)?;
     "TO_BYTES" "(STRING, STRING) BYTES" "Converts a string in an encoding of `ENCODE` to bytes." |a| decode(a.text(0)?, a.text(1)?)?;
-    "TRIM" "(STRING) STRING" "Removes spaces and control characters from both ends." |a| a.text(0)?.trim_matches(|one| one <= ' ');
+    "TRIM" "(STRING) STRING" "Removes spaces and control characters from both ends." |a| a.text(0)?.trim_matches(|character| character <= ' ');
     "UCASE" "(STRING) STRING" "Converts to upper case." |a| a.text(0)?.to_uppercase();
 }
 
@@ -69,7 +69,8 @@ fn of_units(a: &Arguments<'_>, units: &[u16]) -> Value {
     match a.call.types.contains(&Type::Bytes) {
         true => Vec::from_iter(units.iter().map(|unit| *unit as u8)).into(),
         false => {
-            String::from_iter(char::decode_utf16(units.iter().copied()).map(|one| one.unwrap_or('?'))).into()
+            String::from_iter(char::decode_utf16(units.iter().copied()).map(|decoded| decoded.unwrap_or('?')))
+                .into()
         }
     }
 }
@@ -95,7 +96,9 @@ fn character(code: &Value) -> Option<String> {
 fn decode(text: &str, encoding: &str) -> Option<Vec<u8>> {
     match encoding.to_lowercase().as_str() {
         "utf8" => Some(text.into()),
-        "ascii" => Some(text.chars().map(|one| if one.is_ascii() { one as u8 } else { b'?' }).collect()),
+        "ascii" => Some(
+            text.chars().map(|character| if character.is_ascii() { character as u8 } else { b'?' }).collect(),
+        ),
         "base64" => decode_base64(&text.replace(['\r', '\n'], "")),
         "hex" => match text.strip_prefix("0x") {
             Some(digits) => hex::decode("0".repeat(digits.len() % 2) + digits).ok(),
@@ -130,7 +133,7 @@ fn capitalized(text: &str) -> String {
     };
     text.trim_ascii_start()
         .to_lowercase()
-        .split_inclusive(|one: char| one.is_ascii_whitespace())
+        .split_inclusive(|character: char| character.is_ascii_whitespace())
         .map(word)
         .collect()
 }
@@ -162,14 +165,14 @@ fn masked(a: &Arguments<'_>, part: fn(usize, usize) -> Range<usize>) -> Option<S
     let (text, first_mask) = (a.text(0)?, 2 - a.len() % 2);
     let length = text.chars().count();
     let count = if first_mask == 2 { usize::try_from(a.int(1)?).ok()?.min(length) } else { 0 };
-    let mask = |(n, one): (usize, char)| {
-        let class = [one.is_uppercase(), one.is_lowercase(), one.is_numeric(), true]
+    let mask = |(n, character): (usize, char)| {
+        let class = [character.is_uppercase(), character.is_lowercase(), character.is_numeric(), true]
             .iter()
             .position(|is_in| *is_in)?;
         let mask = a
             .text_or(first_mask + class, &"Xxn-"[class..=class])
             .filter(|_| part(length, count).contains(&n));
-        mask.map_or(Some(one), |mask| mask.parse().ok())
+        mask.map_or(Some(character), |mask| mask.parse().ok())
     };
     text.chars().enumerate().map(mask).collect()
 }

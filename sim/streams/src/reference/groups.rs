@@ -75,7 +75,7 @@ impl<'a> Groups<'a> {
         for (is_first, record) in partition {
             time_of_task = if is_first { -1 } else { time_of_task };
             if let Some(Record { key, value: row, timestamp: at, .. }) =
-                record.filter(|one| counts_nulls || !one.value.is_null())
+                record.filter(|record| counts_nulls || !record.value.is_null())
             {
                 by_key.entry(key).or_default().push(Arrival {
                     row,
@@ -89,12 +89,12 @@ impl<'a> Groups<'a> {
             }
         }
         for (key, arrivals) in by_key {
-            let times = || arrivals.iter().map(|one| one.at);
+            let times = || arrivals.iter().map(|arrival| arrival.at);
             self.timestamps.entry(key.clone()).or_default().extend(times());
             match windows {
-                Windows::Hopping { size, advance } => arrivals
-                    .iter()
-                    .for_each(|one| self.add_to_hopping_windows(&key, one, (size, advance), &stream_times)),
+                Windows::Hopping { size, advance } => arrivals.iter().for_each(|arrival| {
+                    self.add_to_hopping_windows(&key, arrival, (size, advance), &stream_times)
+                }),
                 Windows::Sliding { size } => {
                     let starts = times().flat_map(|at| [(at - size).max(0), at + 1]);
                     self.add_to_windows(
@@ -106,8 +106,9 @@ impl<'a> Groups<'a> {
                 }
                 Windows::Session { gap } => {
                     let times = Vec::from_iter(BTreeSet::from_iter(times()));
-                    let sessions =
-                        times.chunk_by(|one, next| next - one <= gap).map(|run| (run[0], run[run.len() - 1]));
+                    let sessions = times
+                        .chunk_by(|previous, next| next - previous <= gap)
+                        .map(|run| (run[0], run[run.len() - 1]));
                     self.add_to_windows(&key, &arrivals, sessions.collect(), time - gap);
                 }
             }
@@ -135,7 +136,7 @@ impl<'a> Groups<'a> {
 
     fn add_unwindowed(&mut self, records: impl Iterator<Item = Record>) {
         let mut by_key = BTreeMap::<Key, (Vec<Value>, Vec<Millis>)>::new();
-        for Record { key, value, timestamp, .. } in records.filter(|one| !one.value.is_null()) {
+        for Record { key, value, timestamp, .. } in records.filter(|record| !record.value.is_null()) {
             by_key.entry(key).or_default().extend([(value, timestamp)]);
         }
         for (key, (rows, timestamps)) in by_key {
@@ -180,11 +181,14 @@ impl<'a> Groups<'a> {
         last_time: Millis,
     ) {
         for window in windows {
-            let inside = arrivals.iter().filter(|one| (window.0..=window.1).contains(&one.at));
-            inside.for_each(|one| self.put(key, window, one, last_time));
+            let inside = arrivals.iter().filter(|arrival| (window.0..=window.1).contains(&arrival.at));
+            inside.for_each(|arrival| self.put(key, window, arrival, last_time));
         }
-        let late = arrivals.iter().filter(|one| one.at + self.grouping.grace <= one.time);
-        self.late_records.entry(key.value.clone()).or_default().extend(late.map(|one| (one.at, false)));
+        let late = arrivals.iter().filter(|arrival| arrival.at + self.grouping.grace <= arrival.time);
+        self.late_records
+            .entry(key.value.clone())
+            .or_default()
+            .extend(late.map(|arrival| (arrival.at, false)));
     }
 
     fn put(&mut self, key: &Key, window: Window, arrival: &Arrival, last_time: Millis) {
@@ -214,8 +218,11 @@ impl<'a> Groups<'a> {
                     let is_equivalent = |kept: &Value| match (aggregate, kept) {
                         // A sum of doubles depends on the order of its terms, including those added and later subtracted.
                         (Aggregate::Sum, Value::Double(_)) => {
-                            let ever =
-                                passed.iter().filter(|one| one.key == *key).map(|one| &one.value).chain(rows);
+                            let ever = passed
+                                .iter()
+                                .filter(|record| record.key == *key)
+                                .map(|record| &record.value)
+                                .chain(rows);
                             let size: f64 =
                                 ever.filter_map(|row| argument.eval(key, row).number()).map(f64::abs).sum();
                             kept.number()
@@ -289,11 +296,11 @@ fn evaluate_aggregate(aggregate: Aggregate, mut values: Vec<Value>) -> Value {
             | Set
             | Histogram
     ) {
-        values.retain(|one| !one.is_null());
+        values.retain(|value| !value.is_null());
     }
     if matches!(aggregate, Set | Top { is_distinct: true, .. }) {
         let mut seen = BTreeSet::new();
-        values.retain(|one| seen.insert(one.clone()));
+        values.retain(|value| seen.insert(value.clone()));
     }
     match (aggregate, values.first()) {
         (Count, _) => values.len().into(),
@@ -310,9 +317,9 @@ fn evaluate_aggregate(aggregate: Aggregate, mut values: Vec<Value>) -> Value {
         }
         (List { .. } | Set, _) => Value::row(values),
         (Top { count, .. }, _) => {
-            let rank = |one: &Value| if let Value::Row(_) = one { one.field(0) } else { one.clone() };
-            values.sort_by_key(|one| std::cmp::Reverse(rank(one)));
-            Value::row(values.into_iter().filter(|one| !rank(one).is_null()).take(count))
+            let rank = |value: &Value| if let Value::Row(_) = value { value.field(0) } else { value.clone() };
+            values.sort_by_key(|value| std::cmp::Reverse(rank(value)));
+            Value::row(values.into_iter().filter(|value| !rank(value).is_null()).take(count))
         }
         (Histogram, _) => histogram(&values),
     }

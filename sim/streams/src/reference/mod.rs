@@ -94,9 +94,11 @@ pub fn compare(topology: &Topology, received: &Logs, written: &Logs, relation: u
     let retained = retained_rows(topology, (received, written), relation);
     if !retained.is_empty() {
         let others = compare_with(topology, (received, written), relation, &retained).differences;
-        let explained =
-            comparison.differences.iter_mut().filter(|one| others.iter().all(|other| other.key != one.key));
-        explained.for_each(|one| _ = one.cause.get_or_insert(DifferenceCause::Overtaken));
+        let explained = comparison
+            .differences
+            .iter_mut()
+            .filter(|difference| others.iter().all(|other| other.key != difference.key));
+        explained.for_each(|difference| _ = difference.cause.get_or_insert(DifferenceCause::Overtaken));
     }
     comparison
 }
@@ -125,7 +127,7 @@ fn compare_with(
     let (script, mut events) = (&topology.script, Vec::new());
     let (mut scattered, mut keeps_keys) = (BTreeSet::new(), true);
     for (query, aggregation) in
-        script.queries.iter().zip(&topology.aggregations).filter(|(one, _)| one.into == relation)
+        script.queries.iter().zip(&topology.aggregations).filter(|(query, _)| query.into == relation)
     {
         scattered.extend(relies_on_keys(topology, query).flat_map(|topic| scattered_keys(&logs[topic])));
         keeps_keys &=
@@ -134,14 +136,12 @@ fn compare_with(
             Some(aggregation) => comparer.aggregation(query, *aggregation),
             None => events.extend(
                 rows::expected_rows(script, query, logs, retained)
-                    .map(|one| one.map(|row| comparer.result(query, row))),
+                    .map(|expected| expected.map(|row| comparer.result(query, row))),
             ),
         }
         if aggregation.is_none() && script.relations[relation].is_table {
-            comparer.table(query, table(events.drain(..).flat_map(|one| one.options)), |key, _| RowDetails {
-                lineage: Lineage::of_table(topology, query, key, logs),
-                surplus: 0,
-                cause: None,
+            comparer.table(query, table(events.drain(..).flat_map(|expected| expected.options)), |key, _| {
+                RowDetails { lineage: Lineage::of_table(topology, query, key, logs), surplus: 0, cause: None }
             });
         }
     }
@@ -151,7 +151,8 @@ fn compare_with(
     let is_affected = |key: &Option<Value>| {
         key.as_ref().filter(|_| keeps_keys).map_or(!scattered.is_empty(), |key| scattered.contains(key))
     };
-    for difference in comparer.found.differences.iter_mut().filter(|one| is_affected(&one.key)) {
+    for difference in comparer.found.differences.iter_mut().filter(|difference| is_affected(&difference.key))
+    {
         difference.cause.get_or_insert(DifferenceCause::Scattered);
     }
     // Such a result does not have the timestamp of its input.
@@ -182,7 +183,10 @@ fn relies_on_keys(topology: &Topology, query: &Query) -> impl Iterator<Item = To
 fn scattered_keys(log: &[Vec<Entry>]) -> impl Iterator<Item = &Value> {
     let mut first_partitions = BTreeMap::new();
     let keys = log.iter().enumerate().flat_map(|(n, entries)| {
-        entries.iter().filter(|one| !one.is_from_application).map(move |one| (n, &one.record.key.value))
+        entries
+            .iter()
+            .filter(|entry| !entry.is_from_application)
+            .map(move |entry| (n, &entry.record.key.value))
     });
     keys.filter(move |(n, key)| !key.is_null() && *first_partitions.entry(*key).or_insert(*n) != *n)
         .map(|(_, key)| key)
@@ -262,12 +266,12 @@ impl Comparer<'_> {
         let (mut by_record, mut by_time) =
             (BTreeMap::<_, Occurrences>::new(), BTreeMap::<_, Occurrences>::new());
         for Choice { options, requirement: need } in expected {
-            let times: BTreeSet<_> = options.iter().map(|one| one.timestamp).collect();
+            let times: BTreeSet<_> = options.iter().map(|option| option.timestamp).collect();
             let of_each = |count: usize| if count == 1 { need } else { Requirement::May };
             times.iter().for_each(|time| by_time.entry(*time).or_default().expect(of_each(times.len())));
-            options
-                .iter()
-                .for_each(|one| by_record.entry(one.clone()).or_default().expect(of_each(options.len())));
+            options.iter().for_each(|option| {
+                by_record.entry(option.clone()).or_default().expect(of_each(options.len()))
+            });
         }
         for record in self.written(topic) {
             by_time.entry(record.timestamp).or_default().found += 1;
@@ -301,7 +305,7 @@ impl Comparer<'_> {
         if from.is_table {
             groups.add(
                 rows::expected_rows(script, query, logs, self.retained)
-                    .flat_map(|one| one.options)
+                    .flat_map(|expected| expected.options)
                     .map(|row| (false, Some(row))),
             );
             // A group remains in the table after all of its rows have left it.
@@ -311,13 +315,13 @@ impl Comparer<'_> {
         } else if query.new_key.is_some() {
             self.stream(input, rows::expected_rows(script, query, logs, &[]).collect());
             logs[input].iter().for_each(|log| {
-                groups.add(log.iter().map(|one| (one.follows_task_start, Some(one.record.clone()))))
+                groups.add(log.iter().map(|entry| (entry.follows_task_start, Some(entry.record.clone()))))
             });
         } else {
-            let row = |one: &Entry| {
+            let row = |entry: &Entry| {
                 (
-                    one.follows_task_start,
-                    rows::filter_and_rekey(query, from.schema.widen(one.record.clone(), one.position)),
+                    entry.follows_task_start,
+                    rows::filter_and_rekey(query, from.schema.widen(entry.record.clone(), entry.position)),
                 )
             };
             logs[input].iter().for_each(|log| groups.add(log.iter().map(row)));

@@ -30,7 +30,7 @@ impl StoreHistory {
         let rows = self.0.values().filter_map(|changes| {
             let (_, row) = changes[..changes.partition_point(|(at, _)| *at < offset)].last()?;
             let passes =
-                !row.value.is_null() && condition.iter().all(|one| one.is_true(&row.key, &row.value));
+                !row.value.is_null() && condition.iter().all(|filter| filter.is_true(&row.key, &row.value));
             passes.then(|| Record { value: Value::row(evaluate(&query.select, row)), ..row.clone() })
         });
         pull.evaluate(script, rows)

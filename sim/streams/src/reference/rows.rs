@@ -74,7 +74,7 @@ pub(super) fn joined_rows(
         let all = logs[relation]
             .iter()
             .flatten()
-            .map(|one| script.relations[relation].schema.widen(one.record.clone(), one.position));
+            .map(|entry| script.relations[relation].schema.widen(entry.record.clone(), entry.position));
         if is_table {
             table(all).into_iter().map(|(key, row)| Record::new(key, row, 0)).collect()
         } else {
@@ -209,7 +209,7 @@ impl Joined<'_> {
             requirement: left.requirement,
         };
         let keys: BTreeSet<&Value> =
-            lefts.iter().flat_map(|one| &one.options).map(|left| &left.key.value).collect();
+            lefts.iter().flat_map(|expected| &expected.options).map(|left| &left.key.value).collect();
         let unmatched =
             self.unmatched_rights(|key| (self.is_table && !keys.contains(key)).then_some(Requirement::Must));
         lefts.iter().map(choice).chain(unmatched).collect()

@@ -23,13 +23,13 @@ enum Argument<'a> {
 
 impl Scope<'_, '_> {
     pub(super) fn function(&mut self, name: &Name, nodes: &[Node], span: Span) -> Option<Typed> {
-        if let Some(function) = AGGREGATES.iter().find(|one| one.header.name == name.text) {
+        if let Some(function) = AGGREGATES.iter().find(|function| function.header.name == name.text) {
             return self.aggregate(function, name, nodes, span);
         }
-        let Some(function) = Function::all().find(|one| one.header.name == name.text) else {
+        let Some(function) = Function::all().find(|function| function.header.name == name.text) else {
             let known = Function::all()
-                .map(|one| one.header.name)
-                .chain(AGGREGATES.iter().map(|one| one.header.name));
+                .map(|function| function.header.name)
+                .chain(AGGREGATES.iter().map(|function| function.header.name));
             let help = Some(suggest(&name.text, known)).filter(|help| help.ends_with('?'));
             let help =
                 help.unwrap_or_else(|| "docs/reference/sql-functions.md lists the functions".to_owned());
@@ -55,16 +55,18 @@ impl Scope<'_, '_> {
     /// Returns the converted arguments and the result type of the overload that fits. An exact one is preferred.
     fn overload(&mut self, header: &Header, name: &Name, nodes: &[Node]) -> Option<(Vec<Typed>, Type)> {
         let signatures = Signature::of(header);
-        let takes_unit =
-            signatures[0].parameters(nodes.len()).is_some_and(|all| all.iter().any(|one| one.is("UNIT")));
+        let takes_unit = signatures[0]
+            .parameters(nodes.len())
+            .is_some_and(|all| all.iter().any(|parameter| parameter.is("UNIT")));
         let arguments = Vec::from_iter(
             nodes.iter().enumerate().map(|(n, node)| self.argument(node, takes_unit && n == 0)),
         );
         let (arguments, errors) =
             (arguments.into_iter().collect::<Option<Vec<_>>>()?, self.compiler.errors.len());
         for may_widen in [false, true] {
-            let mut found =
-                Vec::from_iter(signatures.iter().filter_map(|one| self.apply(one, &arguments, may_widen)));
+            let mut found = Vec::from_iter(
+                signatures.iter().filter_map(|signature| self.apply(signature, &arguments, may_widen)),
+            );
             if found.len() > 1 {
                 let message = format!("several signatures of `{}` accept these arguments", name.written);
                 return self.error(name.span, message, "use CAST to choose one");
@@ -73,8 +75,8 @@ impl Scope<'_, '_> {
                 return found.pop();
             }
         }
-        let kind = |one: &Argument<'_>| {
-            if let Argument::Value(typed) = one { typed.kind.to_string() } else { "lambda".to_owned() }
+        let kind = |argument: &Argument<'_>| {
+            if let Argument::Value(typed) = argument { typed.kind.to_string() } else { "lambda".to_owned() }
         };
         let given = Vec::from_iter(arguments.iter().map(kind)).join(", ");
         let help = format!("its signatures are {}; use CAST to convert an argument", header.signatures);
@@ -142,7 +144,7 @@ impl Scope<'_, '_> {
         let outer = self.variables.len();
         for (name, kind) in names.iter().zip(kinds) {
             let mut known = self.variables.iter().chain(self.fields.iter().map(|field| &field.column));
-            if known.any(|one| one.name == name.text) {
+            if known.any(|function| function.name == name.text) {
                 self.compiler.error(
                     name.span,
                     format!("`{}` is already a column or a parameter", name.written),
@@ -229,8 +231,9 @@ impl Scope<'_, '_> {
         } else {
             arguments.len().min(1)
         });
-        let literal =
-            |one: &Typed| if let Expr::Literal(value) = &one.expr { Some(value.clone()) } else { None };
+        let literal = |argument: &Typed| {
+            if let Expr::Literal(value) = &argument.expr { Some(value.clone()) } else { None }
+        };
         let Some(aggregate) =
             options.iter().map(literal).collect::<Option<Vec<_>>>().and_then(|options| build(&options))
         else {
@@ -243,15 +246,20 @@ impl Scope<'_, '_> {
         if arguments.len() > 1 {
             let names = ["sort_col".to_owned()].into_iter().chain((0..).map(|n| format!("col{n}")));
             let element = Type::Struct(
-                names.zip(&arguments).map(|(name, one)| Column::new(name, one.kind.clone())).collect(),
+                names
+                    .zip(&arguments)
+                    .map(|(name, argument)| Column::new(name, argument.kind.clone()))
+                    .collect(),
             );
             (arguments, kind) = (
                 vec![Typed::call(Operator::Row, arguments, element.clone(), span)],
                 Type::Array(element.into()),
             );
         }
-        let (wanted, all) =
-            ((aggregate, arguments.pop().map_or(EVERY_ROW, |one| one.expr)), self.aggregates.as_mut()?);
+        let (wanted, all) = (
+            (aggregate, arguments.pop().map_or(EVERY_ROW, |argument| argument.expr)),
+            self.aggregates.as_mut()?,
+        );
         let n = all.iter().position(|(known, _)| *known == wanted).unwrap_or(all.len());
         all.extend((n == all.len()).then_some((wanted, span)));
         let result = Typed { expr: Expr::Aggregate(n), kind: kind.clone(), span };

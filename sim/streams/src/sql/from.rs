@@ -85,12 +85,12 @@ impl Scope<'_, '_> {
     fn check_relations(&mut self, left: &Input, clause: &JoinClause, with: usize, earlier: &[usize]) {
         let (is_table, has_window) = (self.relation(with).is_table, clause.within.is_some());
         let has = |condition: fn(&Relation) -> bool| {
-            earlier.iter().chain([&with]).any(|one| condition(self.relation(*one)))
+            earlier.iter().chain([&with]).any(|relation| condition(self.relation(*relation)))
         };
         let pseudo_columns = self
             .fields
             .iter()
-            .filter(|one| one.alias == clause.with.alias.text && one.column.name == "ROWTIME");
+            .filter(|field| field.alias == clause.with.alias.text && field.column.name == "ROWTIME");
         let rules = [
             (
                 earlier.contains(&with),
@@ -114,7 +114,7 @@ impl Scope<'_, '_> {
             ),
             (is_table && has_window, "WITHIN is allowed only in a stream-stream join", "leave it out"),
             (
-                has(|one| one.schema.is_windowed),
+                has(|relation| relation.schema.is_windowed),
                 "joins of windowed streams are not supported",
                 "declare the topic without WINDOW_TYPE",
             ),
@@ -127,8 +127,8 @@ impl Scope<'_, '_> {
             (left.is_table && join.on[0].is_some(), self.relation(join.with).is_table);
         let is_one_way = is_foreign || !left.is_table && is_table;
         let counts = self.relation(first).partitions.zip(self.relation(join.with).partitions);
-        let is_mismatch = left.joins.iter().chain([join]).all(|one| one.on == [None, None])
-            && counts.is_some_and(|(one, other)| one != other);
+        let is_mismatch = left.joins.iter().chain([join]).all(|join| join.on == [None, None])
+            && counts.is_some_and(|(left_count, right_count)| left_count != right_count);
         let rules = [
             (
                 is_mismatch,
@@ -163,15 +163,15 @@ impl Scope<'_, '_> {
         let added = [&left, &right].map(|side| side.expr.clone()).into_iter();
         input
             .equal_to_key
-            .extend(Vec::from_iter(added.filter(|one| !is_full && !input.equal_to_key.contains(one))));
+            .extend(Vec::from_iter(added.filter(|expr| !is_full && !input.equal_to_key.contains(expr))));
         let mut forms =
-            Vec::from_iter(input.equal_to_key.iter().filter(|one| matches!(one, Expr::Column(_))).cloned());
+            Vec::from_iter(input.equal_to_key.iter().filter(|expr| matches!(expr, Expr::Column(_))).cloned());
         let (kind, span) = (left.kind.clone(), left.span);
         input.synthetic_key = forms.is_empty().then(|| {
             let time = self
                 .fields
                 .iter()
-                .rposition(|one| one.column.name == "ROWTIME")
+                .rposition(|field| field.column.name == "ROWTIME")
                 .expect("every relation has it");
             let is_unmatched =
                 Typed::call(Operator::IsNull, vec![self.field(time, span)], Type::Boolean, span);
@@ -194,7 +194,7 @@ impl Scope<'_, '_> {
         if !matches!(clause.on.form, Form::Operator(Operator::Compare([Equal, Equal]))) {
             return refuse(self);
         }
-        let [one, other] = self.bind_all(&clause.on.children)?.try_into().ok()?;
+        let [first_side, second_side] = self.bind_all(&clause.on.children)?.try_into().ok()?;
         // Each operand must use exactly one relation.
         let is_right = |side: &Typed| {
             let columns = side.expr.columns();
@@ -204,21 +204,23 @@ impl Scope<'_, '_> {
                 .all(|n| self.fields[*n].alias == self.fields[first].alias)
                 .then_some(first >= left_width)
         };
-        match [&one, &other].map(is_right) {
-            [Some(first), Some(second)] if first != second && one.kind != other.kind => self.error(
-                clause.on.span,
-                format!("the join compares {} with {}", one.kind, other.kind),
-                "CAST one side",
-            ),
-            [Some(false), Some(true)] => Some([one, other]),
-            [Some(true), Some(false)] => Some([other, one]),
+        match [&first_side, &second_side].map(is_right) {
+            [Some(first), Some(second)] if first != second && first_side.kind != second_side.kind => self
+                .error(
+                    clause.on.span,
+                    format!("the join compares {} with {}", first_side.kind, second_side.kind),
+                    "CAST one side",
+                ),
+            [Some(false), Some(true)] => Some([first_side, second_side]),
+            [Some(true), Some(false)] => Some([second_side, first_side]),
             _ => refuse(self),
         }
     }
 
     /// Checks that ksqlDB could keep the state of a persistent query, for which it uses the value format of its sources.
     pub(super) fn check_state_format(&mut self, relations: &[usize], is_grouped: bool, span: Span) {
-        let encodings = Vec::from_iter(relations.iter().map(|one| self.relation(*one).schema.value_encoding));
+        let encodings =
+            Vec::from_iter(relations.iter().map(|relation| self.relation(*relation).schema.value_encoding));
         let help = "copy it first, with CREATE STREAM ... WITH (value_format='JSON') AS SELECT";
         let is_kafka = (is_grouped || relations.len() > 1) && encodings.contains(&Encoding::Kafka);
         self.compiler.check(

@@ -48,9 +48,9 @@ pub struct SqlError {
 pub fn compile(text: &str, implied: &[Relation]) -> Result<Script, Vec<SqlError>> {
     let statements = syntax::parse(text);
     let uses_position = uses_position(text, statements.iter().flatten());
-    let with_position = |one: &Relation| Relation {
-        schema: Schema { has_position: uses_position, ..one.schema.clone() },
-        ..one.clone()
+    let with_position = |relation: &Relation| Relation {
+        schema: Schema { has_position: uses_position, ..relation.schema.clone() },
+        ..relation.clone()
     };
     let mut compiler = Compiler {
         text,

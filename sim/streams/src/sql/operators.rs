@@ -39,9 +39,9 @@ impl Scope<'_, '_> {
     }
 
     fn result_type(&mut self, operator: Operator, operands: &mut [Typed], span: Span) -> Option<Type> {
-        let kinds = Vec::from_iter(operands.iter().map(|one| one.kind.clone()));
+        let kinds = Vec::from_iter(operands.iter().map(|operand| operand.kind.clone()));
         let kind = match (operator, &kinds[..]) {
-            (Operator::Arithmetic(symbol), [one, other]) => arithmetic_type(symbol, one, other),
+            (Operator::Arithmetic(symbol), [left, right]) => arithmetic_type(symbol, left, right),
             (Operator::Compare(_) | Operator::IsDistinct | Operator::Between, _) => {
                 return self.comparison(operator, &kinds, span);
             }
@@ -52,7 +52,7 @@ impl Scope<'_, '_> {
             (Operator::Not | Operator::And | Operator::Or, _) => {
                 return operands
                     .iter()
-                    .try_fold(Type::Boolean, |_, one| Some(self.boolean(one.clone())?.kind));
+                    .try_fold(Type::Boolean, |_, operand| Some(self.boolean(operand.clone())?.kind));
             }
             (Operator::Case, _) => return self.case_type(operands, span),
             (Operator::Subscript, [Type::Array(element), Type::Int | Type::Bigint]) => {
@@ -98,21 +98,21 @@ impl Scope<'_, '_> {
 
     /// Converts the strings that `ROWTIME` or a window bound is compared with to milliseconds.
     fn convert_times(&mut self, node: &Node, operands: &mut [Typed]) -> Option<()> {
-        let is_time = |one: &Node| matches!(&one.form, Form::Column(_, name) if ["ROWTIME", "WINDOWSTART", "WINDOWEND"].contains(&&*name.text));
+        let is_time = |child: &Node| matches!(&child.form, Form::Column(_, name) if ["ROWTIME", "WINDOWSTART", "WINDOWEND"].contains(&&*name.text));
         let is_comparison = matches!(
             node.form,
             Form::Operator(Operator::Compare(_) | Operator::Between | Operator::IsDistinct)
         );
-        for one in operands.iter_mut().filter(|_| is_comparison && node.children.iter().any(is_time)) {
-            let Expr::Literal(Value::Text(text)) = &one.expr else { continue };
+        for operand in operands.iter_mut().filter(|_| is_comparison && node.children.iter().any(is_time)) {
+            let Expr::Literal(Value::Text(text)) = &operand.expr else { continue };
             let Some(at) = parse_iso_timestamp(text) else {
                 return self.error(
-                    one.span,
+                    operand.span,
                     format!("'{text}' is not a time"),
                     "write any beginning of '2020-05-26T23:59:58.000+0200'",
                 );
             };
-            (one.expr, one.kind) = (Expr::Literal(at.into()), Type::Bigint);
+            (operand.expr, operand.kind) = (Expr::Literal(at.into()), Type::Bigint);
         }
         Some(())
     }
@@ -123,7 +123,7 @@ impl Scope<'_, '_> {
             self.boolean(condition.clone())?;
         }
         let mut results =
-            branches.iter().skip(1).step_by(2).chain([otherwise]).filter(|one| one.kind != Type::Null);
+            branches.iter().skip(1).step_by(2).chain([otherwise]).filter(|branch| branch.kind != Type::Null);
         let Some(first) = results.next() else {
             return self.error(span, "every result of CASE is NULL", "CAST one of them");
         };
@@ -201,22 +201,23 @@ impl Scope<'_, '_> {
     }
 
     fn convert_to_common_type(&mut self, all: Vec<&mut Typed>) -> Option<Type> {
-        let common = all.iter().try_fold(Type::Null, |so_far, one| {
-            let message = || format!("this value cannot be converted from {} to {so_far}", one.kind);
-            unify(&so_far, &one.kind, Some(&one.expr)).or_else(|| self.error(one.span, message(), USE_CAST))
+        let common = all.iter().try_fold(Type::Null, |so_far, operand| {
+            let message = || format!("this value cannot be converted from {} to {so_far}", operand.kind);
+            unify(&so_far, &operand.kind, Some(&operand.expr))
+                .or_else(|| self.error(operand.span, message(), USE_CAST))
         })?;
-        all.into_iter().for_each(|one| *one = one.clone().cast(&common));
+        all.into_iter().for_each(|operand| *operand = operand.clone().cast(&common));
         Some(common)
     }
 }
 
 /// Returns the type of an arithmetic result. That of decimals has enough digits for any operands, except in a division.
-fn arithmetic_type(symbol: char, one: &Type, other: &Type) -> Option<Type> {
-    if (symbol, one, other) == ('+', &Type::String, &Type::String) {
+fn arithmetic_type(symbol: char, left: &Type, right: &Type) -> Option<Type> {
+    if (symbol, left, right) == ('+', &Type::String, &Type::String) {
         return Some(Type::String);
     }
-    let Type::Decimal { precision, scale } = one.wider(other)? else { return one.wider(other) };
-    let ((whole, places), (other_whole, other_places)) = (one.digits()?, other.digits()?);
+    let Type::Decimal { precision, scale } = left.wider(right)? else { return left.wider(right) };
+    let ((whole, places), (other_whole, other_places)) = (left.digits()?, right.digits()?);
     let (whole, scale) = match symbol {
         '*' => (whole + other_whole + 1, places + other_places),
         '/' => (whole + other_places, (places + other_whole + other_places + 1).max(6)),

@@ -119,13 +119,13 @@ impl Scope<'_, '_> {
         });
         // The old key becomes the last value columns of its relation.
         let mut others = Vec::new();
-        for relation in fields.chunk_by(|one, next| self.fields[*one].alias == self.fields[*next].alias) {
+        for relation in fields.chunk_by(|field, next| self.fields[*field].alias == self.fields[*next].alias) {
             for role in [Role::Value, Role::Pseudo, Role::Key] {
                 others.extend(relation.iter().filter(|n| self.fields[**n].role == role).map(column));
             }
         }
-        let is_kept = |(name, one): &Selected| {
-            !is_reserved(name) && new_key.iter().all(|part| part.forms[0] != one.expr)
+        let is_kept = |(name, typed): &Selected| {
+            !is_reserved(name) && new_key.iter().all(|part| part.forms[0] != typed.expr)
         };
         Some(keys.chain(bounds).chain(others.into_iter().chain(synthetic).filter(is_kept)).collect())
     }

@@ -84,7 +84,8 @@ impl<'a> Properties<'a> {
     }
 
     fn apply_formats(&self, schema: &mut Schema, is_declared: bool) -> Result<(), Invalid> {
-        let has_map = schema.keys.iter().any(|one| one.kind.contains(&|kind| matches!(kind, Type::Map(..))));
+        let has_map =
+            schema.keys.iter().any(|column| column.kind.contains(&|kind| matches!(kind, Type::Map(..))));
         let has_registry = |part| {
             self.format(part)
                 .is_some_and(|format| REGISTRY_FORMATS.contains(&&*format) && !format.ends_with("NOSR"))
@@ -165,7 +166,7 @@ impl<'a> Properties<'a> {
                 .keys
                 .iter()
                 .chain(&schema.values)
-                .position(|one| one.name == name && kinds.contains(&one.kind));
+                .position(|column| column.name == name && kinds.contains(&column.kind));
             found.ok_or_else(|| {
                 "name a BIGINT or TIMESTAMP column, or a STRING column together with TIMESTAMP_FORMAT"
                     .to_owned()
@@ -208,7 +209,7 @@ fn delimiter(text: &str) -> Result<char, String> {
         _ => text
             .parse()
             .ok()
-            .filter(|one: &char| !one.is_whitespace() && *one != '"')
+            .filter(|delimiter: &char| !delimiter.is_whitespace() && *delimiter != '"')
             .ok_or_else(|| "write one character, TAB or SPACE".to_owned()),
     }
 }
@@ -229,8 +230,8 @@ fn unsupported(encoding: Encoding, columns: &[Column]) -> Option<String> {
     };
     columns
         .iter()
-        .find(|one| !is_supported(&one.kind))
-        .map(|one| format!("the {format} format does not support the column {one}"))
+        .find(|column| !is_supported(&column.kind))
+        .map(|column| format!("the {format} format does not support the column {column}"))
 }
 
 impl Compiler<'_> {
@@ -281,7 +282,7 @@ impl Compiler<'_> {
     pub(super) fn set(&mut self, (name, span): &Spanned<String>, (value, value_span): &Spanned<String>) {
         let part = name
             .strip_prefix("ksql.persistence.default.format.")
-            .and_then(|part| ["key", "value"].iter().position(|one| *one == part));
+            .and_then(|part| ["key", "value"].iter().position(|side| *side == part));
         match (part, encoding_named(value)) {
             (Some(part), Ok(encoding)) => self.default_encodings[part] = Some(encoding),
             (Some(_), Err(help)) => self.error(*value_span, format!("{name} cannot be `{value}`"), help),

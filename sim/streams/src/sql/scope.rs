@@ -16,7 +16,8 @@ pub(super) const WINDOW_BOUNDS: [(&str, Expr); 2] =
 
 /// Returns whether no declared column may have this name.
 pub(super) fn is_reserved(name: &str) -> bool {
-    PSEUDO_COLUMNS.iter().any(|(one, _)| *one == name) || WINDOW_BOUNDS.iter().any(|(one, _)| *one == name)
+    PSEUDO_COLUMNS.iter().any(|(reserved, _)| *reserved == name)
+        || WINDOW_BOUNDS.iter().any(|(reserved, _)| *reserved == name)
 }
 
 /// An expression with its type and source location.
@@ -30,7 +31,7 @@ pub(super) struct Typed {
 impl Typed {
     /// Applies an operator.
     pub fn call(operator: Operator, arguments: Vec<Typed>, kind: Type, span: Span) -> Typed {
-        let (arguments, types) = arguments.into_iter().map(|one| (one.expr, one.kind)).unzip();
+        let (arguments, types) = arguments.into_iter().map(|argument| (argument.expr, argument.kind)).unzip();
         Typed {
             expr: Expr::Call(Box::new(Call { operator, arguments, types, result: kind.clone() })),
             kind,
@@ -154,7 +155,7 @@ impl<'a, 'b> Scope<'a, 'b> {
         if let Some((_, typed)) = self.definitions.iter().find(|(known, _)| of.is_none() && known == name) {
             return Some(Typed { span, ..typed.clone() });
         }
-        if let Some(n) = self.variables.iter().position(|one| of.is_none() && one.name == *name) {
+        if let Some(n) = self.variables.iter().position(|variable| of.is_none() && variable.name == *name) {
             return Some(Typed { expr: Expr::Variable(n), kind: self.variables[n].kind.clone(), span });
         }
         let candidates = self.fields_of(of)?;

@@ -58,24 +58,24 @@ impl Compiler<'_> {
         let mut items = items?;
         if is_persistent {
             scope.check_state_format(&relations, is_grouped, select.from.name.span);
-            for (_, one) in
-                items.iter().filter(|(_, one)| matches!(one.expr, Expr::WindowStart | Expr::WindowEnd))
+            for (_, typed) in
+                items.iter().filter(|(_, typed)| matches!(typed.expr, Expr::WindowStart | Expr::WindowEnd))
             {
                 let message = "as in ksqlDB, a query with a join cannot select window bounds";
                 scope.compiler.check(
-                    one.span,
+                    typed.span,
                     [(!select.joins.is_empty(), message, "name the join with CREATE, and group that")],
                 );
             }
-            items.retain(|(name, one)| is_grouped || !WINDOW_BOUNDS.contains(&(name, one.expr.clone())));
+            items.retain(|(name, typed)| is_grouped || !WINDOW_BOUNDS.contains(&(name, typed.expr.clone())));
         }
         scope.check_columns(&items, &input.key, is_persistent);
         let keys = scope.take_keys(&input.key, &mut items, is_persistent.then_some(select.items.1));
-        let values = items.iter().map(|(name, one)| Column::new(name, one.kind.clone())).collect();
+        let values = items.iter().map(|(name, typed)| Column::new(name, typed.kind.clone())).collect();
         let schema = Schema { is_windowed: scope.has_windows, ..Schema::new(keys, values) };
         let select = items
             .into_iter()
-            .map(|(_, one)| if is_grouped { scope.of_group(one, &input.key) } else { one.expr })
+            .map(|(_, typed)| if is_grouped { scope.of_group(typed, &input.key) } else { typed.expr })
             .collect();
         let query = Query { from, joins: input.joins, filter, new_key, grouping, explode, select, into };
         Some(AnalyzedSelect { query, is_table: input.is_table || is_grouped, schema })
@@ -94,9 +94,9 @@ impl Compiler<'_> {
         let is_position = |n: &usize| ["ROWPARTITION", "ROWOFFSET"].contains(&&*scope.fields[*n].column.name);
         let uses_position = items
             .iter()
-            .map(|(_, one)| &one.expr)
+            .map(|(_, typed)| &typed.expr)
             .chain(&filter)
-            .any(|one| one.columns().iter().any(is_position));
+            .any(|expr| expr.columns().iter().any(is_position));
         self.check(
             span,
             [(
@@ -106,7 +106,7 @@ impl Compiler<'_> {
             )],
         );
         let (columns, select) =
-            items.into_iter().map(|(name, one)| (Column::new(name, one.kind), one.expr)).unzip();
+            items.into_iter().map(|(name, expr)| (Column::new(name, expr.kind), expr.expr)).unzip();
         Some(PullQuery { text, from, filter, columns, select })
     }
 
@@ -186,32 +186,33 @@ impl Scope<'_, '_> {
         if select.group_by.is_empty() && by.len() == 1 {
             by.retain(|only| only.kind != Type::Null);
         }
-        for (n, one) in by.iter().enumerate() {
+        for (n, key_expr) in by.iter().enumerate() {
             let rules = [
-                (one.kind == Type::Null, "NULL cannot be part of a key", "leave it out"),
+                (key_expr.kind == Type::Null, "NULL cannot be part of a key", "leave it out"),
                 (
-                    by[..n].iter().any(|other| other.expr == one.expr),
+                    by[..n].iter().any(|other| other.expr == key_expr.expr),
                     "this expression is already part of the key",
                     "leave it out",
                 ),
             ];
-            self.compiler.check(one.span, rules);
+            self.compiler.check(key_expr.span, rules);
         }
         let old_key = std::mem::take(&mut input.key);
         let mut generated = Vec::new();
-        for (node, one) in nodes.iter().zip(&by) {
-            let column = Column::new(self.generate_name(node, &one.expr, &mut generated), one.kind.clone());
-            input.key.push(KeyPart { column, forms: vec![one.expr.clone()] });
+        for (node, key_expr) in nodes.iter().zip(&by) {
+            let column =
+                Column::new(self.generate_name(node, &key_expr.expr, &mut generated), key_expr.kind.clone());
+            input.key.push(KeyPart { column, forms: vec![key_expr.expr.clone()] });
         }
-        let is_same = by.iter().map(|one| &one.expr).eq(old_key.iter().map(|part| &part.forms[0]));
+        let is_same = by.iter().map(|typed| &typed.expr).eq(old_key.iter().map(|part| &part.forms[0]));
         let is_plain = input.joins.is_empty() && !input.is_table;
         if is_same && is_plain && (!is_windowed || select.group_by.is_empty()) {
             return Some(None);
         }
-        let mut by = Vec::from_iter(by.into_iter().map(|one| one.expr));
+        let mut by = Vec::from_iter(by.into_iter().map(|typed| typed.expr));
         if is_plain && select.group_by.is_empty() {
             // A record without a value still has its key.
-            by.iter_mut().for_each(|one| read_from_key(one, &old_key));
+            by.iter_mut().for_each(|expr| read_from_key(expr, &old_key));
         }
         Some(Some(by))
     }
@@ -229,7 +230,7 @@ impl Scope<'_, '_> {
             let position =
                 |items: &[Selected], form: &Expr| items.iter().position(|(_, item)| item.expr == *form);
             let selected = forms.iter().find_map(|form| position(items, form)).map(|n| items.remove(n));
-            let again = selected.as_ref().and_then(|(_, one)| position(items, &one.expr));
+            let again = selected.as_ref().and_then(|(_, typed)| position(items, &typed.expr));
             if let Some(span) = required {
                 let missing = format!("the key column `{name}` is missing from the projection");
                 self.compiler.check(
@@ -305,7 +306,7 @@ impl Scope<'_, '_> {
         let (grace, retention) =
             select.windows.map_or((0, 0), |clause| self.grace_and_retention(clause, is_final));
         Grouping {
-            aggregates: aggregates.into_iter().map(|(one, _)| one).collect(),
+            aggregates: aggregates.into_iter().map(|(aggregate, _)| aggregate).collect(),
             windows,
             grace,
             retention,

@@ -57,11 +57,18 @@ impl Signature {
 
     /// Returns the parameter of each of this many arguments, if the number is allowed.
     pub fn parameters(&self, count: usize) -> Option<Vec<&Parameter>> {
-        let required = self.parameters.iter().filter(|one| !one.is_optional && !one.is_repeated).count();
+        let required = self
+            .parameters
+            .iter()
+            .filter(|parameter| !parameter.is_optional && !parameter.is_repeated)
+            .count();
         let (mut extra, mut all) = (count.checked_sub(required)?, Vec::new());
-        for one in &self.parameters {
-            let added = if one.is_repeated { extra } else { extra.min(one.is_optional.into()) };
-            all.extend(std::iter::repeat_n(one, added + usize::from(!one.is_optional && !one.is_repeated)));
+        for parameter in &self.parameters {
+            let added = if parameter.is_repeated { extra } else { extra.min(parameter.is_optional.into()) };
+            all.extend(std::iter::repeat_n(
+                parameter,
+                added + usize::from(!parameter.is_optional && !parameter.is_repeated),
+            ));
             extra -= added;
         }
         (extra == 0).then_some(all)
@@ -101,7 +108,7 @@ impl Variables {
     }
 
     fn get(&self, variable: &str) -> Option<&Type> {
-        self.0.iter().rfind(|one| one.name == variable).map(|one| &one.kind)
+        self.0.iter().rfind(|binding| binding.name == variable).map(|binding| &binding.kind)
     }
 
     fn assign(&mut self, variable: &str, kind: &Type) -> bool {

@@ -23,7 +23,7 @@ impl Compiler<'_> {
             Statement::Set(name, value) => return self.set(name, value),
             Statement::CreateType(name, kind) => {
                 let is_known = Type::NAMED.iter().any(|(known, _)| *known == name.text)
-                    || self.types.iter().any(|one| one.name == name.text);
+                    || self.types.iter().any(|declared| declared.name == name.text);
                 self.check(name.span, [(is_known, "this type already exists", "rename this one")]);
                 let kind = self.resolve_type(kind);
                 return self.types.extend(kind.map(|kind| Column::new(&name.text, kind)));
@@ -64,12 +64,12 @@ impl Compiler<'_> {
                         .into_iter()
                         .chain(self.types.clone()),
                 );
-                let Some(found) = known.iter().find(|one| one.name == name.text) else {
+                let Some(found) = known.iter().find(|candidate| candidate.name == name.text) else {
                     let help = suggest(
                         &name.text,
                         known
                             .iter()
-                            .map(|one| one.name.as_str())
+                            .map(|candidate| candidate.name.as_str())
                             .chain(["DECIMAL", "ARRAY", "MAP", "STRUCT"]),
                     );
                     self.error(name.span, format!("unknown type `{}`", name.written), help);
@@ -97,19 +97,22 @@ impl Compiler<'_> {
 
     pub(super) fn relation(&mut self, name: &Name) -> Option<usize> {
         let relations = &mut self.script.relations;
-        let found = relations.iter().position(|one| one.identifier == name.text);
+        let found = relations.iter().position(|relation| relation.identifier == name.text);
         if found.is_some() || self.failed_relations.contains(&name.text) {
             return found;
         }
-        let is_free = |one: &&Relation| relations.iter().all(|other| other.topic != one.topic);
-        if let Some(implied) =
-            self.implied.iter().filter(is_free).find(|one| one.name.eq_ignore_ascii_case(&name.text))
+        let is_free = |relation: &&Relation| relations.iter().all(|other| other.topic != relation.topic);
+        if let Some(implied) = self
+            .implied
+            .iter()
+            .filter(is_free)
+            .find(|relation| relation.name.eq_ignore_ascii_case(&name.text))
         {
             relations.push(implied.clone());
             return Some(relations.len() - 1);
         }
         let known = relations.iter().chain(self.implied.iter().filter(is_free));
-        let help = suggest(&name.text, known.map(|one| one.name.as_str()));
+        let help = suggest(&name.text, known.map(|relation| relation.name.as_str()));
         self.error(name.span, format!("unknown stream or table `{}`", name.written), help);
         None
     }
@@ -124,7 +127,7 @@ impl Compiler<'_> {
             };
             let rules = [
                 (
-                    columns[..n].iter().any(|one| one.name.text == name.text),
+                    columns[..n].iter().any(|earlier| earlier.name.text == name.text),
                     format!("duplicate column `{}`", name.written),
                     "rename this one",
                 ),
@@ -140,7 +143,7 @@ impl Compiler<'_> {
             is_complete &= column.is_some();
             if key.is_some() { keys.extend(column) } else { values.extend(column) }
         }
-        let lacks_key = head.is_table && columns.iter().all(|one| one.key.is_none());
+        let lacks_key = head.is_table && columns.iter().all(|column| column.key.is_none());
         self.check(
             head.name.span,
             [(lacks_key, "a table needs a primary key", "write PRIMARY KEY after the type of a column")],
@@ -202,7 +205,7 @@ impl Compiler<'_> {
         let (Some(into), Some(selected)) = (self.relation(name), self.select(select, true)) else { return };
         let target = &self.script.relations[into];
         let [has, gets] = [&target.schema, &selected.schema].map(|schema| {
-            let keys = schema.keys.iter().map(|one| format!("{one} KEY"));
+            let keys = schema.keys.iter().map(|column| format!("{column} KEY"));
             Vec::from_iter(keys.chain(schema.values.iter().map(Column::to_string))).join(", ")
         });
         let rules = [
@@ -239,7 +242,7 @@ impl Compiler<'_> {
         while let Some(next) = waiting.pop() {
             if seen.insert(next) {
                 waiting.extend(
-                    self.script.queries.iter().filter(|one| one.into == next).flat_map(Query::inputs),
+                    self.script.queries.iter().filter(|query| query.into == next).flat_map(Query::inputs),
                 );
             }
         }
@@ -263,7 +266,9 @@ impl Compiler<'_> {
         let others = &self.script.relations;
         let is_legal = |name: &str| {
             (1..=100).contains(&name.len())
-                && name.chars().all(|one| one.is_ascii_alphanumeric() || "._-".contains(one))
+                && name
+                    .chars()
+                    .all(|character| character.is_ascii_alphanumeric() || "._-".contains(character))
         };
         if others.iter().any(|other| other.identifier == relation.identifier) {
             self.error(

@@ -26,7 +26,7 @@ pub(super) fn subtract_row(grouping: &Grouping, group: &Value, row: &Value) -> V
             Aggregate::Histogram => count_in(&so_far, old, -1),
             _ => {
                 let mut all = so_far.fields().to_vec();
-                all.iter().rposition(|one| *one == old).map(|last| all.remove(last));
+                all.iter().rposition(|element| *element == old).map(|last| all.remove(last));
                 Value::row(all)
             }
         }
@@ -44,7 +44,7 @@ pub(super) fn merge(grouping: &Grouping, earlier: &Value, later: &Value) -> Valu
             Aggregate::Histogram => next
                 .entries()
                 .fold(so_far, |all, (value, count)| count_in(&all, value, count.int().unwrap_or(0))),
-            _ => next.fields().iter().fold(so_far, |all, one| add(*aggregate, all, one.clone())),
+            _ => next.fields().iter().fold(so_far, |all, element| add(*aggregate, all, element.clone())),
         }
     }))
 }
@@ -70,7 +70,7 @@ fn add(aggregate: Aggregate, so_far: Value, next: Value) -> Value {
 
 /// Adds a value to an aggregate that is an array.
 fn collect(aggregate: Aggregate, mut all: Vec<Value>, next: Value) -> Vec<Value> {
-    let rank = |one: &Value| one.fields().first().unwrap_or(one).clone();
+    let rank = |element: &Value| element.fields().first().unwrap_or(element).clone();
     match aggregate {
         Aggregate::List { keeps_nulls: false, .. } if next.is_null() => {}
         Aggregate::List { limit: Limit::First(count), .. } if all.len() == count => {}
@@ -81,7 +81,7 @@ fn collect(aggregate: Aggregate, mut all: Vec<Value>, next: Value) -> Vec<Value>
         Aggregate::Set | Aggregate::Top { is_distinct: true, .. } if all.contains(&next) => {}
         Aggregate::Top { .. } if rank(&next).is_null() => {}
         Aggregate::Top { count, .. } => {
-            all.insert(all.partition_point(|one| rank(one) >= rank(&next)), next);
+            all.insert(all.partition_point(|element| rank(element) >= rank(&next)), next);
             all.truncate(count);
         }
         _ => all.push(next),
@@ -94,11 +94,11 @@ fn sum(so_far: &Value, next: &Value, sign: i64) -> Value {
     match (so_far, next) {
         (Value::Null, _) => sum(&Value::Int(0), next, sign),
         (_, Value::Null) => so_far.clone(),
-        (Value::Int(one), Value::Int(other)) => Value::Int(one.wrapping_add(other.wrapping_mul(sign))),
+        (Value::Int(total), Value::Int(other)) => Value::Int(total.wrapping_add(other.wrapping_mul(sign))),
         (_, Value::Decimal(other)) => {
-            so_far.decimal().map(|one| one + &**other * bigdecimal::BigDecimal::from(sign)).into()
+            so_far.decimal().map(|total| total + &**other * bigdecimal::BigDecimal::from(sign)).into()
         }
-        _ => so_far.number().zip(next.number()).map(|(one, other)| one + other * sign as f64).into(),
+        _ => so_far.number().zip(next.number()).map(|(total, other)| total + other * sign as f64).into(),
     }
 }
 

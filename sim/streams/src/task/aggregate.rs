@@ -65,7 +65,8 @@ impl ProcessorContext<'_> {
         let mut near = rows.windows(&record.key, 0, at + gap);
         near.retain(|((_, end), _)| *end >= at - gap && *end > rows.latest.1 - retention);
         near.sort_by_key(|((_, end), _)| *end);
-        let merged = near.iter().fold((at, at), |all, (one, _)| (all.0.min(one.0), all.1.max(one.1)));
+        let merged =
+            near.iter().fold((at, at), |all, (session, _)| (all.0.min(session.0), all.1.max(session.1)));
         if merged.1 < open_from {
             return;
         }
@@ -100,7 +101,7 @@ impl ProcessorContext<'_> {
         let value = Value::row([Value::Int(end(&record.key)), record.key.value]);
         self.write(store, Record::new(Key { value, ..record.key }, record.value, record.timestamp));
         let waiting = self.store(store).rows_from(Key::default());
-        for mut result in waiting.take_while(|one| end(&one.key) <= due).collect::<Vec<_>>() {
+        for mut result in waiting.take_while(|record| end(&record.key) <= due).collect::<Vec<_>>() {
             self.write(store, Record::new(result.key.clone(), Value::Null, result.timestamp));
             result.key.value = result.key.value.field(1);
             if result.key.window.is_some_and(|(start, _)| start >= retained_from) {

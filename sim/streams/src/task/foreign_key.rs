@@ -49,7 +49,7 @@ impl ProcessorContext<'_> {
     /// Handles a subscription message on the right side.
     pub(super) fn receive_subscription(&mut self, subscriptions: TopicId, table: TopicId, record: &Record) {
         let [Value::Int(instruction), left, version] = record.value.fields() else { return };
-        let is = |one: Instruction| *instruction == one as i64;
+        let is = |expected: Instruction| *instruction == expected as i64;
         let kept = |value: Value| {
             if is(DeleteKeyNoPropagate) || is(DeleteKeyAndPropagate) { Value::Null } else { value }
         };
@@ -67,9 +67,12 @@ impl ProcessorContext<'_> {
     /// Sends a changed right row to all left rows that subscribe to it.
     pub(super) fn publish(&mut self, subscriptions: TopicId, record: &Record) {
         let all = self.store(subscriptions).rows_from(Value::row([record.key.value.clone()]).into());
-        for one in all.take_while(|one| one.key.value.field(0) == record.key.value).collect::<Vec<_>>() {
-            let response = Value::row([one.value, record.value.clone()]);
-            self.forward(Record::new(one.key.value.field(1), response, record.timestamp));
+        for subscription in all
+            .take_while(|subscription| subscription.key.value.field(0) == record.key.value)
+            .collect::<Vec<_>>()
+        {
+            let response = Value::row([subscription.value, record.value.clone()]);
+            self.forward(Record::new(subscription.key.value.field(1), response, record.timestamp));
         }
     }
 

@@ -76,8 +76,8 @@ impl Task {
     /// Flushes the record caches, upstream first. Call this before each commit.
     pub fn flush(&mut self, topology: &Topology, now: Millis) {
         let global_stores = &GlobalStores::new();
-        for (node, one) in topology.nodes.iter().enumerate() {
-            if let Processor::Materialize { store, .. } | Processor::Aggregate { store, .. } = one.step
+        for (node, definition) in topology.nodes.iter().enumerate() {
+            if let Processor::Materialize { store, .. } | Processor::Aggregate { store, .. } = definition.step
                 && self.stores.contains_key(&store)
             {
                 ProcessorContext { topology, global_stores, task: self, node, now }.flush_cache(store);
@@ -130,7 +130,7 @@ impl ProcessorContext<'_> {
             Processor::Sink(topic) => self.task.output.push((*topic, record)),
             Processor::Filter(condition) => self.filter(condition, record),
             Processor::Explode(array) => {
-                explode(array, &record).into_iter().for_each(|one| self.forward(one))
+                explode(array, &record).into_iter().for_each(|exploded| self.forward(exploded))
             }
             Processor::Project(columns) => {
                 let row = project(columns, &record.key, &record.value);

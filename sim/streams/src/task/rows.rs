@@ -6,7 +6,7 @@ use crate::value::{Key, Record, Value};
 
 /// Evaluates the expressions into a new row. A null row gives null.
 pub(super) fn project(columns: &[Expr], key: &Key, row: &Value) -> Value {
-    if row.is_null() { Value::Null } else { Value::row(columns.iter().map(|one| one.eval(key, row))) }
+    if row.is_null() { Value::Null } else { Value::row(columns.iter().map(|expr| expr.eval(key, row))) }
 }
 
 /// Returns one record for each position in the longest of these arrays, with the element of each array appended as an extra
@@ -30,8 +30,8 @@ pub(super) fn group_key(columns: &[Expr], key: &Key, row: &Value) -> Value {
 
 /// Evaluates the expressions of `PARTITION BY`. For a null row, only those that read none of its fields have a value.
 pub(super) fn partition_key(columns: &[Expr], key: &Key, row: &Value) -> Key {
-    let part = |one: &Expr| {
-        if row.is_null() && !one.columns().is_empty() { Value::Null } else { one.eval(key, row) }
+    let part = |expr: &Expr| {
+        if row.is_null() && !expr.columns().is_empty() { Value::Null } else { expr.eval(key, row) }
     };
     let value = match columns {
         [] => Value::Null,

@@ -14,7 +14,7 @@ fn script(case: &Json) -> String {
     let query = query.split_once(" AS SELECT").map_or(query.clone(), |(_, rest)| format!("SELECT{rest}"));
     let (words, key) = (case["topology"].to_string(), if query.contains(".id") { "id" } else { "k" });
     let topics: std::collections::BTreeSet<_> =
-        case["input"].as_array().unwrap().iter().map(|one| one["topic"].as_str().unwrap()).collect();
+        case["input"].as_array().unwrap().iter().map(|record| record["topic"].as_str().unwrap()).collect();
     let declared = topics.iter().map(|topic| {
         let (kind, constraint) = if words.contains("tables `") || words.contains(&format!("table `{topic}`")) { ("TABLE", "PRIMARY KEY") } else { ("STREAM", "KEY") };
         format!("CREATE {kind} {topic} ({key} STRING {constraint}, v STRING, customer STRING, product STRING, amount BIGINT);")

@@ -248,10 +248,9 @@ fn aggregates_have_their_values() {
 
 #[test]
 fn every_function_has_an_example() {
-    let calls = FUNCTIONS
-        .iter()
-        .chain(AGGREGATES)
-        .flat_map(|(select, _)| select.split(|one: char| !one.is_alphanumeric() && one != '_'));
+    let calls = FUNCTIONS.iter().chain(AGGREGATES).flat_map(|(select, _)| {
+        select.split(|character: char| !character.is_alphanumeric() && character != '_')
+    });
     let (calls, all) = (Vec::from_iter(calls), sections().into_iter().flat_map(|(_, functions)| functions));
-    assert_eq!(Vec::from_iter(all.map(|one| one.name).filter(|name| !calls.contains(name))), [""; 0]);
+    assert_eq!(Vec::from_iter(all.map(|header| header.name).filter(|name| !calls.contains(name))), [""; 0]);
 }

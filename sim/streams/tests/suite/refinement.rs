@@ -56,7 +56,7 @@ fn topology(query: &str) -> Topology {
 
 fn sample(rng: &mut ChaCha8Rng, timestamp: i64) -> Record {
     let [key, group] = [(); 2].map(|()| {
-        ["x", "y", "z"].repeat(3).get(rng.gen_range(0..10)).map_or(Value::Null, |one| (*one).into())
+        ["x", "y", "z"].repeat(3).get(rng.gen_range(0..10)).map_or(Value::Null, |text| (*text).into())
     });
     let row = Value::row([group, Value::Int(rng.gen_range(0..9))]);
     Record::new(key, if rng.gen_ratio(1, 10) { Value::Null } else { row }, timestamp)
@@ -136,7 +136,10 @@ fn missing_results_and_results_of_other_input_are_detected() {
         let mut logs = run(&topology, 1, 4);
         for wrong in [vec![], run(&topology, 2, 4).remove(RESULT)] {
             logs[RESULT] = wrong;
-            assert!(differences(&topology, &logs).iter().any(|one| one.cause.is_none()), "{query}");
+            assert!(
+                differences(&topology, &logs).iter().any(|difference| difference.cause.is_none()),
+                "{query}"
+            );
         }
     }
 }
@@ -161,7 +164,9 @@ fn a_list_may_have_another_order_only_for_a_table_or_a_session_and_never_other_e
         let mut logs = run(&topology, 1, 0);
         let (store, before) = (topology.aggregations[0].unwrap().store, differences(&topology, &logs));
         for topic in [store, RESULT] {
-            for Entry { record, .. } in logs[topic][0].iter_mut().filter(|one| !one.record.value.is_null()) {
+            for Entry { record, .. } in
+                logs[topic][0].iter_mut().filter(|entry| !entry.record.value.is_null())
+            {
                 let mut fields = record.value.fields().to_vec();
                 let mut list = fields.pop().unwrap().fields().to_vec();
                 change(&mut list);
@@ -176,8 +181,9 @@ fn a_list_may_have_another_order_only_for_a_table_or_a_session_and_never_other_e
 fn an_extra_contribution_is_counted() {
     let topology = topology(QUERIES[2]);
     let mut logs = run(&topology, 1, 0);
-    let counted =
-        logs[0][0].iter().position(|one| !one.record.key.value.is_null() && !one.record.value.is_null());
+    let counted = logs[0][0]
+        .iter()
+        .position(|entry| !entry.record.key.value.is_null() && !entry.record.value.is_null());
     logs[0][0].remove(counted.unwrap());
     assert!(matches!(differences(&topology, &logs)[..], [Difference { surplus: 1, cause: None, .. }]));
 }
@@ -205,7 +211,9 @@ fn remove_key(logs: &mut Logs, topic: usize, key: &Key) {
 fn only_a_window_that_has_expired_may_lack_its_final_result() {
     let topology = topology("k, COUNT(*) FROM a WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY k EMIT FINAL");
     let mut logs = run(&topology, 3, 0);
-    let causes = |logs: &Logs| BTreeSet::from_iter(differences(&topology, logs).iter().map(|one| one.cause));
+    let causes = |logs: &Logs| {
+        BTreeSet::from_iter(differences(&topology, logs).iter().map(|difference| difference.cause))
+    };
     assert_eq!(causes(&logs), [Some(DifferenceCause::Expired)].into());
     let emitted = logs[RESULT][0][0].record.key.clone();
     remove_key(&mut logs, RESULT, &emitted);
@@ -218,10 +226,11 @@ fn a_row_that_a_foreign_key_join_retains_explains_only_its_own_results() {
     let mut logs = run(&topology, 1, 0);
     let joined = topology.table_stores[0][0];
     let last = |logs: &Logs, topic: usize, key: &Key| {
-        logs[topic][0].iter().rfind(|one| one.record.key == *key).unwrap().clone()
+        logs[topic][0].iter().rfind(|entry| entry.record.key == *key).unwrap().clone()
     };
-    let key = table(logs[joined][0].iter().map(|one| one.record.clone())).into_keys().next().unwrap();
-    let causes = |logs: &Logs| Vec::from_iter(differences(&topology, logs).iter().map(|one| one.cause));
+    let key = table(logs[joined][0].iter().map(|entry| entry.record.clone())).into_keys().next().unwrap();
+    let causes =
+        |logs: &Logs| Vec::from_iter(differences(&topology, logs).iter().map(|difference| difference.cause));
     // The left row is deleted, and the join misses that.
     let mut deletion = last(&logs, 2, &key);
     deletion.record.value = Value::Null;
@@ -245,8 +254,9 @@ fn a_store_gives_a_pull_query_the_rows_of_its_changelog() {
         ));
         let (logs, pull, mut task) = (run(&topology, 0, 0), &topology.script.pulls[0], Task::new(0));
         let store = topology.queried_store(pull).unwrap();
-        let history =
-            StoreHistory::new(logs[store][0].iter().map(|one| (one.position.offset, one.record.clone())));
+        let history = StoreHistory::new(
+            logs[store][0].iter().map(|entry| (entry.position.offset, entry.record.clone())),
+        );
         let mut rows = 0;
         for Entry { record, position, .. } in &logs[store][0] {
             task.stores.entry(store).or_default().put(record);

@@ -27,7 +27,7 @@ fn errors(sql: &str) -> Vec<String> {
     compile(&text, &[])
         .unwrap_err()
         .into_iter()
-        .map(|one| format!("[{}] {}", &text[one.span], one.message))
+        .map(|error| format!("[{}] {}", &text[error.span], error.message))
         .collect()
 }
 
@@ -57,7 +57,8 @@ fn words_are_counted() {
         CREATE STREAM lines AS SELECT k, SPLIT(w + ' und ' + w, ' ') AS words FROM s;
         CREATE STREAM words AS SELECT k, LCASE(EXPLODE(words)) AS word FROM lines WHERE words[-2] = SPLIT('und,', ',')[1];
         CREATE TABLE counts AS SELECT word, COUNT(*) FROM words GROUP BY word";
-    let changes: Vec<String> = results(sql).iter().map(|one| format!("{} {}", one.key, one.value)).collect();
+    let changes: Vec<String> =
+        results(sql).iter().map(|record| format!("{} {}", record.key, record.value)).collect();
     assert_eq!(changes, ["käse (1)", "und (1)", "käse (2)"]);
 }
 
@@ -166,7 +167,7 @@ fn a_statement_with_any_part_removed_runs_or_has_an_error_inside_the_text() {
         let text = format!("{SOURCES}{sql}");
         match compile(&text, &[]) {
             Ok(_) => assert!(results(&sql).len() <= 1, "{sql}"),
-            Err(all) => assert!(all.into_iter().all(|one| text.get(one.span).is_some()), "{sql}"),
+            Err(all) => assert!(all.into_iter().all(|error| text.get(error.span).is_some()), "{sql}"),
         }
     }
 }
@@ -175,7 +176,8 @@ fn a_statement_with_any_part_removed_runs_or_has_an_error_inside_the_text() {
 fn joined_topics_must_be_copartitioned_unless_one_is_repartitioned() {
     let partitions = |on: &str| {
         let topology = topology(&format!("{SOURCES} SELECT w FROM s JOIN t ON {on} = t.k"));
-        topology.partitions(|name| [("s", 2), ("t", 3)].iter().find(|one| one.0 == name).map(|one| one.1))
+        topology
+            .partitions(|name| [("s", 2), ("t", 3)].iter().find(|topic| topic.0 == name).map(|topic| topic.1))
     };
     assert_eq!(
         partitions("s.k"),

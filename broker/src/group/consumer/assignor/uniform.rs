@@ -47,7 +47,9 @@ impl<'a> AssignmentBuilder<'a> {
             };
             match member.target.iter().all(is_subscribed) {
                 true => Cow::Borrowed(member.target),
-                false => Cow::Owned(member.target.iter().filter(|one| is_subscribed(one)).copied().collect()),
+                false => Cow::Owned(
+                    member.target.iter().filter(|partition| is_subscribed(partition)).copied().collect(),
+                ),
             }
         };
         let assignments: Vec<MemberTarget<'a>> = members.iter().map(retained).collect();

@@ -32,7 +32,9 @@ pub(super) fn tokens(text: &str) -> Vec<Spanned<Token<'_>>> {
 /// Returns the first token of a text and its length, or no token for a comment.
 fn next(text: &str) -> (Option<Token<'_>>, usize) {
     let first = text.chars().next().unwrap_or_default();
-    let word = text.find(|one: char| !one.is_alphanumeric() && !"_@".contains(one)).unwrap_or(text.len());
+    let word = text
+        .find(|character: char| !character.is_alphanumeric() && !"_@".contains(character))
+        .unwrap_or(text.len());
     let (number, unterminated) = (number_length(text), (Some(Token::Unterminated), text.len()));
     match first {
         '-' if text.starts_with("--") => (None, text.find('\n').unwrap_or(text.len())),
@@ -43,8 +45,10 @@ fn next(text: &str) -> (Option<Token<'_>>, usize) {
         _ if number > 0 && number >= word => (Some(Token::Number(&text[..number])), number),
         _ if word > 0 && first != '@' => (Some(Token::Word(&text[..word])), word),
         _ => {
-            let length =
-                LONG_SYMBOLS.into_iter().find(|one| text.starts_with(one)).map_or(first.len_utf8(), str::len);
+            let length = LONG_SYMBOLS
+                .into_iter()
+                .find(|symbol| text.starts_with(symbol))
+                .map_or(first.len_utf8(), str::len);
             (Some(Token::Symbol(&text[..length])), length)
         }
     }

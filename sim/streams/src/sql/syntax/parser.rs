@@ -59,10 +59,14 @@ impl<'a> Parser<'a> {
         missing.map_or(Ok(()), |word| self.expected(&format!("`{word}`")))
     }
 
-    /// Consumes one of two keywords and returns whether it was `one`.
-    pub(super) fn either(&mut self, one: &str, other: &str) -> Parsed<bool> {
-        let is_one = self.eat(one);
-        if is_one || self.eat(other) { Ok(is_one) } else { self.expected(&format!("{other} or {one}")) }
+    /// Consumes one of two keywords and returns whether it was `first`.
+    pub(super) fn either(&mut self, first: &str, second: &str) -> Parsed<bool> {
+        let is_first = self.eat(first);
+        if is_first || self.eat(second) {
+            Ok(is_first)
+        } else {
+            self.expected(&format!("{second} or {first}"))
+        }
     }
 
     pub(super) fn after<T>(

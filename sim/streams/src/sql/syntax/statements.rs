@@ -62,8 +62,8 @@ impl Parser<'_> {
 
     /// Fails if one of these parts of ksqlDB's language is next.
     fn refuse(&self, keywords: &[&str]) -> Parsed<()> {
-        let found = keywords.iter().find(|one| self.peek_is(one));
-        found.map_or(Ok(()), |one| Err(self.error(format!("{one} is not supported"))))
+        let found = keywords.iter().find(|keyword| self.peek_is(keyword));
+        found.map_or(Ok(()), |keyword| Err(self.error(format!("{keyword} is not supported"))))
     }
 
     fn create(&mut self) -> Parsed<Statement> {
