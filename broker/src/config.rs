@@ -104,7 +104,7 @@ pub struct NodeConfig {
 impl NodeConfig {
     /// Returns the address under which this node registers one of its listeners.
     pub fn endpoint(&self, listener: Listener) -> Endpoint {
-        let advertised = self.advertised.clone().filter(|_| listener == Listener::Client);
+        let advertised = if listener == Listener::Client { self.advertised.clone() } else { None };
         let Address { host, port } =
             advertised.unwrap_or_else(|| Address::new(self.host.clone(), listener.port()));
         Endpoint { name: listener_name(listener).to_owned(), host, port, security_protocol: 0 }

@@ -69,7 +69,11 @@ impl IdleTimers {
     pub fn timer_if(&mut self, at: &mut Instant, is_idle: impl FnOnce() -> bool) {
         match self.resume_at {
             None if at.0 < LATEST && is_idle() => {
-                self.suspended.iter_mut().filter(|_| *at >= self.now).for_each(|all| all.push(*at));
+                if let Some(suspended) = &mut self.suspended
+                    && *at >= self.now
+                {
+                    suspended.push(*at);
+                }
                 at.0 += SUSPENDED;
             }
             Some(end) if is_suspended(*at) => *at = Instant(at.0 - SUSPENDED) + (end - self.now),

@@ -118,7 +118,9 @@ impl<K: Ord + Clone> TimerQueue<K> {
 
     /// Lets `change` move the deadline of each key. Ties still fire in the order of scheduling.
     pub fn reschedule_each(&mut self, mut change: impl FnMut(&K, &mut Instant)) {
-        self.by_key.iter_mut().for_each(|(key, (at, _))| change(key, at));
+        for (key, (at, _)) in &mut self.by_key {
+            change(key, at);
+        }
         self.by_time.clear();
         for (key, slot) in &self.by_key {
             self.by_time.insert(*slot, key.clone());

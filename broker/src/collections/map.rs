@@ -65,7 +65,7 @@ impl<K, V> VecMap<K, V> {
     }
 
     pub fn pop_first(&mut self) -> Option<(K, V)> {
-        (!self.is_empty()).then(|| self.0.remove(0))
+        if self.is_empty() { None } else { Some(self.0.remove(0)) }
     }
 
     pub fn pop_last(&mut self) -> Option<(K, V)> {
@@ -199,7 +199,10 @@ impl<K: Ord, V> VecMap<K, V> {
     fn add(&mut self, mut pairs: Vec<(K, V)>) {
         // Sorting visits every entry, so inserting a few pairs one by one is faster.
         if pairs.len() <= MAX_SINGLE_INSERTS && !self.is_empty() {
-            return pairs.into_iter().for_each(|(key, value)| _ = self.insert(key, value));
+            for (key, value) in pairs {
+                self.insert(key, value);
+            }
+            return;
         }
         if self.is_empty() {
             self.0 = pairs;

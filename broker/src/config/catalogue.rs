@@ -130,7 +130,10 @@ impl ConfigDef {
     ///
     /// Differs from Kafka: segments may be smaller than 1 MiB, so that a short run can have many.
     fn valid(&self) -> Option<&'static str> {
-        self.valid.strip_prefix('[')?.strip_suffix(']').filter(|_| !self.name.ends_with("segment.bytes"))
+        if self.name.ends_with("segment.bytes") {
+            return None;
+        }
+        self.valid.strip_prefix('[')?.strip_suffix(']')
     }
 
     fn range(&self) -> Option<(&'static str, &'static str)> {

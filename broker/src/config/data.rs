@@ -22,6 +22,10 @@ impl DataVolumes {
     /// Returns the time for reading `bytes` at `rate` bytes per second. Returns `None` below one second: the
     /// measured durations of a boot and a failover include that much work.
     pub(crate) fn read_time(bytes: u64, rate: u64) -> Option<Duration> {
-        (bytes >= rate).then(|| Duration::from_millis(bytes.saturating_mul(1_000) / rate.max(1)))
+        if bytes >= rate {
+            Some(Duration::from_millis(bytes.saturating_mul(1_000) / rate.max(1)))
+        } else {
+            None
+        }
     }
 }

@@ -28,7 +28,10 @@ impl TopicConfig {
         let resolve = |own, unset, inherited| if own == unset { inherited } else { own };
         let local_retention_ms = resolve(self.local_retention_ms, AS_RETENTION, self.retention_ms);
         let local_retention_bytes = resolve(self.local_retention_bytes, AS_RETENTION, self.retention_bytes);
-        (self.is_tiered && !self.cleanup_policy.compacts).then_some(Tiering {
+        if !self.is_tiered || self.cleanup_policy.compacts {
+            return None;
+        }
+        Some(Tiering {
             copies: !self.is_copy_disabled,
             local_retention_ms,
             local_retention_bytes,

@@ -83,7 +83,7 @@ pub(super) fn register(
     let same = existing.filter(|b| b.incarnation_id == request.incarnation_id);
     let skips_fencing = cluster.context.defects.has(Defect::RegisterWithoutFencing);
     let is_new = same.is_none() && !skips_fencing;
-    let replaced = existing.filter(|_| is_new);
+    let replaced = if is_new { existing } else { None };
     let outlasts_fencing = cluster.context.settings.release.behaviour().session_outlasts_fencing;
     let alive = replaced.filter(|old| outlasts_fencing || !old.fenced);
     if alive.is_some_and(|old| cluster.sessions.is_valid(id, old.broker_epoch, now)) {

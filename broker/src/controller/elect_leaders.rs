@@ -38,7 +38,7 @@ pub(super) fn elect_leaders(
                     let elected = elect(context, kind, topic, *number, partition);
                     let is_not_needed =
                         matches!(&elected, Err(error) if error.code == ErrorCode::ElectionNotNeeded);
-                    (!is_not_needed).then(|| partition_result(*number, elected, &mut records))
+                    if is_not_needed { None } else { Some(partition_result(*number, elected, &mut records)) }
                 });
                 let results: Vec<PartitionResult> = elections.collect();
                 let name = TopicName(StrBytes::from_string(topic.name.to_string()));

@@ -122,7 +122,7 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     /// Marks a replica as having possibly lost the tail of its log, which keeps it out of the ELR (KIP-966).
     pub(super) fn unclean_shutdown(mut self, replica: Option<NodeId>) -> Self {
-        self.unclean_shutdown = replica.filter(|_| !self.keeps_unclean_in_elr);
+        self.unclean_shutdown = if self.keeps_unclean_in_elr { None } else { replica };
         self
     }
 
@@ -178,13 +178,17 @@ impl<'a> PartitionChangeBuilder<'a> {
     ) -> Option<(NodeId, LeaderSource)> {
         let in_sync = |n: &NodeId| self.target_isr.contains(n) && can_lead(*n);
         let is_eligible = |n: &NodeId| self.target_isr.is_empty() && eligible.contains(n) && can_lead(*n);
-        let clean = |n: NodeId| match () {
-            () if in_sync(&n) => Some((n, LeaderSource::Isr)),
-            () if is_eligible(&n) => Some((n, LeaderSource::Elr)),
-            () => None,
+        let clean = |n: NodeId| {
+            if in_sync(&n) {
+                Some((n, LeaderSource::Isr))
+            } else if is_eligible(&n) {
+                Some((n, LeaderSource::Elr))
+            } else {
+                None
+            }
         };
         let replicas = &self.target.replicas;
-        let preferred = replicas.first().copied().filter(|_| self.election == Election::Preferred);
+        let preferred = if self.election == Election::Preferred { replicas.first().copied() } else { None };
         preferred
             .and_then(clean)
             .or_else(|| self.partition.leader.and_then(clean))
@@ -192,7 +196,11 @@ impl<'a> PartitionChangeBuilder<'a> {
             .or_else(|| self.last_known_leader(eligible, can_lead).map(|n| (n, LeaderSource::Unclean)))
             .or_else(|| {
                 let any = replicas.iter().copied().find(|n| can_lead(*n));
-                any.filter(|_| self.election == Election::Unclean).map(|n| (n, LeaderSource::Unclean))
+                if self.election == Election::Unclean {
+                    any.map(|n| (n, LeaderSource::Unclean))
+                } else {
+                    None
+                }
             })
     }
 
@@ -202,7 +210,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     fn last_known_leader(&self, eligible: &[NodeId], can_lead: &impl Fn(NodeId) -> bool) -> Option<NodeId> {
         let [last] = self.partition.last_known_elr[..] else { return None };
         let is_needed = self.elr_enabled && self.target_isr.is_empty() && eligible.is_empty();
-        (is_needed && (can_lead(last) || self.elects_fenced_last_leader)).then_some(last)
+        if is_needed && (can_lead(last) || self.elects_fenced_last_leader) { Some(last) } else { None }
     }
 
     /// Returns the ELR after this change. If ELR has been disabled, returns the previous ELR: its members can

@@ -24,9 +24,13 @@ pub fn apply_committed(
     image.apply(offset, record, delta);
     let context = ControllerContext { image, settings, defects };
     match record {
-        MetadataRecord::RegisterBroker(r) => before
-            .is_new_registration
-            .then_some(MetadataEvent::BrokerRegistered { broker: r.broker_id, broker_epoch: r.broker_epoch }),
+        MetadataRecord::RegisterBroker(r) => {
+            if before.is_new_registration {
+                Some(MetadataEvent::BrokerRegistered { broker: r.broker_id, broker_epoch: r.broker_epoch })
+            } else {
+                None
+            }
+        }
         MetadataRecord::UnregisterBroker(r) => {
             Some(MetadataEvent::BrokerUnregistered { broker: r.broker_id })
         }

@@ -39,7 +39,9 @@ pub(super) fn assign(
             let partitions = topic.partitions.iter().map(|requested| {
                 let key = (topic.topic_id, requested.partition_index);
                 let error = check_replica(context.image, key, broker.id).err();
-                assigned.extend(error.is_none().then_some((key, directory.id)));
+                if error.is_none() {
+                    assigned.insert(key, directory.id);
+                }
                 PartitionData::default()
                     .with_partition_index(key.1)
                     .with_error_code(error.map_or(NO_ERROR, |error| error.code()))
@@ -66,7 +68,7 @@ fn check_replica(
 ) -> Result<(), ErrorCode> {
     image.topic(&topic).ok_or(ErrorCode::UnknownTopicId)?;
     let partition = image.partition(&topic, number).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    partition.replicas.contains(&broker).then_some(()).ok_or(ErrorCode::NotLeaderOrFollower)
+    if partition.replicas.contains(&broker) { Ok(()) } else { Err(ErrorCode::NotLeaderOrFollower) }
 }
 
 /// Returns the records for the newly offline or cordoned log directories in a heartbeat. Replicas in a failed

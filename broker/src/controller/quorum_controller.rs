@@ -73,7 +73,9 @@ impl Controller {
             let observation =
                 events::apply_committed(&mut self.committed, *offset, &record, &mut delta, settings, defects);
             if let Some(observation) = observation {
-                self.elections.iter_mut().for_each(|elections| elections.count(&observation, &elr));
+                if let Some(elections) = &mut self.elections {
+                    elections.count(&observation, &elr);
+                }
                 out.emit(Observation::MetadataCommitted { offset: *offset, record: observation });
             }
         }
@@ -189,7 +191,9 @@ impl Controller {
 
     /// Lists the active controller's idle timers.
     pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
-        self.term.iter_mut().for_each(|term| term.idle_timers(idle));
+        if let Some(term) = &mut self.term {
+            term.idle_timers(idle);
+        }
     }
 
     /// Returns whether this node believes that it is the active controller.

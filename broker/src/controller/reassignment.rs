@@ -114,7 +114,7 @@ pub(super) fn try_complete(
     let shrinks = assignment.adding.len() < assignment.removing.len();
     let awaited = if shrinks || awaits_all { &replicas } else { &assignment.adding };
     let is_in_sync = !isr.is_empty() && awaited.iter().all(|n| isr.contains(n));
-    is_in_sync.then_some((replicas, isr))
+    if is_in_sync { Some((replicas, isr)) } else { None }
 }
 
 /// Handles an AlterPartitionReassignments request. Each partition succeeds or fails independently, and a null
@@ -266,7 +266,7 @@ pub(super) fn list_reassignments(
             .collect();
         let name = TopicName(StrBytes::from_string(topic.name.to_string()));
         let result = OngoingTopicReassignment::default().with_name(name).with_partitions(partitions);
-        (!result.partitions.is_empty()).then_some(result)
+        if result.partitions.is_empty() { None } else { Some(result) }
     };
     let topics = match &request.topics {
         None => image.topics.values().filter_map(|topic| of_topic(topic, None)).collect(),

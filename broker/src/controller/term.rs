@@ -52,14 +52,14 @@ pub(super) struct Term {
 /// Source: KIP-835.
 fn next_noop(settings: &BrokerConfig, now: Instant) -> Option<Instant> {
     let interval = settings.metadata_max_idle_interval;
-    (!interval.is_zero()).then(|| now + interval)
+    if interval.is_zero() { None } else { Some(now + interval) }
 }
 
 /// Returns when the next preferred leader rebalance is due after `now`, or `None` if
 /// `auto.leader.rebalance.enable` is off.
 fn next_balance(settings: &BrokerConfig, now: Instant) -> Option<Instant> {
     let interval = settings.leader_imbalance_check_interval.max(Duration::from_secs(1));
-    settings.auto_leader_rebalance.then(|| now + interval)
+    if settings.auto_leader_rebalance { Some(now + interval) } else { None }
 }
 
 /// Returns when the next periodic unclean election for leaderless partitions is due after `now`.
@@ -333,7 +333,9 @@ impl Term {
 
     /// Lists the next no-op record, the sessions of brokers, and the next preferred leader election.
     pub(super) fn idle_timers(&mut self, idle: &mut IdleTimers) {
-        self.next_noop.iter_mut().for_each(|at| idle.timer(at));
+        if let Some(at) = &mut self.next_noop {
+            idle.timer(at);
+        }
         self.sessions.idle_timers(idle);
         idle.change(self.next_balance, || !balance_leaders(self.context()).is_empty());
     }

@@ -65,10 +65,12 @@ impl<R> Entry<R> {
             return Ok(Entry::EndTransaction { producer, is_commit });
         }
         let mut records = Vec::new();
-        for record in batch.records().filter(|_| !batch.header.is_control()) {
-            let record = record?;
-            let key = record.key.ok_or(ShardLoadError::Record(Malformed("a record without a key")))?;
-            records.extend(S::decode(key, record.value)?);
+        if !batch.header.is_control() {
+            for record in batch.records() {
+                let record = record?;
+                let key = record.key.ok_or(ShardLoadError::Record(Malformed("a record without a key")))?;
+                records.extend(S::decode(key, record.value)?);
+            }
         }
         Ok(Entry::Records { transaction: batch.header.is_transactional().then_some(producer), records })
     }
@@ -77,10 +79,14 @@ impl<R> Entry<R> {
     pub(super) fn replay_into<S: Shard<Record = R>>(&self, shard: &mut S) {
         match self {
             Entry::Records { transaction: None, records } => {
-                records.iter().for_each(|record| shard.replay(record));
+                for record in records {
+                    shard.replay(record);
+                }
             }
             Entry::Records { transaction: Some(producer), records } => {
-                records.iter().for_each(|record| shard.replay_in_transaction(*producer, record));
+                for record in records {
+                    shard.replay_in_transaction(*producer, record);
+                }
             }
             Entry::EndTransaction { producer, is_commit } => shard.end_transaction(*producer, *is_commit),
         }

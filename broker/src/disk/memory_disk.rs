@@ -117,7 +117,9 @@ impl MemoryDisk {
     /// this disk nor simulated power loss.
     pub fn preload_external(&mut self, path: String, len: u64) {
         self.preload(path.clone(), Bytes::new());
-        self.inodes[self.names.cached[&path]].iter_mut().for_each(|file| file.cache.extend_external(len));
+        if let Some(file) = &mut self.inodes[self.names.cached[&path]] {
+            file.cache.extend_external(len);
+        }
     }
 
     /// Like [`Disk::append`], but for `len` bytes that are stored externally.
@@ -131,7 +133,7 @@ impl MemoryDisk {
     /// Returns the length of a file if any of its content is stored externally.
     pub fn external_len(&self, path: &str) -> Option<u64> {
         let cache = &self.inodes[*self.names.cached.get(path)?].as_ref()?.cache;
-        cache.has_gaps().then(|| cache.len())
+        if cache.has_gaps() { Some(cache.len()) } else { None }
     }
 
     /// Returns whether a file exists at `path`.
@@ -187,10 +189,9 @@ impl MemoryDisk {
 
     /// Makes an in-flight sync fail with `error` when it completes.
     pub fn fail_sync(&mut self, token: SyncToken, error: DiskError) {
-        self.syncs_in_flight
-            .get_mut(&token)
-            .into_iter()
-            .for_each(|pending| *pending = PendingSync::Failure(error.clone()));
+        if let Some(pending) = self.syncs_in_flight.get_mut(&token) {
+            *pending = PendingSync::Failure(error.clone());
+        }
     }
 
     /// Completes a sync, making what it covers durable unless it fails. Returns `None` if the sync is no
@@ -211,7 +212,9 @@ impl MemoryDisk {
     /// Completes all in-flight syncs in the order in which they were requested.
     pub fn complete_all(&mut self) -> Vec<SyncToken> {
         let tokens = self.pending_syncs();
-        tokens.iter().for_each(|token| _ = self.complete(*token));
+        for token in &tokens {
+            self.complete(*token);
+        }
         tokens
     }
 
@@ -220,7 +223,9 @@ impl MemoryDisk {
     pub fn process_crash(&mut self) {
         self.syncs_in_flight.clear();
         self.handles.clear();
-        self.inodes.iter_mut().flatten().for_each(|inode| inode.handle = None);
+        for inode in self.inodes.iter_mut().flatten() {
+            inode.handle = None;
+        }
     }
 
     /// Simulates a power loss. `unsynced` determines how much unsynced data survives.
@@ -420,7 +425,9 @@ impl Disk for MemoryDisk {
 
     fn remove_dir(&mut self, dir: &str) -> Result<(), DiskError> {
         self.check()?;
-        self.list(dir).iter().for_each(|name| self.unlink(&format!("{dir}/{name}")));
+        for name in &self.list(dir) {
+            self.unlink(&format!("{dir}/{name}"));
+        }
         self.names.change(Change::RemoveDirectory { path: dir.to_owned() });
         Ok(())
     }
@@ -587,10 +594,9 @@ mod tests {
                     let len = rng.gen_range(0..=model.text.len());
                     disk.truncate(file, len as u64).unwrap();
                     model.text.truncate(len);
-                    model
-                        .requested
-                        .iter_mut()
-                        .for_each(|(.., truncated_to)| *truncated_to = len.min(*truncated_to));
+                    for (.., truncated_to) in &mut model.requested {
+                        *truncated_to = len.min(*truncated_to);
+                    }
                     model.guaranteed.2 = len.min(model.guaranteed.2);
                 }
                 11..15 => model.requested.push((disk.sync(file), model.text.clone(), model.text.len())),
@@ -625,7 +631,9 @@ mod tests {
 
     #[test]
     fn synced_data_survives_any_power_loss() {
-        (0..200).for_each(history);
+        for seed in 0..200 {
+            history(seed);
+        }
     }
 
     #[test]

@@ -107,7 +107,9 @@ impl Namespace {
     pub(super) fn synced(&mut self, directory: &str, upto: u64) {
         let Some(changes) = self.journal.get_mut(directory) else { return };
         let covered = changes.partition_point(|(number, _)| *number <= upto);
-        changes.drain(..covered).for_each(|(_, change)| change.apply(&mut self.durable));
+        for (_, change) in changes.drain(..covered) {
+            change.apply(&mut self.durable);
+        }
         if changes.is_empty() {
             self.journal.remove(directory);
         }

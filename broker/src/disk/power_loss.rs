@@ -132,7 +132,9 @@ mod tests {
 
     fn dirty(seed: u64) -> (Content, u64) {
         let mut cache = Content::from_bytes(Bytes::from(vec![1; 1_000]));
-        (0..20).for_each(|_| cache.append(Bytes::from(vec![2; 300])));
+        for _ in 0..20 {
+            cache.append(Bytes::from(vec![2; 300]));
+        }
         let inode = Inode { cache, clean: 1_000, ..Inode::default() };
         surviving_content(&inode, &mut ChaCha8Rng::seed_from_u64(seed))
     }

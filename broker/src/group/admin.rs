@@ -238,7 +238,7 @@ fn described_assignment(assignment: &Assignment, image: &MetadataImage) -> Descr
 fn describe(described: DescribedGroup, loaded: &LoadedGroup) -> DescribedGroup {
     // The group's protocol is undecided during a rebalance.
     let is_stable = loaded.group.state() == GroupState::Stable;
-    let protocol = loaded.group.protocol().filter(|_| is_stable).map_or("", |protocol| protocol);
+    let protocol = if is_stable { loaded.group.protocol().map_or("", |protocol| protocol) } else { "" };
     let members = loaded.group.members().iter().map(|(id, member)| {
         DescribedGroupMember::default()
             .with_member_id(text(id))

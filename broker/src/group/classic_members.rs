@@ -265,7 +265,8 @@ pub(super) fn leave_consumer_group(
     context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
     let group = groups.consumer_group(coordinator_partition, id).ok_or(ErrorCode::UnknownMemberId)?;
-    let named = match instance.filter(|_| member.is_empty()) {
+    let instance_without_id = if member.is_empty() { instance } else { None };
+    let named = match instance_without_id {
         Some(instance) => group.static_member(instance).ok_or(ErrorCode::UnknownMemberId)?.0.clone(),
         None => Arc::from(member),
     };

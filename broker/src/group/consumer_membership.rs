@@ -46,7 +46,7 @@ fn check_request(request: &ConsumerGroupHeartbeatRequest, version: i16) -> Resul
         epoch => epoch >= LEAVE_EPOCH && !request.member_id.is_empty(),
     };
     let is_named = !request.group_id.is_empty() && !is_empty(&request.instance_id);
-    (is_valid && is_named && !is_empty(&request.rack_id)).then_some(()).ok_or(ErrorCode::InvalidRequest)
+    if is_valid && is_named && !is_empty(&request.rack_id) { Ok(()) } else { Err(ErrorCode::InvalidRequest) }
 }
 
 /// Handles ConsumerGroupHeartbeat, with which a member joins, renews its session and reports its partitions,
@@ -153,18 +153,21 @@ fn process_consumer_heartbeat(
         .unwrap_or(groups.config.group_consumer_heartbeat_interval);
     let sends_assignment =
         heartbeat.request.member_epoch == JOIN_EPOCH || heartbeat.is_full() || assignment_changed;
+    let assignment = if sends_assignment {
+        let partitions: Vec<_> = current.assigned.iter().copied().collect();
+        let topics = partitions.chunk_by(|a, b| a.0 == b.0).map(|topic| {
+            let numbers = topic.iter().map(|(_, partition)| *partition);
+            TopicPartitions::default().with_topic_id(topic[0].0).with_partitions(numbers.collect())
+        });
+        Some(Assignment::default().with_topic_partitions(topics.collect()))
+    } else {
+        None
+    };
     Ok(ConsumerGroupHeartbeatResponse::default()
         .with_member_id(Some(StrBytes::from_string(member.to_string())))
         .with_member_epoch(current.epoch)
         .with_heartbeat_interval_ms(interval.as_millis() as i32)
-        .with_assignment(sends_assignment.then(|| {
-            let partitions: Vec<_> = current.assigned.iter().copied().collect();
-            let topics = partitions.chunk_by(|a, b| a.0 == b.0).map(|topic| {
-                let numbers = topic.iter().map(|(_, partition)| *partition);
-                TopicPartitions::default().with_topic_id(topic[0].0).with_partitions(numbers.collect())
-            });
-            Assignment::default().with_topic_partitions(topics.collect())
-        })))
+        .with_assignment(assignment))
 }
 
 /// Refreshes the group's subscription metadata and target assignment, then reconciles one member. `owned`

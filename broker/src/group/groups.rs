@@ -102,9 +102,9 @@ impl Groups {
         let is_unloaded = |_: &Arc<str>, loaded: &mut LoadedGroup| loaded.partition == partition;
         let removed: Vec<_> = self.classic.extract_if(.., is_unloaded).collect();
         let mut group_context = group_context(&self.config, &self.defects, &mut self.timers, context);
-        removed
-            .into_iter()
-            .for_each(|(_, loaded)| loaded.group.close(ErrorCode::NotCoordinator, &mut group_context));
+        for (_, loaded) in removed {
+            loaded.group.close(ErrorCode::NotCoordinator, &mut group_context);
+        }
     }
 
     /// Removes a classic group that was converted to another protocol. Its pending requests fail with
@@ -454,7 +454,9 @@ impl Groups {
             match (operation, result) {
                 (PendingOperation::NoResponse, _) | (PendingOperation::Events(_), Err(_)) => {}
                 (PendingOperation::Events(events), Ok(())) => {
-                    events.into_iter().for_each(|observation| context.out.emit(observation))
+                    for observation in events {
+                        context.out.emit(observation);
+                    }
                 }
                 (PendingOperation::Client { to, response, .. }, Ok(())) => context.out.reply(to, response),
                 (PendingOperation::Client { to, response, on_error }, Err(error)) => {

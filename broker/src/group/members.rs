@@ -234,7 +234,9 @@ impl Members {
 
     /// Cancels all timers of a member.
     pub fn cancel_timeouts(&mut self, id: &Arc<str>, member: &Arc<str>) {
-        TimeoutKind::ALL.into_iter().for_each(|kind| self.timers.cancel(&kind.of(id, member)));
+        for kind in TimeoutKind::ALL {
+            self.timers.cancel(&kind.of(id, member));
+        }
     }
 
     /// Cancels the rebalance timer of a static member that has left temporarily and so has nothing to revoke.

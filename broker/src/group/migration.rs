@@ -161,10 +161,12 @@ pub(super) fn upgrade(
         context.out.emit(Observation::GroupUpgradeFailed { group: id.clone() });
         return Err(ErrorCode::UnknownServerError);
     }
-    let converted = is_allowed.then(|| to_consumer_records(classic, context.image)).flatten();
+    let converted = if is_allowed { to_consumer_records(classic, context.image) } else { None };
     let mut records = converted.ok_or(ErrorCode::GroupIdNotFound)?;
     let mut group = ConsumerGroup::default();
-    records.iter().for_each(|record| group.replay(record, &groups.defects));
+    for record in &records {
+        group.replay(record, &groups.defects);
+    }
     if groups.is_full(&group) {
         return Err(ErrorCode::GroupMaxSizeReached);
     }
@@ -181,9 +183,9 @@ pub(super) fn upgrade(
     if let Some(group) = groups.consumer_group(coordinator_partition, id) {
         events.push(membership_snapshot(id, group, context.image));
         let names: Vec<Arc<str>> = group.members.keys().cloned().collect();
-        names.iter().for_each(|member| {
-            members.schedule_consumer_timeouts(groups, coordinator_partition, id, member, false, context)
-        });
+        for member in &names {
+            members.schedule_consumer_timeouts(groups, coordinator_partition, id, member, false, context);
+        }
         groups.emit_on_commit(coordinator_partition, events, context);
     }
     Ok(())
@@ -206,7 +208,9 @@ pub(super) fn remove_consumers(
     if !downgrade(groups, members, coordinator_partition, id, removed, context)? {
         groups.update_consumer(coordinator_partition, id, context, |group| Ok(group.remove(removed)))?;
     }
-    removed.iter().for_each(|member| members.cancel_timeouts(id, member));
+    for member in removed {
+        members.cancel_timeouts(id, member);
+    }
     Ok(())
 }
 
@@ -238,7 +242,9 @@ pub(super) fn downgrade(
         records_of(id, group.tombstones()).chain([stored]).collect(),
         context,
     )?;
-    names.iter().for_each(|member| members.cancel_timeouts(id, member));
+    for member in &names {
+        members.cancel_timeouts(id, member);
+    }
     groups.classic.insert(id.clone(), LoadedGroup { partition: coordinator_partition, group: classic });
     groups.emit_on_commit(coordinator_partition, vec![observation], context);
     groups.update_classic(id, context, |group, group_context| {

@@ -233,7 +233,7 @@ fn check_member_epoch(
 fn check_metadata(groups: &Groups, requested: &OffsetCommitRequestPartition) -> Result<(), ErrorCode> {
     let length = requested.committed_metadata.as_ref().map_or(0, |metadata| metadata.len());
     let is_small = length <= groups.config.offset_metadata_max_bytes as usize;
-    is_small.then_some(()).ok_or(ErrorCode::OffsetMetadataTooLarge)
+    if is_small { Ok(()) } else { Err(ErrorCode::OffsetMetadataTooLarge) }
 }
 
 /// Handles OffsetFetch. Returns only offsets whose records are committed in the log.
@@ -300,7 +300,8 @@ fn offsets_of(
         Err(error) => {
             // Versions without a top-level error code get the error on each partition. Later versions get no
             // partitions (`OffsetFetchResponse.groupError`).
-            let topics = wanted.filter(|_| version < GROUP_ERROR_VERSION).unwrap_or_default();
+            let topics =
+                if version < GROUP_ERROR_VERSION { wanted.unwrap_or_default() } else { Default::default() };
             return response.with_error_code(error.code()).with_topics(topics_of(topics, |_, _| Err(error)));
         }
     };
@@ -334,7 +335,7 @@ pub(super) fn delete_offsets(
     let is_foreign =
         groups.classic.get(&group).is_some_and(|loaded| **loaded.group.protocol_type() != *CONSUMER);
     let found = found.and_then(|summary| {
-        (summary.is_empty || !is_foreign).then_some(summary).ok_or(ErrorCode::NonEmptyGroup)
+        if summary.is_empty || !is_foreign { Ok(summary) } else { Err(ErrorCode::NonEmptyGroup) }
     });
     let summary = match found {
         Ok(summary) => summary,

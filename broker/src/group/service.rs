@@ -177,10 +177,9 @@ impl GroupCoordinator {
             members.extend(group.members.keys().map(|member| (id.clone(), member.clone())));
         }
         for (id, group) in &shard.written.shares {
-            group
-                .members
-                .keys()
-                .for_each(|member| self.members.schedule_share_timeout(&self.groups, id, member, context));
+            for member in group.members.keys() {
+                self.members.schedule_share_timeout(&self.groups, id, member, context);
+            }
         }
         for (id, member) in members {
             self.members.cancel_timeouts(&id, &member);
@@ -268,7 +267,7 @@ impl GroupCoordinator {
     ) {
         let Ok(partition) = self.groups.coordinator_partition(id, context.image) else { return };
         let selected = |(member, own): (&Arc<str>, &Arc<str>)| {
-            client_id.is_none_or(|wanted| wanted == &**own).then(|| member.clone())
+            if client_id.is_none_or(|wanted| wanted == &**own) { Some(member.clone()) } else { None }
         };
         let classic = self.groups.classic.get(id).into_iter().flat_map(|loaded| loaded.group.client_ids());
         for member in Vec::from_iter(classic.filter_map(selected)) {

@@ -136,6 +136,10 @@ impl Shard for GroupShard {
 
     fn end_transaction(&mut self, producer: ProducerId, is_commit: bool) {
         let ended = self.pending.take(producer);
-        ended.filter(|_| is_commit).for_each(|record| self.replay(&record));
+        if is_commit {
+            for record in ended {
+                self.replay(&record);
+            }
+        }
     }
 }

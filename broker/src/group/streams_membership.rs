@@ -52,7 +52,7 @@ fn error_response(error: ErrorCode) -> StreamsGroupHeartbeatResponse {
 /// Fails with UNSUPPORTED_VERSION unless the `streams.version` feature is enabled.
 fn check_feature(image: &MetadataImage) -> Result<(), ErrorCode> {
     let is_enabled = image.features.get(STREAMS_VERSION).is_some_and(|level| *level > 0);
-    is_enabled.then_some(()).ok_or(ErrorCode::UnsupportedVersion)
+    if is_enabled { Ok(()) } else { Err(ErrorCode::UnsupportedVersion) }
 }
 
 /// Handles StreamsGroupHeartbeat, with which a member joins, renews its session and reports its tasks, or
@@ -165,8 +165,11 @@ fn process_streams_heartbeat(
         standby_tasks: assignment.map(|assignment| assignment.standby.clone()),
         warmup_tasks: assignment.map(|_| Tasks::new()),
         endpoint_information_epoch: endpoint_epoch,
-        partitions_by_user_endpoint: (endpoint_epoch != request.endpoint_information_epoch)
-            .then(|| endpoints(group, image)),
+        partitions_by_user_endpoint: if endpoint_epoch != request.endpoint_information_epoch {
+            Some(endpoints(group, image))
+        } else {
+            None
+        },
         ..Default::default()
     };
     Ok((response, layout.missing))
@@ -186,10 +189,9 @@ fn admit_member(
         || groups.share_group(coordinator_partition, id).is_some()
         || groups.classic.get(id).is_some_and(|loaded| loaded.group.state() != GroupState::Empty);
     let may_begin = request.member_epoch == JOIN_EPOCH && !is_taken;
-    let group = groups
-        .streams_group(coordinator_partition, id)
-        .or(may_begin.then_some(&initial))
-        .ok_or(ErrorCode::GroupIdNotFound)?;
+    let new_group = if may_begin { Some(&initial) } else { None };
+    let group =
+        groups.streams_group(coordinator_partition, id).or(new_group).ok_or(ErrorCode::GroupIdNotFound)?;
     let static_member = request.instance_id.as_ref().and_then(|instance| group.static_member(instance));
     let before = static_member.map(|(_, known)| known).or(group.members.get(&request.member_id)).cloned();
     let is_full = group.members.len() >= groups.config.group_streams_max_size as usize;
@@ -386,7 +388,7 @@ fn describe(
         }
     });
     let counted = |topic: &TopicInfo| {
-        let created = image.topic_by_name(&topic.name).filter(|_| group.epoch.validated.0.is_some());
+        let created = if group.epoch.validated.0.is_some() { image.topic_by_name(&topic.name) } else { None };
         TopicInfo {
             partitions: created.map_or(topic.partitions, |created| created.partitions.len() as i32),
             ..topic.clone()

@@ -320,8 +320,11 @@ impl PartitionLog {
         self.assign_epochs(&starts, disk)?;
         let write = self.sync.next_write();
         let mut markers = markers(&bytes, headers).into_iter();
-        let dead_letters =
-            (self.settings.accepts_dead_letters && role != AppendRole::Follower).then(|| bytes.clone());
+        let dead_letters = if self.settings.accepts_dead_letters && role != AppendRole::Follower {
+            Some(bytes.clone())
+        } else {
+            None
+        };
         self.active_mut().append(bytes, headers, write, disk)?;
         for header in headers {
             let marker = if is_marker(header) { markers.next().flatten() } else { None };
@@ -419,7 +422,9 @@ mod tests {
 
     fn concat(parts: &[Bytes]) -> Bytes {
         let mut all = BytesMut::new();
-        parts.iter().for_each(|part| all.extend_from_slice(part));
+        for part in parts {
+            all.extend_from_slice(part);
+        }
         all.freeze()
     }
 

@@ -35,14 +35,14 @@ fn parse(text: &str) -> Option<VecMap<TopicPartition, Offset>> {
     }
     let count: usize = lines.next()?.parse().ok()?;
     let offsets: VecMap<_, _> = lines.map(parse_line).collect::<Option<_>>()?;
-    (offsets.len() == count).then_some(offsets)
+    if offsets.len() == count { Some(offsets) } else { None }
 }
 
 fn parse_line(line: &str) -> Option<(TopicPartition, Offset)> {
     let mut fields = line.split(' ');
     let partition = TopicPartition::new(fields.next()?, fields.next()?.parse().ok()?);
     let offset = fields.next()?.parse().ok()?;
-    fields.next().is_none().then_some((partition, offset))
+    if fields.next().is_none() { Some((partition, offset)) } else { None }
 }
 
 /// Atomically replaces a checkpoint file: version 0, the entry count, then one `topic partition offset` line

@@ -80,7 +80,7 @@ pub(super) fn compressed(codec: i16, body: &[u8]) -> Option<Vec<u8>> {
 fn read(decoder: impl Read) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     decoder.take(MAX_DECOMPRESSED_BYTES as u64 + 1).read_to_end(&mut bytes).ok()?;
-    (bytes.len() <= MAX_DECOMPRESSED_BYTES).then_some(bytes)
+    if bytes.len() <= MAX_DECOMPRESSED_BYTES { Some(bytes) } else { None }
 }
 
 fn snappy(body: &[u8]) -> Option<Vec<u8>> {
@@ -101,7 +101,7 @@ fn snappy(body: &[u8]) -> Option<Vec<u8>> {
 fn snappy_block(block: &[u8]) -> Option<Vec<u8>> {
     let claimed = snap::raw::decompress_len(block).ok()?;
     let is_possible = claimed <= MAX_DECOMPRESSED_BYTES && claimed / SNAPPY_MAX_RATIO <= block.len();
-    is_possible.then(|| snap::raw::Decoder::new().decompress_vec(block).ok())?
+    if is_possible { snap::raw::Decoder::new().decompress_vec(block).ok() } else { None }
 }
 
 #[cfg(test)]

@@ -38,14 +38,19 @@ fn max_timestamp(entries: &[IndexEntry]) -> Option<i64> {
 impl Chunk {
     fn new(entries: &[IndexEntry]) -> Chunk {
         let mut code = Vec::new();
-        entries.windows(2).for_each(|pair| pair[0].header.pack_next(&pair[1].header, &mut code));
+        for pair in entries.windows(2) {
+            pair[0].header.pack_next(&pair[1].header, &mut code);
+        }
         Chunk { first: entries[0], later_headers: code[..].into(), max_timestamp: max_timestamp(entries) }
     }
 
     fn entries(&self) -> impl Iterator<Item = IndexEntry> {
         let mut code = &self.later_headers[..];
         std::iter::successors(Some(self.first), move |last| {
-            let header = (!code.is_empty()).then(|| last.header.unpack_next(&mut code))?;
+            if code.is_empty() {
+                return None;
+            }
+            let header = last.header.unpack_next(&mut code);
             Some(IndexEntry { position: last.end_position(), header })
         })
     }

@@ -83,7 +83,7 @@ impl PartitionLog {
         let mut loaded = load_segments(&dir, &hints, recorded, extents.as_ref(), disk)?;
         let had_segments = !loaded.segments.is_empty();
         let remote = recorded.map_or(Ok(None), |recorded| recorded.read_remote(&dir, disk))?;
-        let remote = remote.filter(|_| !settings.defects.has(Defect::RestartForgetsRemoteLog));
+        let remote = if settings.defects.has(Defect::RestartForgetsRemoteLog) { None } else { remote };
         let log_start = recover_log_start(&mut loaded, recorded, remote.is_some(), &dir, disk)?;
         if loaded.segments.is_empty() {
             // Deleted segments may reappear after a power loss. Use a new generation so that they cannot
@@ -131,9 +131,9 @@ impl PartitionLog {
             replaced: None,
         };
         log.remove_when_durable(loaded.replaced, disk);
-        log.segments
-            .iter_mut()
-            .for_each(|segment| (segment.first_write_at, segment.modified_at) = (now, now));
+        for segment in &mut log.segments {
+            (segment.first_write_at, segment.modified_at) = (now, now);
+        }
         log.high_watermark = hints.high_watermark.clamp(log_start, log_end);
         log.find_continued_segments();
         log.rebuild_epoch_cache(disk)?;

@@ -71,7 +71,9 @@ impl BatchHeader {
         let (expected, actual) = (self.expected_fields(), next.fields());
         let unexpected = || (0..actual.len()).filter(|field| actual[*field] != expected[*field]);
         put_varlong(code, unexpected().map(|field| 1 << field).sum());
-        unexpected().for_each(|field| put_varlong(code, actual[field].wrapping_sub(expected[field])));
+        for field in unexpected() {
+            put_varlong(code, actual[field].wrapping_sub(expected[field]));
+        }
     }
 
     /// Reads the header that [`BatchHeader::pack_next`] stored after this one.
@@ -92,8 +94,11 @@ fn take_record<'a>(body: &mut &'a [u8], index: i64) -> Option<(i64, &'a [u8])> {
     let (0, mut record) = take_bytes(body).ok()??.split_first()? else { return None };
     let (timestamp, offset) = (take_varlong(&mut record).ok()?, take_varlong(&mut record).ok()?);
     let length = record_length(timestamp, index, record);
-    (offset == index && before - body.len() == varlong_bytes(length as i64) + length)
-        .then_some((timestamp, record))
+    if offset == index && before - body.len() == varlong_bytes(length as i64) + length {
+        Some((timestamp, record))
+    } else {
+        None
+    }
 }
 
 #[inline(always)]
@@ -129,7 +134,9 @@ impl Payload {
 
     /// Changes to the payload whose id is higher by `count`.
     fn advance(&mut self, count: usize) {
-        self.id_at.into_iter().for_each(|at| advance_id(&mut self.bytes[at..], count));
+        if let Some(at) = self.id_at {
+            advance_id(&mut self.bytes[at..], count);
+        }
     }
 
     /// Returns the layout of the record at this index, of `len` bytes, if the payload has an id.
@@ -243,16 +250,15 @@ impl PackedAppends {
                 let header = BatchHeader::parse(rest).ok().filter(|header| header.size_bytes() <= rest.len());
                 let (part, later) = rest.split_at(header.map_or(rest.len(), |header| header.size_bytes()));
                 records.clear();
-                match header.filter(|_| pack_records(&part[HEADER_BYTES..], &mut records).is_some()) {
-                    Some(header) => {
-                        code.push(flags | Self::IS_BATCH);
-                        std::mem::replace(&mut previous, header).pack_next(&header, &mut code);
-                        put_slice(&mut code, &records);
-                    }
-                    None => {
-                        code.push(flags);
-                        put_slice(&mut code, part);
-                    }
+                if let Some(header) = header
+                    && pack_records(&part[HEADER_BYTES..], &mut records).is_some()
+                {
+                    code.push(flags | Self::IS_BATCH);
+                    std::mem::replace(&mut previous, header).pack_next(&header, &mut code);
+                    put_slice(&mut code, &records);
+                } else {
+                    code.push(flags);
+                    put_slice(&mut code, part);
                 }
                 (rest, flags) = (later, 0);
             }

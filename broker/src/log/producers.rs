@@ -47,7 +47,10 @@ impl ProducerState {
     fn find_duplicate(&self, header: &BatchHeader) -> Option<&ProducerBatch> {
         let ends = (header.base_sequence, last_sequence(header));
         let is_same = |batch: &&ProducerBatch| (batch.first_sequence, batch.last_sequence) == ends;
-        self.batches.iter().filter(|_| self.epoch == header.producer_epoch).find(is_same)
+        if self.epoch != header.producer_epoch {
+            return None;
+        }
+        self.batches.iter().find(is_same)
     }
 
     fn check_epoch(&self, header: &BatchHeader) -> Result<(), AppendError> {

@@ -190,9 +190,9 @@ mod tests {
         let mut log = Fixture::new(LogSettings::default());
         for times in [[10, 30], [20, 25], [50, 40]] {
             let mut builder = BatchBuilder::new();
-            times.iter().for_each(|time| {
+            for time in &times {
                 builder.push(*time, None, None, &[]);
-            });
+            }
             log.append(builder.build(), 0).unwrap();
         }
         let at = |time| log.log.offset_for_timestamp(time, &log.disk).unwrap();

@@ -127,7 +127,10 @@ impl<'a> Iterator for Records<'a> {
         if self.remaining <= 0 {
             let left_over = !self.rest.is_empty() && self.compression == 0;
             self.rest = &[];
-            return left_over.then_some(Err(BatchError::Record("bytes after the last record")));
+            if left_over {
+                return Some(Err(BatchError::Record("bytes after the last record")));
+            }
+            return None;
         }
         self.remaining -= 1;
         let record = self.decode();

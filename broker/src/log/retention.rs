@@ -82,7 +82,7 @@ impl PartitionLog {
     /// The age of a segment's newest record.
     fn age_ms(&self, segment: &Segment, now: Instant) -> i64 {
         let uses_first = self.settings.defects.has(Defect::RetentionByFirstTimestamp);
-        let first = segment.first_timestamp().filter(|_| uses_first);
+        let first = if uses_first { segment.first_timestamp() } else { None };
         self.settings.wall_clock_ms(now).saturating_sub(first.unwrap_or_else(|| segment.largest_timestamp()))
     }
 

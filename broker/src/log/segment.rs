@@ -58,7 +58,7 @@ impl SegmentName {
             "root" => None,
             previous => Some(previous.parse().ok()?),
         };
-        parts.next().is_none().then_some(SegmentName { generation, base_offset, previous })
+        if parts.next().is_none() { Some(SegmentName { generation, base_offset, previous }) } else { None }
     }
 
     pub fn path(&self, dir: &str) -> String {
@@ -256,7 +256,9 @@ impl Segment {
         let length = bytes.len() as u64;
         let position = disk.append(self.file, bytes)?;
         crate::invariant!(position == self.size, "{}: {position} bytes, expected {}", self.path, self.size);
-        headers.iter().for_each(|header| self.index.push(*header));
+        for header in headers {
+            self.index.push(*header);
+        }
         self.size += length;
         self.extent = None;
         self.dirty = Some(write);

@@ -67,8 +67,11 @@ impl LogStartCheckpoint {
         let (generation, base_offset) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
         let is_whole = fields.next().is_none() && lines.next().is_none();
         // The generation must leave room for a successor.
-        (is_whole && generation < u64::MAX && 0 <= base_offset && base_offset <= offset)
-            .then_some(LogStartCheckpoint { offset, generation, base_offset })
+        if is_whole && generation < u64::MAX && 0 <= base_offset && base_offset <= offset {
+            Some(LogStartCheckpoint { offset, generation, base_offset })
+        } else {
+            None
+        }
     }
 
     /// Creates the entry for a log that starts at `offset` in `segment`.
@@ -387,7 +390,9 @@ mod tests {
         log.log.set_high_watermark(5, None, &mut log.out);
         advance(&mut log, 5);
         let start = log.disk.pending_syncs();
-        start.iter().for_each(|token| _ = log.disk.complete(*token));
+        for token in &start {
+            log.disk.complete(*token);
+        }
         log.disk.power_loss(UnsyncedData::Dropped);
         log.reopen(RecoveryHints::default()).unwrap();
         assert_eq!((log.log.log_start_offset(), log.log.log_end_offset()), (5, 5));

@@ -77,7 +77,9 @@ mod tests {
     /// Returns a record's fields after `distance` is added to its offset and id.
     fn fields(record: &Record<'_>, distance: usize) -> String {
         let mut value = record.value.map(<[u8]>::to_vec);
-        value.iter_mut().for_each(|value| super::advance_id(value, distance));
+        if let Some(value) = &mut value {
+            super::advance_id(value, distance);
+        }
         format!(
             "{:?}",
             (record.offset + distance as i64, record.timestamp, record.key, value, &record.headers)
@@ -88,7 +90,9 @@ mod tests {
     fn a_run_is_written_like_single_records_and_read_in_few_steps() {
         let (mut run, mut single) = (BatchBuilder::new(), BatchBuilder::new());
         run.push_run(7, &value(250), 200);
-        (250..450).for_each(|id| _ = single.push(7, None, Some(&value(id)), &[]));
+        for id in 250..450 {
+            single.push(7, None, Some(&value(id)), &[]);
+        }
         let bytes = run.build();
         assert_eq!(bytes, single.build());
         let batch = Batch::parse(&bytes).unwrap();

@@ -37,8 +37,11 @@ impl RecordRules {
         }
         let (timestamp, earliest, latest) =
             (record.timestamp, *self.timestamps.start(), *self.timestamps.end());
-        (timestamp >= 0 && !self.timestamps.contains(&timestamp))
-            .then_some(RecordValidationError::Timestamp { timestamp, earliest, latest })
+        if timestamp >= 0 && !self.timestamps.contains(&timestamp) {
+            Some(RecordValidationError::Timestamp { timestamp, earliest, latest })
+        } else {
+            None
+        }
     }
 }
 

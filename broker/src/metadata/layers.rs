@@ -91,7 +91,7 @@ impl<'a> ConfigLayers<'a> {
         config: &ConfigDef,
         overrides: &BTreeMap<String, String>,
     ) -> EffectiveConfig {
-        let default = (config.default != "null").then(|| self.default_of(config).to_owned());
+        let default = if config.default != "null" { Some(self.default_of(config).to_owned()) } else { None };
         let synonym = config.synonyms().next().and_then(|synonym| ConfigDef::find("broker", synonym));
         let mut synonyms = synonym.map_or_else(Vec::new, |synonym| self.resolve_broker(synonym).synonyms);
         if resource == ResourceType::Group && synonym.is_none() {

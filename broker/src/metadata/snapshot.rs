@@ -342,7 +342,9 @@ mod tests {
 
     /// Normalizes the brokers' registration offsets, which a snapshot does not preserve.
     fn comparable(mut image: MetadataImage) -> MetadataImage {
-        image.brokers.values_mut().for_each(|broker| broker.registration_offset = 0);
+        for broker in image.brokers.values_mut() {
+            broker.registration_offset = 0;
+        }
         image
     }
 

@@ -60,7 +60,7 @@ pub(super) fn check_expected_node(
         (Ok(None), Ok(NO_NODE)) => Ok(()),
         (Ok(Some(cluster)), Ok(node)) if node != NO_NODE => {
             let is_expected = cluster == config.cluster_id && node == config.node_id.0;
-            is_expected.then_some(()).ok_or(ErrorCode::RebootstrapRequired)
+            if is_expected { Ok(()) } else { Err(ErrorCode::RebootstrapRequired) }
         }
         _ => Err(ErrorCode::InvalidRequest),
     }
@@ -83,8 +83,10 @@ pub(super) fn api_versions(
         Some(ApiVersion::default().with_api_key(key as i16).with_min_version(min).with_max_version(max))
     });
     let response = ApiVersionsResponse::default().with_api_keys(offered.collect());
-    let Some(image) = image.filter(|_| version >= FEATURES_VERSION && coordination == Coordination::KRaft)
-    else {
+    if version < FEATURES_VERSION || coordination != Coordination::KRaft {
+        return response;
+    }
+    let Some(image) = image else {
         return response;
     };
     let mut supported = Vec::new();

@@ -107,7 +107,9 @@ impl AutoTopicCreator {
         out: &mut Outbox,
     ) {
         let mut topic = auto_created_topic(&TopicName(text(name)), config);
-        topic.configs.extend((name != SHARE_STATE_TOPIC).then(|| value(ACCEPTS_DEAD_LETTERS, true)));
+        if name != SHARE_STATE_TOPIC {
+            topic.configs.push(value(ACCEPTS_DEAD_LETTERS, true));
+        }
         self.send_request(vec![topic], controller, config, out);
     }
 
@@ -119,7 +121,10 @@ impl AutoTopicCreator {
         out: &mut Outbox,
     ) {
         topics.retain(|topic| !self.in_flight.values().flatten().any(|requested| *requested == topic.name));
-        let Some(to) = controller.filter(|_| !topics.is_empty()) else { return };
+        if topics.is_empty() {
+            return;
+        }
+        let Some(to) = controller else { return };
         let timeout_ms = i32::try_from(config.request_timeout.as_millis()).unwrap_or(i32::MAX);
         self.calls += 1;
         let id = FIRST_CALL + self.calls;

@@ -54,7 +54,10 @@ impl CoordinatorLoads {
     }
 
     fn start(&mut self, update: CoordinatorUpdate, now: Instant, out: &mut Outbox) {
-        let Some(data) = self.data.filter(|_| update.bytes > 0) else { return };
+        if update.bytes == 0 {
+            return;
+        }
+        let Some(data) = self.data else { return };
         let declared = match update.topic {
             OFFSETS_TOPIC => data.offsets_partition,
             TRANSACTION_STATE_TOPIC => data.transactions_partition,

@@ -39,11 +39,16 @@ pub(super) fn describe_configs(
         };
         let keys = requested.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
         configs.retain(|config| keys.is_none_or(|keys| keys.contains(&config.name)));
-        configs.iter_mut().filter(|_| !request.include_synonyms).for_each(|config| config.synonyms.clear());
-        configs
-            .iter_mut()
-            .filter(|_| !request.include_documentation)
-            .for_each(|config| config.documentation = None);
+        if !request.include_synonyms {
+            for config in &mut configs {
+                config.synonyms.clear();
+            }
+        }
+        if !request.include_documentation {
+            for config in &mut configs {
+                config.documentation = None;
+            }
+        }
         result.with_error_message(None).with_configs(configs)
     });
     DescribeConfigsResponse::default().with_results(results.collect())

@@ -26,7 +26,10 @@ impl LogRecovery {
     /// Returns the recovery that a broker needs after this boot, if it takes any time.
     pub fn needed(config: &NodeConfig, replica: &ReplicaManager) -> Option<LogRecovery> {
         let is_unclean = replica.previous_broker_epoch() < 0 && replica.logs().next().is_some();
-        let data = config.data.filter(|_| is_unclean)?;
+        if !is_unclean {
+            return None;
+        }
+        let data = config.data?;
         let dirs = config.broker.effective_log_dirs().len() as u32;
         let threads = u64::from(config.broker.recovery_threads.unsigned_abs());
         let (mut bytes, mut busiest_thread) = (data.unflushed, 0);

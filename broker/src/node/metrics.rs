@@ -63,7 +63,10 @@ impl Node {
 
     /// Returns the metadata with which the node answers clients; `None` unless it is a broker that has started.
     pub fn served_metadata(&self) -> Option<&MetadataImage> {
-        self.broker.as_ref().filter(|_| !self.is_booting).map(|broker| &broker.image)
+        if self.is_booting {
+            return None;
+        }
+        self.broker.as_ref().map(|broker| &broker.image)
     }
 
     /// Returns the log of a partition of which the node believes that it is the leader.

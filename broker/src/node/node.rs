@@ -295,7 +295,9 @@ impl Node {
             let was_quiet = self.outbox.list.is_empty();
             if !was_quiet {
                 let mut outbox = std::mem::take(&mut self.outbox);
-                outbox.list.drain(..).for_each(|outgoing| self.send(outgoing, now, disk, out));
+                for outgoing in outbox.list.drain(..) {
+                    self.send(outgoing, now, disk, out);
+                }
                 // The next step reuses the buffer.
                 outbox.list.append(&mut self.outbox.list);
                 self.outbox = outbox;
@@ -375,8 +377,11 @@ impl Node {
 
     /// Returns the address of a peer's listener. A broker's is in its registration.
     fn address(&self, to: NodeId, listener: Listener) -> Option<Address> {
-        let known =
-            (listener == Listener::Controller).then(|| self.control.controller_address(to, &self.config));
-        known.flatten().or_else(|| self.broker.as_ref()?.image.broker(to)?.address(listener))
+        let known = if listener == Listener::Controller {
+            self.control.controller_address(to, &self.config)
+        } else {
+            None
+        };
+        known.or_else(|| self.broker.as_ref()?.image.broker(to)?.address(listener))
     }
 }

@@ -62,10 +62,11 @@ impl ProducerIdManager {
     pub fn take(&mut self) -> Option<ProducerId> {
         let id = self.next;
         self.is_exhausted = id >= self.end;
-        (!self.is_exhausted).then(|| {
-            self.next += 1;
-            id
-        })
+        if self.is_exhausted {
+            return None;
+        }
+        self.next += 1;
+        Some(id)
     }
 
     fn needs_block(&self) -> bool {
@@ -122,7 +123,7 @@ impl ProducerIdManager {
 
     /// Returns when the failed block request is retried.
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.retry_at.filter(|_| self.needs_block())
+        if self.needs_block() { self.retry_at } else { None }
     }
 
     fn serve(&mut self, out: &mut Outbox) {

@@ -23,7 +23,10 @@ impl Node {
     /// Returns the component that handles a request, or `None` if the listener or the node does not offer
     /// it.
     pub(super) fn component(&self, to: ReplyTo) -> Option<Component> {
-        wire::handled_by(to.listener, to.api_key).filter(|_| self.config.coordination().offers(to.api_key))
+        if !self.config.coordination().offers(to.api_key) {
+            return None;
+        }
+        wire::handled_by(to.listener, to.api_key)
     }
 
     /// Returns the error of a request that needs no handler: one for ACLs in a cluster without an authorizer,

@@ -89,7 +89,10 @@ impl Node {
 
     /// Completes a handler's response with what [`Node::screen`] has kept for it.
     pub(super) fn amend(&mut self, to: ReplyTo, response: &mut Response) {
-        let Some(broker) = self.broker.as_ref().filter(|_| self.is_screened(to)) else { return };
+        let Some(broker) = &self.broker else { return };
+        if !self.is_screened(to) {
+            return;
+        }
         let Some(amendment) = self.server.take_amendment(to) else { return };
         if let Some(access) = &amendment.access {
             access.restrict(response);
@@ -101,7 +104,9 @@ impl Node {
                 requested.or_else(|| broker.image.topic_id(name)).map(wire::topic_id_field)
             });
         }
-        amendment.refusals.into_iter().for_each(|refusal| add_refusal(response, refusal));
+        for refusal in amendment.refusals {
+            add_refusal(response, refusal);
+        }
     }
 }
 
@@ -163,7 +168,9 @@ impl Amendment {
                     access.explain_undeleted(refusal, image);
                 }
                 if denied.is_whole {
-                    self.refusals.drain(..).for_each(|earlier| add_refusal(&mut response, earlier));
+                    for earlier in self.refusals.drain(..) {
+                        add_refusal(&mut response, earlier);
+                    }
                     out.reply(to, response);
                 } else {
                     self.refusals.push(response);

@@ -44,7 +44,9 @@ pub(super) fn describe_credentials(
     image: &MetadataImage,
 ) -> DescribeUserScramCredentialsResponse {
     let mut mentions: VecMap<&str, usize> = VecMap::new();
-    request.users.iter().flatten().for_each(|user| *mentions.entry(&user.name).or_default() += 1);
+    for user in request.users.iter().flatten() {
+        *mentions.entry(&user.name).or_default() += 1;
+    }
     if mentions.is_empty() {
         mentions = image.scram_credentials.values().map(|credential| (credential.name.as_str(), 1)).collect();
     }

@@ -60,7 +60,9 @@ impl Node {
     }
 
     fn broker_with_slow_disk(&self, disk: &dyn Disk) -> Option<&BrokerRole> {
-        self.broker.as_ref().filter(|_| self.log_dirs().any(|dir| !disk.append_delay(dir).is_zero()))
+        let broker = self.broker.as_ref()?;
+        let is_slow = self.log_dirs().any(|dir| !disk.append_delay(dir).is_zero());
+        is_slow.then_some(broker)
     }
 
     /// Returns the request, unless it must wait for the disk.

@@ -246,7 +246,7 @@ impl BrokerRole {
                     .any(|partition| known.partitions.contains_key(&partition.partition_index))
             })
         });
-        let topic = self.image.topic_by_name(OFFSETS_TOPIC).filter(|_| has_any);
+        let topic = if has_any { self.image.topic_by_name(OFFSETS_TOPIC) } else { None };
         let verification = topic.and_then(|topic| {
             let offsets_partition = partition_in(topic, &request.group_id, &self.image);
             self.replica.verification_of(
@@ -311,9 +311,9 @@ impl BrokerRole {
         if waiting.is_adding {
             // The previous transaction may have ended in this partition meanwhile. Its records had an older
             // producer epoch, so they cannot be confused with these.
-            waiting.verifications.iter_mut().for_each(|verification| {
-                verification.guard = self.replica.guard(&verification.key, verification.producer.0)
-            });
+            for verification in &mut waiting.verifications {
+                verification.guard = self.replica.guard(&verification.key, verification.producer.0);
+            }
         }
         let results = results_of(&waiting.verifications, result);
         if self.verifications.is_retried(&waiting, &results, now) {

@@ -164,7 +164,10 @@ fn voter_set(message: &VotersRecord) -> Option<VoterSet> {
     for voter in &message.voters {
         let endpoint = voter.endpoints.first();
         let address = endpoint.map(|e| Address::new(e.host.as_str(), e.port));
-        let id = (voter.voter_id.0 >= 0).then_some(NodeId(voter.voter_id.0))?;
+        if voter.voter_id.0 < 0 {
+            return None;
+        }
+        let id = NodeId(voter.voter_id.0);
         set.insert(id, Voter { directory_id: voter.voter_directory_id, address });
     }
     (!set.is_empty()).then_some(set)

@@ -85,7 +85,9 @@ impl ReplicaProgress {
     pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
         for replica in self.replicas.values_mut() {
             idle.timer(&mut replica.fetched_at);
-            replica.caught_up_at.iter_mut().for_each(|at| idle.timer(at));
+            if let Some(at) = &mut replica.caught_up_at {
+                idle.timer(at);
+            }
         }
     }
 

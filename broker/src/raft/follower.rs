@@ -50,7 +50,7 @@ impl Fetcher {
             || state.log.flushed() == state.log.end()
             || state.defects.has(Defect::UnsyncedFetchCounts);
         let is_idle = self.in_flight.is_none() && self.pending_install.is_none();
-        (has_target && is_flushed && is_idle).then_some(self.not_before)
+        if has_target && is_flushed && is_idle { Some(self.not_before) } else { None }
     }
 
     /// Flushes the log if required, and sends a fetch if one is due.
@@ -61,7 +61,7 @@ impl Fetcher {
         if self.ready_at(state).is_none_or(|at| at > now) {
             return;
         }
-        let leader = state.quorum.leader.filter(|_| !self.is_discovering);
+        let leader = if self.is_discovering { None } else { state.quorum.leader };
         let Some(target) = leader.or_else(|| pick_fetch_target(state)) else { return };
         let id = match &self.download {
             Some(download) => download.request_chunk(target, state),
@@ -151,7 +151,10 @@ impl Fetcher {
         let Some(download) = self.download.take_if(|download| download.is_complete(chunk.size)) else {
             return Ok(true);
         };
-        let Some(content) = download.content().filter(|_| !state.log.snapshots().is_writing()) else {
+        if state.log.snapshots().is_writing() {
+            return Ok(false);
+        }
+        let Some(content) = download.content() else {
             return Ok(false);
         };
         self.pending_install = Some(content.id());
@@ -235,8 +238,9 @@ impl Follower {
         let is_of_this_epoch = |response: &RaftResponse| {
             response.head().leadership.is_none_or(|reported| reported.epoch == state.quorum.epoch)
         };
-        let fetch_now = match response.filter(is_of_this_epoch).filter(|_| state.quorum.leader == Some(from))
-        {
+        let is_from_leader = state.quorum.leader == Some(from);
+        let response = if is_from_leader { response.filter(is_of_this_epoch) } else { None };
+        let fetch_now = match response {
             Some(RaftResponse::Fetch(fetched))
                 if fetched.head.error == NO_ERROR && fetch_offset == Some(state.log.end()) =>
             {
@@ -246,7 +250,7 @@ impl Follower {
                 fetch_now
             }
             Some(RaftResponse::FetchSnapshot(head, chunk)) => {
-                let download = self.fetcher.download.as_mut().filter(|_| head.error == NO_ERROR);
+                let download = if head.error == NO_ERROR { self.fetcher.download.as_mut() } else { None };
                 if !download.is_some_and(|download| download.append_chunk(&chunk)) {
                     // The leader has another snapshot by now, or the chunk is invalid. Fall back to a normal
                     // fetch.

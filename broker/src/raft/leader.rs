@@ -86,11 +86,15 @@ impl Leader {
     ) -> Self {
         let others = || voters.iter().copied().filter(|n| *n != me);
         let checks_quorum = !defects.has(Defect::NoCheckQuorum);
-        let quorum_check = checks_quorum.then(|| QuorumCheck {
-            timeout: check_quorum_timeout,
-            deadline: now + check_quorum_timeout,
-            fetched_voters: VecSet::new(),
-        });
+        let quorum_check = if checks_quorum {
+            Some(QuorumCheck {
+                timeout: check_quorum_timeout,
+                deadline: now + check_quorum_timeout,
+                fetched_voters: VecSet::new(),
+            })
+        } else {
+            None
+        };
         Leader {
             end_offsets: others().map(|n| (n, None)).collect(),
             is_voter: voters.contains(&me),
@@ -174,7 +178,8 @@ impl Leader {
 
     /// Returns when the check-quorum timeout expires, or `None` if the leader is a majority on its own.
     fn check_deadline(&self) -> Option<Instant> {
-        self.quorum_check.as_ref().filter(|_| self.others_needed() > 0).map(|check| check.deadline)
+        let check = self.quorum_check.as_ref()?;
+        if self.others_needed() > 0 { Some(check.deadline) } else { None }
     }
 
     /// Computes a new high watermark from the voters' log end offsets and the leader's flushed offset: the
@@ -188,7 +193,7 @@ impl Leader {
         end_offsets.sort_unstable_by(|a, b| b.cmp(a));
         let reached = end_offsets[majority(self.voter_count()) - 1];
         let is_of_this_epoch = reached > self.epoch_start || (self.commits_old_epochs && reached >= 0);
-        (is_of_this_epoch && Some(reached) > self.high_watermark).then_some(reached)
+        if is_of_this_epoch && Some(reached) > self.high_watermark { Some(reached) } else { None }
     }
 
     /// Returns the preferred successors: the other voters, longest log first (KIP-595).
@@ -208,10 +213,11 @@ impl Leader {
     /// Lists the parked fetches, the check-quorum timeout and the times of the last fetches.
     pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
         self.fetches.idle_timers(idle);
-        self.quorum_check
-            .iter_mut()
-            .filter(|_| !self.end_offsets.is_empty())
-            .for_each(|check| idle.timer(&mut check.deadline));
+        if let Some(check) = &mut self.quorum_check
+            && !self.end_offsets.is_empty()
+        {
+            idle.timer(&mut check.deadline);
+        }
         self.progress.idle_timers(idle);
     }
 

@@ -48,8 +48,10 @@ fn fetch_error(epoch: LeaderEpoch, at: Leadership, me: NodeId) -> Option<ErrorCo
         Some(ErrorCode::FencedLeaderEpoch)
     } else if epoch > at.epoch {
         Some(ErrorCode::UnknownLeaderEpoch)
+    } else if at.leader != Some(me) {
+        Some(ErrorCode::NotLeaderOrFollower)
     } else {
-        (at.leader != Some(me)).then_some(ErrorCode::NotLeaderOrFollower)
+        None
     }
 }
 
@@ -199,7 +201,9 @@ impl FetchPurgatory {
 
     /// Lists the deadline of each parked fetch.
     pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
-        self.parked.iter_mut().for_each(|parked| idle.timer(&mut parked.deadline));
+        for parked in &mut self.parked {
+            idle.timer(&mut parked.deadline);
+        }
     }
 
     /// Fails all parked fetches with NOT_LEADER_OR_FOLLOWER, because this node is no longer the leader.

@@ -201,7 +201,10 @@ impl Raft {
         now: Instant,
     ) -> Result<Offset, NotLeader> {
         let refusal = NotLeader { epoch: self.epoch(), leader: self.leader() };
-        let leader = self.role.leader_mut().filter(|_| epoch == refusal.epoch && !self.halted);
+        if epoch != refusal.epoch || self.halted {
+            return Err(refusal);
+        }
+        let leader = self.role.leader_mut();
         leader.and_then(|leader| leader.append(records, &self.state, now)).ok_or(refusal)
     }
 
@@ -488,7 +491,8 @@ impl Raft {
         now: Instant,
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
-        match self.role.leader_mut().filter(|_| proposal.set.is_ok()) {
+        let accepting_leader = if proposal.set.is_ok() { self.role.leader_mut() } else { None };
+        match accepting_leader {
             Some(leader) => leader.change_voters((to, proposal), &mut self.state, now, disk)?,
             None => proposal.refuse(to, &mut self.state.held),
         }

@@ -79,7 +79,7 @@ impl Role {
 
     /// Returns the epoch and leader that this node reports to others. A resigned node reports no leader.
     pub fn leadership(&self, state: &RaftState) -> Leadership {
-        let leader = state.quorum.leader.filter(|_| !matches!(self, Role::Resigned(_)));
+        let leader = if matches!(self, Role::Resigned(_)) { None } else { state.quorum.leader };
         Leadership { epoch: state.quorum.epoch, leader }
     }
 
@@ -240,7 +240,7 @@ impl Role {
             self.become_follower(recorded.epoch, leader, state, now);
         } else {
             let election_deadline =
-                state.membership.is_voter().then(|| initial_election_deadline(state, now));
+                if state.membership.is_voter() { Some(initial_election_deadline(state, now)) } else { None };
             self.wait_for_leader(election_deadline, state, now);
         }
     }
@@ -302,7 +302,8 @@ impl Role {
 
     /// Records a vote for `candidate` in the current epoch and resets the election timeout.
     pub fn become_voted(&mut self, candidate: NodeId, state: &mut RaftState, now: Instant) {
-        let election_deadline = state.membership.is_voter().then(|| now + state.timing.election_timeout());
+        let election_deadline =
+            if state.membership.is_voter() { Some(now + state.timing.election_timeout()) } else { None };
         state.quorum.voted_for = Some(candidate);
         self.set_role(Role::Unattached { election_deadline, fetcher: Fetcher::new(now) }, state);
     }

@@ -115,7 +115,7 @@ impl SnapshotContent {
             }
         }
         let metadata = MetadataSnapshot { end_offset: id.end_offset, epoch: id.epoch, records };
-        is_complete.then_some(SnapshotContent { metadata, voters })
+        if is_complete { Some(SnapshotContent { metadata, voters }) } else { None }
     }
 }
 

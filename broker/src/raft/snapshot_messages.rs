@@ -58,7 +58,10 @@ pub fn read_snapshot_request(request: &FetchSnapshotRequest) -> Option<SnapshotF
         && p.partition == 0
         && p.current_leader_epoch >= 0
         && request.max_bytes >= 0;
-    is_sane.then_some(SnapshotFetch {
+    if !is_sane {
+        return None;
+    }
+    Some(SnapshotFetch {
         replica: node(request.replica_id.0)?,
         directory_id: p.replica_directory_id,
         epoch: p.current_leader_epoch,

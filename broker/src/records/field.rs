@@ -143,7 +143,9 @@ impl Field for Bytes {
 impl<F: Field> Field for Option<Vec<F>> {
     fn write(&self, out: &mut Writer) {
         out.length(self.as_ref().map(Vec::len));
-        self.iter().flatten().for_each(|field| field.write(out));
+        for field in self.iter().flatten() {
+            field.write(out);
+        }
     }
 
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
@@ -155,7 +157,9 @@ impl<F: Field> Field for Option<Vec<F>> {
 impl<F: Field> Field for Vec<F> {
     fn write(&self, out: &mut Writer) {
         out.length(Some(self.len()));
-        self.iter().for_each(|field| field.write(out));
+        for field in self {
+            field.write(out);
+        }
     }
 
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
@@ -166,7 +170,9 @@ impl<F: Field> Field for Vec<F> {
 impl Field for VecSet<Arc<str>> {
     fn write(&self, out: &mut Writer) {
         out.length(Some(self.len()));
-        self.iter().for_each(|field| field.write(out));
+        for field in self {
+            field.write(out);
+        }
     }
 
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
@@ -209,7 +215,9 @@ pub trait Struct: Field {}
 impl<S: Struct> Field for Option<S> {
     fn write(&self, out: &mut Writer) {
         out.put(if self.is_some() { &1_i8 } else { &-1_i8 });
-        self.iter().for_each(|there| there.write(out));
+        if let Some(there) = self {
+            there.write(out);
+        }
     }
 
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {

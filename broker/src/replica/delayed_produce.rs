@@ -254,7 +254,7 @@ impl DelayedProduces {
 /// append (REP-10).
 fn min_isr_error(partition: &Partition) -> Option<ErrorCode> {
     let members = partition.leadership()?.isr.maximal().len();
-    (members < partition.effective_min_isr()).then_some(ErrorCode::NotEnoughReplicasAfterAppend)
+    if members < partition.effective_min_isr() { Some(ErrorCode::NotEnoughReplicasAfterAppend) } else { None }
 }
 
 #[cfg(test)]

@@ -179,7 +179,10 @@ pub(super) fn delete_below(
     scope.image.partition(&id, partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let (key, is_stopping) = ((id, partition), partitions.is_stopping());
     let led = partitions.get_mut(&key).filter(|partition| partition.is_leader());
-    let Some(partition) = led.filter(|_| !is_stopping) else {
+    if is_stopping {
+        return Err(ErrorCode::NotLeaderOrFollower);
+    }
+    let Some(partition) = led else {
         return Err(ErrorCode::NotLeaderOrFollower);
     };
     let log = &mut partition.log;

@@ -486,7 +486,10 @@ impl ReplicaManager {
     }
 
     fn remote_deadline(&self) -> Option<Instant> {
-        let tasks = self.remote.as_ref().filter(|_| self.is_caught_up && !self.partitions.is_stopping())?.due;
+        if !self.is_caught_up || self.partitions.is_stopping() {
+            return None;
+        }
+        let tasks = self.remote.as_ref()?.due;
         earliest(tasks, earliest(self.partitions.remote.calls.due, self.lookups.next_deadline()))
     }
 
@@ -498,7 +501,10 @@ impl ReplicaManager {
 
     /// Continues the tasks and requests that wait for the object store or for its metadata.
     fn poll_remote(&mut self, scope: &mut Scope<'_>) {
-        let Some(remote) = self.remote.as_mut().filter(|_| !self.partitions.is_stopping()) else { return };
+        if self.partitions.is_stopping() {
+            return;
+        }
+        let Some(remote) = self.remote.as_mut() else { return };
         self.partitions.poll_store(scope);
         remote.poll(&mut self.partitions, scope);
         self.reads.complete_remote(&mut self.partitions, scope);

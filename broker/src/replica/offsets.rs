@@ -212,7 +212,8 @@ fn tiered_offset(log: &PartitionLog, timestamp: i64) -> Option<Offset> {
         (log.settings().tiering.map(|_| log.highest_uploaded_offset())?, log.log_start_offset());
     match timestamp {
         special::LATEST_TIERED => Some(highest),
-        _ => (highest >= 0 || !log.is_remote(start)).then_some(start.max(highest + 1)),
+        _ if highest >= 0 || !log.is_remote(start) => Some(start.max(highest + 1)),
+        _ => None,
     }
 }
 

@@ -135,7 +135,8 @@ impl Partitions {
                 result => result?,
             });
         }
-        Ok(epochs[0].filter(|_| epochs.iter().all(|epoch| *epoch == epochs[0])))
+        let are_equal = epochs.iter().all(|epoch| *epoch == epochs[0]);
+        Ok(if are_equal { epochs[0] } else { None })
     }
 
     /// Returns the broker's log directories.
@@ -495,7 +496,7 @@ fn log_settings(
 ) -> LogSettings {
     LogSettings {
         wall_clock_lag,
-        tiering: topic.tiering().filter(|_| broker.has_tiered_storage),
+        tiering: if broker.has_tiered_storage { topic.tiering() } else { None },
         accepts_dead_letters: topic.accepts_dead_letters,
         segment_bytes: topic.segment_bytes,
         max_message_bytes: topic.max_message_bytes,

@@ -253,7 +253,10 @@ pub(super) fn append(
         };
         return Err(error.into());
     };
-    let Some(leadership) = partition.leadership().filter(|_| !is_stopping) else {
+    if is_stopping {
+        return Err(ErrorCode::NotLeaderOrFollower.into());
+    }
+    let Some(leadership) = partition.leadership() else {
         return Err(ErrorCode::NotLeaderOrFollower.into());
     };
     if acks == -1 && leadership.isr.committed().len() < partition.effective_min_isr() {

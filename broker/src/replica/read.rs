@@ -291,6 +291,8 @@ fn diverging_epoch(
     }
     let is_diverging =
         found.epoch < requested.last_fetched_epoch || found.end_offset < requested.fetch_offset;
-    Ok(is_diverging
-        .then(|| EpochEndOffset::default().with_epoch(found.epoch).with_end_offset(found.end_offset)))
+    if !is_diverging {
+        return Ok(None);
+    }
+    Ok(Some(EpochEndOffset::default().with_epoch(found.epoch).with_end_offset(found.end_offset)))
 }

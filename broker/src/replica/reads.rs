@@ -210,7 +210,9 @@ impl FetchManager {
             let Some(session) = self.sessions.get_mut(id) else { continue };
             mark_dirty(partitions, session, key);
             let is_awaited = watch.is_none_or(|watch| watch == session.reader.watch());
-            waiting.extend(session.waiting.filter(|_| is_awaited));
+            if is_awaited {
+                waiting.extend(session.waiting);
+            }
         }
         waiting.sort_unstable();
         waiting

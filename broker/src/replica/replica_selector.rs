@@ -39,5 +39,5 @@ pub(super) fn preferred_read_replica(
     };
     let furthest =
         leadership.remotes.iter().filter(can_serve).max_by_key(|remote| (remote.log_end, remote.id))?;
-    (!is_in_client_rack(partitions.rules().me)).then_some(furthest.id)
+    if is_in_client_rack(partitions.rules().me) { None } else { Some(furthest.id) }
 }

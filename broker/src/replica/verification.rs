@@ -73,10 +73,11 @@ pub(super) fn verification_of(
     let known = log.producers().get(id).map(|state| state.epoch);
     let is_open = log.transactions().is_open(id) && known == Some(epoch);
     // A producer with a stale epoch needs no verification, because the log rejects it.
-    (!is_open && known <= Some(epoch)).then(|| {
-        let guard = guard(partitions, &key, id);
-        Verification { key, partition: log.id().partition.clone(), producer, guard }
-    })
+    if is_open || known > Some(epoch) {
+        return None;
+    }
+    let guard = guard(partitions, &key, id);
+    Some(Verification { key, partition: log.id().partition.clone(), producer, guard })
 }
 
 /// Returns the current guard: the offset of the producer's last marker in the partition.

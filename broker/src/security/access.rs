@@ -33,7 +33,10 @@ impl Access {
         config: &AuthorizerConfig,
         image: &MetadataImage,
     ) -> Option<Access> {
-        (!config.super_users.contains(&**principal)).then(|| Access {
+        if config.super_users.contains(&**principal) {
+            return None;
+        }
+        Some(Access {
             acls: image.acls.clone(),
             principal: principal.clone(),
             host,

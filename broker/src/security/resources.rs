@@ -40,11 +40,13 @@ type IsDenied<'a> = &'a dyn Fn(Resource<'_>) -> bool;
 macro_rules! take {
     ($request:ident . $list:ident, $is_denied:expr) => {{
         let denied: Vec<_> = $request.$list.extract_if(.., $is_denied).collect();
-        (!denied.is_empty()).then(|| {
+        if denied.is_empty() {
+            None
+        } else {
             let mut part = (**$request).clone();
             part.$list = denied;
-            Denied { request: part.into(), is_whole: $request.$list.is_empty() }
-        })
+            Some(Denied { request: part.into(), is_whole: $request.$list.is_empty() })
+        }
     }};
 }
 
@@ -185,7 +187,8 @@ fn take_topics(request: &mut Request, version: i16, is_denied: IsDenied<'_>) -> 
         |name: &str, id: TopicId| is_denied(if id.is_nil() { Named(name) } else { Resource::Topic(id) });
     let has_ids = wire::has_topic_ids(request.api_key(), version);
     let is_field = |name: &str| {
-        is_denied(wire::topic_id_of(name).filter(|_| has_ids).map_or(Named(name), Resource::Topic))
+        let topic_id = if has_ids { wire::topic_id_of(name) } else { None };
+        is_denied(topic_id.map_or(Named(name), Resource::Topic))
     };
     if matches!(request, Request::Fetch(_)) && needs_cluster(request, version) {
         return None;
@@ -233,7 +236,10 @@ fn take_fetched_offsets(
             count += taken.len();
         }
     }
-    (count > 0).then(|| Denied { request: denied.into(), is_whole: false })
+    if count == 0 {
+        return None;
+    }
+    Some(Denied { request: denied.into(), is_whole: false })
 }
 
 /// Adds the refusal of a part of a request, from [`take_denied`], to the response for the rest.

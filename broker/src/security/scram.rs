@@ -129,7 +129,10 @@ impl Challenge {
         let is_proven = bool::from(mechanism.hash(&client_key)[..].ct_eq(&credential.stored_key[..]));
         let response =
             format!("v={}", BASE64.encode(mechanism.hmac(&credential.server_key, signed.as_bytes())));
-        (is_proven && proof.len() == signature.len() && sent_nonce == nonce)
-            .then_some((credential.name, response))
+        if is_proven && proof.len() == signature.len() && sent_nonce == nonce {
+            Some((credential.name, response))
+        } else {
+            None
+        }
     }
 }

@@ -85,7 +85,8 @@ impl Session {
     /// Creates the session of a new connection. Without SASL, the principal is that of the client's
     /// certificate.
     pub fn new(peer: &Peer, uses_sasl: bool) -> Session {
-        let name = peer.certificate_subject.as_deref().filter(|_| !uses_sasl).unwrap_or(ANONYMOUS);
+        let subject = if uses_sasl { None } else { peer.certificate_subject.as_deref() };
+        let name = subject.unwrap_or(ANONYMOUS);
         let state = match uses_sasl {
             true => State::Handshake { has_versions: false },
             false => State::Complete { expires_at: None },
@@ -198,6 +199,9 @@ fn evaluate(
 fn plain(message: &str, config: &SaslConfig) -> Option<Step> {
     let [acting_as, user, password] = message.split('\0').collect::<Vec<_>>()[..] else { return None };
     let is_right = bool::from(config.plain_passwords.get(user)?.as_bytes().ct_eq(password.as_bytes()));
-    (is_right && !password.is_empty() && (acting_as.is_empty() || acting_as == user))
-        .then(|| Step::Authenticated { user: user.to_owned(), response: String::new() })
+    let acts_as_itself = acting_as.is_empty() || acting_as == user;
+    if !is_right || password.is_empty() || !acts_as_itself {
+        return None;
+    }
+    Some(Step::Authenticated { user: user.to_owned(), response: String::new() })
 }

@@ -29,11 +29,15 @@ impl Access {
             }
             Response::DescribeTransactions(r) => {
                 let states = r.transaction_states.iter_mut();
-                states.for_each(|state| state.topics.retain(|topic| sees(Topic, &topic.topic)));
+                for state in states {
+                    state.topics.retain(|topic| sees(Topic, &topic.topic));
+                }
             }
             Response::OffsetFetch(r) => {
                 r.topics.retain(|topic| sees(Topic, &topic.name));
-                r.groups.iter_mut().for_each(|group| group.topics.retain(|topic| sees(Topic, &topic.name)));
+                for group in &mut r.groups {
+                    group.topics.retain(|topic| sees(Topic, &topic.name));
+                }
             }
             Response::DescribeGroups(r) => {
                 for group in &mut r.groups {
@@ -50,13 +54,19 @@ impl Access {
                 self.restrict_operations(&mut r.cluster_authorized_operations, Cluster, CLUSTER_NAME);
             }
             Response::ConsumerGroupDescribe(r) => {
-                r.groups.iter_mut().for_each(|group| self.restrict_consumers(group))
+                for group in &mut r.groups {
+                    self.restrict_consumers(group);
+                }
             }
             Response::StreamsGroupDescribe(r) => {
-                r.groups.iter_mut().for_each(|group| self.restrict_streams(group))
+                for group in &mut r.groups {
+                    self.restrict_streams(group);
+                }
             }
             Response::ShareGroupDescribe(r) => {
-                r.groups.iter_mut().for_each(|group| self.restrict_shares(group))
+                for group in &mut r.groups {
+                    self.restrict_shares(group);
+                }
             }
             Response::CreateTopics(r) => self.restrict_created(r),
             _ => {}

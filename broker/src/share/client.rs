@@ -49,7 +49,9 @@ impl RemoteOperation {
             RemoteOperation::DeadLetters { topic, .. } => topic,
         };
         let topic = image.topic_by_name(name);
-        out.list.extend(topic.is_none().then(|| Outgoing::CreateShareTopic { name: name.into() }));
+        if topic.is_none() {
+            out.list.push(Outgoing::CreateShareTopic { name: name.into() });
+        }
         topic
     }
 

@@ -17,7 +17,7 @@ fn level(image: &MetadataImage) -> i16 {
 
 /// Fails with UNSUPPORTED_VERSION unless the `share.version` feature is enabled.
 pub(crate) fn check_enabled(image: &MetadataImage) -> Result<(), ErrorCode> {
-    (level(image) > 0).then_some(()).ok_or(ErrorCode::UnsupportedVersion)
+    if level(image) > 0 { Ok(()) } else { Err(ErrorCode::UnsupportedVersion) }
 }
 
 /// Where a share-partition without a stored start offset begins (`share.auto.offset.reset`).
@@ -54,7 +54,9 @@ fn iso_duration(text: &str) -> Option<Duration> {
                 (seconds, rest) = (seconds + number.parse::<f64>().ok()? * factor, after);
             }
         }
-        rest.is_empty().then_some(())?;
+        if !rest.is_empty() {
+            return None;
+        }
     }
     Duration::try_from_secs_f64(seconds).ok()
 }

@@ -89,7 +89,9 @@ pub(crate) type StateResult = Result<PartitionState, ErrorCode>;
 /// `PersisterStateBatchCombiner`.
 pub(super) fn merge(known: &[StateBatch], new: &[StateBatch], start_offset: Offset) -> Vec<StateBatch> {
     let mut merged = known.to_vec();
-    new.iter().for_each(|batch| overlay(&mut merged, *batch));
+    for batch in new {
+        overlay(&mut merged, *batch);
+    }
     merged.retain(|batch| batch.last_offset >= start_offset);
     merged.dedup_by(|next, last| {
         let continues = (next.first_offset - 1, next.state, next.delivery_count)
@@ -111,11 +113,9 @@ fn overlay(sorted: &mut Vec<StateBatch>, new: StateBatch) {
     let to = sorted.partition_point(|old| old.first_offset <= new.last_offset);
     let (mut parts, mut next) = (Vec::new(), new.first_offset);
     let mut add = |like: StateBatch, first_offset: Offset, last_offset: Offset| {
-        parts.extend((first_offset <= last_offset).then_some(StateBatch {
-            first_offset,
-            last_offset,
-            ..like
-        }))
+        if first_offset <= last_offset {
+            parts.push(StateBatch { first_offset, last_offset, ..like });
+        }
     };
     for old in &sorted[from..to] {
         let (first, last) = (old.first_offset.max(new.first_offset), old.last_offset.min(new.last_offset));
@@ -150,8 +150,9 @@ mod tests {
                 let batch =
                     StateBatch { first_offset: first, last_offset: last, state, delivery_count: count };
                 merged = merge(&merged, &[batch], start);
-                (first.max(start)..=last)
-                    .for_each(|n| plain[n as usize] = plain[n as usize].max(Some((count, state))));
+                for n in first.max(start)..=last {
+                    plain[n as usize] = plain[n as usize].max(Some((count, state)));
+                }
             }
             let expected = plain.chunk_by(|a, b| a == b).scan(0, |next, run| {
                 let first = std::mem::replace(next, *next + run.len() as Offset);

@@ -118,7 +118,11 @@ impl<'a> RemoteLog<'a> {
     pub(crate) fn segment_for_timestamp(&self, timestamp_ms: i64) -> Option<&'a Arc<RemoteSegment>> {
         let mut valid = self.segments.finished().filter(|segment| segment.is_valid(self.log));
         let found = valid.find(|segment| segment.max_timestamp >= timestamp_ms)?;
-        self.log.is_remote(found.offsets.start.max(self.log.log_start_offset())).then_some(found)
+        if self.log.is_remote(found.offsets.start.max(self.log.log_start_offset())) {
+            Some(found)
+        } else {
+            None
+        }
     }
 
     /// Returns the timestamp and offset of a segment's first record that reaches a timestamp.

@@ -112,7 +112,7 @@ impl RemoteSegment {
     pub(crate) fn agrees_until(&self, log: &PartitionLog, from: Offset) -> Offset {
         for (epoch, offsets) in self.epoch_ranges().filter(|(_, offsets)| offsets.end > from) {
             let first = offsets.start.max(from);
-            let own = log.end_offset_for_epoch(epoch).filter(|_| log.epoch_of(first) == Some(epoch));
+            let own = if log.epoch_of(first) == Some(epoch) { log.end_offset_for_epoch(epoch) } else { None };
             let end = own.map_or(first, |own| own.end_offset.max(first));
             if end < offsets.end {
                 return end;

@@ -140,8 +140,10 @@ impl StoreCalls {
             }
             let result = match (store, call.ends_at) {
                 (None, _) => Some(Err(StoreError)),
-                (_, None) => (call.pool == Pool::Readers && -*free >= config.remote_reader_max_pending)
-                    .then_some(Err(StoreError)),
+                (_, None) if call.pool == Pool::Readers && -*free >= config.remote_reader_max_pending => {
+                    Some(Err(StoreError))
+                }
+                (_, None) => None,
                 (Some(store), Some(at)) if at + store.delay(operation) <= now => Some(store.admit(operation)),
                 (Some(store), Some(at)) => {
                     let next = (at + store.delay(operation)).min(now + DELAY_CHECK);
@@ -152,7 +154,11 @@ impl StoreCalls {
             if let Some(Err(_)) = result {
                 TieredChange::CallFailed(operation).emit(&call.log, out);
             }
-            self.results.extend(result.filter(|_| !call.is_abandoned).map(|result| (*id, result)));
+            if let Some(result) = result
+                && !call.is_abandoned
+            {
+                self.results.insert(*id, result);
+            }
             *free -= i32::from(result.is_none());
             result.is_none()
         });

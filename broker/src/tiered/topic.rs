@@ -100,7 +100,11 @@ impl MetadataTopic {
     /// Returns the remote segments of a partition, or `None` until its metadata is loaded.
     pub fn segments(&self, key: &PartitionKey) -> Option<&RemoteSegments> {
         let position = self.positions.get(&metadata_partition(*key, self.count))?;
-        self.segments.get(key).filter(|_| position.initial_end.is_some_and(|end| end <= position.next))
+        if position.initial_end.is_some_and(|end| end <= position.next) {
+            self.segments.get(key)
+        } else {
+            None
+        }
     }
 
     /// Queues the record for a new state of a segment.
@@ -142,7 +146,7 @@ impl MetadataTopic {
             self.writes.iter_mut().filter(|(_, write)| write.sent_to.is_none() && write.offset.is_none())
         {
             let partition = metadata_partition(write.key, self.count);
-            write.sent_to = leader(partition).filter(|_| self.retry_at.is_none());
+            write.sent_to = if self.retry_at.is_none() { leader(partition) } else { None };
             if let Some(to) = write.sent_to {
                 call(Caller::RemoteMetadataProducer, *id, to, produce(topic, partition, &write.batch));
             }
@@ -171,7 +175,9 @@ impl MetadataTopic {
             };
         } else if let Some(write) = self.writes.get_mut(&id) {
             (write.sent_to, write.offset) = (None, result.ok().as_ref().and_then(acknowledged_offset));
-            self.retry_at = self.retry_at.or(write.offset.is_none().then_some(now + BACKOFF));
+            if self.retry_at.is_none() && write.offset.is_none() {
+                self.retry_at = Some(now + BACKOFF);
+            }
         }
         self.writes.retain(|_, write| {
             let position = self.positions.get(&metadata_partition(write.key, self.count));
@@ -200,11 +206,9 @@ impl MetadataTopic {
                 if batch.header.next_offset() > position.next {
                     position.next = batch.header.next_offset();
                     let records = batch.map_records(|record| SegmentRecord::decode(record.value?).ok());
-                    records
-                        .into_iter()
-                        .flatten()
-                        .flatten()
-                        .for_each(|update| apply(&mut self.segments, update, out));
+                    for update in records.into_iter().flatten().flatten() {
+                        apply(&mut self.segments, update, out);
+                    }
                 }
             }
         }

@@ -126,7 +126,7 @@ impl MarkerChannelManager {
         });
         let retries =
             self.prepared.values().map(|prepared| prepared.retry_at).filter(|at| *at > Instant::ZERO);
-        channels.chain(retries).min().filter(|_| !self.prepared.is_empty())
+        if self.prepared.is_empty() { None } else { channels.chain(retries).min() }
     }
 
     /// Returns the transactions whose partitions have all acknowledged the marker or been deleted, each with

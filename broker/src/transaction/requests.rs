@@ -165,9 +165,9 @@ impl TransactionCoordinator {
             return context.out.reply(to, response);
         }
         let results = response.results_by_topic_v3_and_below.iter_mut();
-        results
-            .flat_map(|topic| &mut topic.results_by_partition)
-            .for_each(|result| result.partition_error_code = NO_ERROR);
+        for result in results.flat_map(|topic| &mut topic.results_by_partition) {
+            result.partition_error_code = NO_ERROR;
+        }
         let client = PendingResponse { to, response: response.into(), on_error: add_partitions_failed };
         let producer = ProducerIdAndEpoch {
             id: request.v3_and_below_producer_id.0,

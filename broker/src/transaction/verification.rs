@@ -29,7 +29,7 @@ impl TransactionMetadata {
         if self.state.is_prepared() {
             return Err(ErrorCode::ConcurrentTransactions);
         }
-        self.partitions.contains(partition).then_some(()).ok_or(ErrorCode::TransactionAbortable)
+        if self.partitions.contains(partition) { Ok(()) } else { Err(ErrorCode::TransactionAbortable) }
     }
 }
 
@@ -137,5 +137,5 @@ fn unknown_partition_result(
         .topics
         .iter()
         .all(|topic| topic.partitions.iter().all(|index| exists(&topic.name, *index)));
-    (!is_known).then(|| results(transaction, error))
+    if is_known { None } else { Some(results(transaction, error)) }
 }

@@ -103,7 +103,7 @@ fn fetch(request: &FetchRequest, error: ErrorCode) -> Option<FetchResponse> {
                 failed.clone().with_partition_index(partition.partition)
             }))
     });
-    (!topics.is_empty()).then(|| FetchResponse::default().with_responses(topics))
+    if topics.is_empty() { None } else { Some(FetchResponse::default().with_responses(topics)) }
 }
 
 fn list_offsets(request: &ListOffsetsRequest, code: i16) -> ListOffsetsResponse {

@@ -37,7 +37,9 @@ pub fn rename_request_topics(request: &mut Request, rename: Rename<'_>) {
         Request::OffsetCommit(body) => rename!(body.topics, rename),
         Request::TxnOffsetCommit(body) => rename!(body.topics, rename),
         Request::OffsetFetch(body) => {
-            body.groups.iter_mut().flat_map(|group| &mut group.topics).for_each(|all| rename!(all, rename));
+            for all in body.groups.iter_mut().flat_map(|group| &mut group.topics) {
+                rename!(all, rename);
+            }
         }
         _ => {}
     }
@@ -48,7 +50,11 @@ pub fn rename_response_topics(response: &mut Response, rename: Rename<'_>) {
     match response {
         Response::OffsetCommit(body) => rename!(body.topics, rename),
         Response::TxnOffsetCommit(body) => rename!(body.topics, rename),
-        Response::OffsetFetch(body) => body.groups.iter_mut().for_each(|group| rename!(group.topics, rename)),
+        Response::OffsetFetch(body) => {
+            for group in &mut body.groups {
+                rename!(group.topics, rename);
+            }
+        }
         _ => {}
     }
 }

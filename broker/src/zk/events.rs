@@ -95,7 +95,10 @@ impl ZnodeWrite {
                     let info: znodes::ControllerInfo = znodes::decode(&znode?.0)?;
                     Some(info.kraft_controller_epoch).filter(|epoch| *epoch >= 0)
                 };
-                (epoch(before) != epoch(after)).then(|| Self::KRaftController(epoch(after)))?
+                if epoch(before) == epoch(after) {
+                    return None;
+                }
+                Self::KRaftController(epoch(after))
             }
             _ => return None,
         })

@@ -81,7 +81,7 @@ impl Watches {
         let [data, exist, child] =
             [&self.data, &self.exist, &self.child].map(|paths| paths.iter().cloned().collect::<Vec<_>>());
         let any = !(data.is_empty() && exist.is_empty() && child.is_empty());
-        any.then_some(Packet::SetWatches(SetWatches { relative_zxid, data, exist, child }))
+        if any { Some(Packet::SetWatches(SetWatches { relative_zxid, data, exist, child })) } else { None }
     }
 }
 
@@ -257,7 +257,9 @@ impl Client {
         let ConnectResponse { timeout_ms, session } = ConnectResponse::decode(frame)?;
         if timeout_ms <= 0 {
             out.observe(Observation::ZooKeeper(ZooKeeperEvent::ExpiryNoticed { session: self.session }));
-            self.events.extend((!self.closing).then_some(ClientEvent::Expired));
+            if !self.closing {
+                self.events.push_back(ClientEvent::Expired);
+            }
             self.end(out);
             return Ok(());
         }
@@ -270,7 +272,9 @@ impl Client {
         self.events.push_back(ClientEvent::Connected(session));
         let watches = self.watches.to_packet(self.last_zxid).map(|packet| packet.encode(SET_WATCHES_XID));
         let queued: Vec<_> = self.pending.iter().map(|(xid, packet)| packet.encode(*xid)).collect();
-        watches.into_iter().chain(queued).for_each(|frame| self.send(frame, now, out));
+        for frame in watches.into_iter().chain(queued) {
+            self.send(frame, now, out);
+        }
         Ok(())
     }
 
@@ -281,7 +285,9 @@ impl Client {
             (PING_XID, _) => return Ok(()),
             (NOTIFICATION_XID, _) => {
                 let event = reply.notification()?;
-                self.events.extend(self.watches.trigger(&event).then_some(ClientEvent::Watch(event)));
+                if self.watches.trigger(&event) {
+                    self.events.push_back(ClientEvent::Watch(event));
+                }
                 return Ok(());
             }
             (SET_WATCHES_XID, _) => {}
@@ -319,7 +325,9 @@ impl Client {
     fn end(&mut self, out: &mut Effects) {
         self.leave(State::Ended, out);
         self.fail_pending(KeeperError::SessionExpired);
-        self.events.extend(self.closing.then_some(ClientEvent::Closed));
+        if self.closing {
+            self.events.push_back(ClientEvent::Closed);
+        }
     }
 
     fn leave(&mut self, next: State, out: &mut Effects) {

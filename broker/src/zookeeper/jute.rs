@@ -111,7 +111,9 @@ impl Jute for String {
 impl<T: Jute> Jute for Vec<T> {
     fn put(&self, out: &mut Vec<u8>) {
         (self.len() as i32).put(out);
-        self.iter().for_each(|item| item.put(out));
+        for item in self {
+            item.put(out);
+        }
     }
 
     fn get(input: &mut Bytes) -> Result<Self, Malformed> {

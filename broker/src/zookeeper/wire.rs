@@ -189,7 +189,9 @@ impl Jute for Packet {
             Packet::CloseSession => CLOSE_SESSION.put(out),
             Packet::SetWatches(SetWatches { relative_zxid, data, exist, child }) => {
                 (SET_WATCHES, *relative_zxid).put(out);
-                [data, exist, child].iter().for_each(|paths| paths.put(out));
+                for paths in &[data, exist, child] {
+                    paths.put(out);
+                }
             }
         }
     }

@@ -54,7 +54,9 @@ impl Clients {
 
     /// Closes all connections, and returns whether the server was serving.
     pub fn stop_serving(&mut self, ctx: &mut Context) -> bool {
-        std::mem::take(&mut self.connections).into_keys().for_each(|connection| ctx.close(connection));
+        for connection in std::mem::take(&mut self.connections).into_keys() {
+            ctx.close(connection);
+        }
         self.epoch_start.take().is_some()
     }
 
@@ -116,7 +118,8 @@ impl Clients {
                 Err(_) => {}
             }
         } else if let (true, Ok((xid, packet))) = (connection.is_established, Packet::decode(frame)) {
-            let action = is_write(&packet).then(|| Action::Execute { packet: packet.clone() });
+            let action =
+                if is_write(&packet) { Some(Action::Execute { packet: packet.clone() }) } else { None };
             connection.queue.push_back((xid, packet));
             connection.answer_reads(ctx, tree, zxid);
             return action.map(|action| Message::Request { session: connection.session, xid, action });
@@ -163,7 +166,9 @@ impl Clients {
     /// Triggers the watches of a transaction, and answers its client if that is connected to this server.
     pub fn on_applied(&mut self, ctx: &mut Context, tree: &DataTree, txn: &Txn, outcome: Outcome) {
         for change in &outcome.changes {
-            self.connections.values_mut().for_each(|connection| connection.trigger(ctx, change));
+            for connection in self.connections.values_mut() {
+                connection.trigger(ctx, change);
+            }
         }
         if let Action::OpenSession { .. } = txn.action {
             return self.finish_handshake(ctx, txn.session, true);
@@ -266,7 +271,8 @@ impl Connection {
         if self.data_watches.remove(path) | (kind == WatchKind::Deleted && self.child_watches.remove(path)) {
             self.notify(ctx, path, kind);
         }
-        if let Some((parent, _)) = split(path).filter(|_| kind != WatchKind::DataChanged)
+        if let Some((parent, _)) = split(path)
+            && kind != WatchKind::DataChanged
             && self.child_watches.remove(parent)
         {
             self.notify(ctx, parent, WatchKind::ChildrenChanged);

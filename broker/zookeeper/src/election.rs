@@ -93,7 +93,9 @@ impl Election {
     }
 
     pub fn close(&self, ctx: &mut Context) {
-        self.links.values().for_each(|link| ctx.close(link.connection));
+        for link in self.links.values() {
+            ctx.close(link.connection);
+        }
     }
 
     pub fn on_notification(&mut self, ctx: &mut Context, other: Notification) {

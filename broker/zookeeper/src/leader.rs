@@ -98,7 +98,9 @@ impl Leader {
 
     /// Closes the connections of the followers that match.
     fn disconnect(&mut self, ctx: &mut Context, matches: impl Fn(&Learner) -> bool) {
-        self.learners.iter().filter(|(_, learner)| matches(learner)).for_each(|(id, _)| ctx.close(*id));
+        for (id, _) in self.learners.iter().filter(|(_, learner)| matches(learner)) {
+            ctx.close(*id);
+        }
         self.learners.retain(|_, learner| !matches(learner));
     }
 
@@ -118,7 +120,9 @@ impl Leader {
                 now - since > limit
             });
             let serving = self.learners.iter().filter(|(_, learner)| learner.committed.is_some());
-            serving.for_each(|(connection, _)| ctx.send(*connection, &Message::Ping));
+            for (connection, _) in serving {
+                ctx.send(*connection, &Message::Ping);
+            }
         }
         if now >= self.check_at {
             if self.phase != Phase::Broadcast || self.quorum_zxid(ctx, db).is_none() {
@@ -208,7 +212,11 @@ impl Leader {
         message: Message,
     ) -> Result<Option<Message>, Stop> {
         match message {
-            Message::Touched { sessions } => sessions.into_iter().for_each(|id| self.sessions.touch(ctx, id)),
+            Message::Touched { sessions } => {
+                for id in sessions {
+                    self.sessions.touch(ctx, id);
+                }
+            }
             Message::Revalidate { session } => {
                 let is_valid = self.sessions.resume(ctx, session, from);
                 return Ok(Some(Message::Revalidated { session, is_valid }));
@@ -267,7 +275,7 @@ impl Leader {
         clients: &mut Clients,
     ) -> Result<(), Stop> {
         self.advance_phase(ctx, db, clients)?;
-        let committed = self.quorum_zxid(ctx, db).filter(|_| self.phase == Phase::Broadcast);
+        let committed = if self.phase == Phase::Broadcast { self.quorum_zxid(ctx, db) } else { None };
         if let Some(zxid) = committed {
             db.commit(ctx, zxid, clients, true);
         }

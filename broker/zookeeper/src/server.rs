@@ -233,11 +233,17 @@ impl QuorumPeer {
         let message = self.clients.on_frame(ctx, &self.db.tree, connection, frame);
         match &mut self.role {
             Role::Following(follower) => {
-                session.into_iter().for_each(|session| follower.touch(session));
-                message.iter().for_each(|message| ctx.send(follower.connection(), message));
+                if let Some(session) = session {
+                    follower.touch(session);
+                }
+                if let Some(message) = &message {
+                    ctx.send(follower.connection(), message);
+                }
             }
             Role::Leading(leader) => {
-                session.into_iter().for_each(|session| leader.sessions.touch(ctx, session));
+                if let Some(session) = session {
+                    leader.sessions.touch(ctx, session);
+                }
                 if let Some(message) = message
                     && let Some(Message::Revalidated { session, is_valid }) =
                         leader.on_request(ctx, &mut self.db, ctx.config.id, message)?

@@ -202,7 +202,9 @@ impl Storage {
 
     /// Records a completed sync, and removes the logs that a durable snapshot has replaced.
     pub fn on_synced(&mut self, disk: &mut dyn Disk, token: SyncToken) -> Result<(), DiskError> {
-        self.syncs.iter_mut().for_each(|sync| sync.is_done |= sync.token == token);
+        for sync in &mut self.syncs {
+            sync.is_done |= sync.token == token;
+        }
         while let Some(sync) = self.syncs.pop_front_if(|sync| sync.is_done) {
             self.completed_syncs += 1;
             self.durable_zxid = sync.last_zxid;

@@ -66,7 +66,10 @@ impl Default for DataTree {
 
 /// Returns the path of a znode's parent and the znode's name, or `None` for the root.
 pub(crate) fn split(path: &str) -> Option<(&str, &str)> {
-    let (parent, name) = path.rsplit_once('/').filter(|_| path != "/")?;
+    if path == "/" {
+        return None;
+    }
+    let (parent, name) = path.rsplit_once('/')?;
     Some((if parent.is_empty() { "/" } else { parent }, name))
 }
 
@@ -102,7 +105,9 @@ impl DataTree {
         txn.put(&mut bytes);
         for change in &outcome.changes {
             change.path.put(&mut bytes);
-            change.after.iter().for_each(|(_, stat)| stat.put(&mut bytes));
+            if let Some((_, stat)) = &change.after {
+                stat.put(&mut bytes);
+            }
         }
         self.digest = crc32c::crc32c_append(self.digest, &bytes);
         outcome
@@ -131,7 +136,9 @@ impl DataTree {
         let results: Result<Vec<_>, _> = ops.iter().enumerate().map(execute).collect();
         if results.is_err() {
             outcome.changes.clear();
-            outcome.undo.drain(..).rev().for_each(|(path, znode)| _ = self.store(&path, znode));
+            for (path, znode) in outcome.undo.drain(..).rev() {
+                self.store(&path, znode);
+            }
         }
         Ok(Response::Multi(results))
     }
@@ -229,7 +236,9 @@ impl DataTree {
             Some(znode) => self.znodes.insert(path.to_owned(), znode),
             None => self.znodes.remove(path),
         };
-        if let Some((parent, name)) = split(path).filter(|_| old.is_some() != exists) {
+        if let Some((parent, name)) = split(path)
+            && old.is_some() != exists
+        {
             let names = self.children.entry(parent.to_owned()).or_default();
             if exists {
                 names.insert(name.to_owned());
@@ -253,7 +262,9 @@ impl Jute for DataTree {
         let znodes: Vec<(String, Znode)> = get(input)?;
         let mut tree =
             DataTree { zxid, digest, sessions: sessions.into_iter().collect(), ..DataTree::default() };
-        znodes.into_iter().for_each(|(path, znode)| _ = tree.store(&path, Some(znode)));
+        for (path, znode) in znodes {
+            tree.store(&path, Some(znode));
+        }
         Ok(tree)
     }
 }

@@ -150,7 +150,9 @@ impl ClassicGroup {
     /// completes loads it as stable, and the partitions of the last consumer-protocol member stay unassigned.
     pub fn activate(&mut self, context: &mut GroupContext<'_>) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
-        ids.iter().for_each(|id| self.reschedule_session_timeout(id, context));
+        for id in &ids {
+            self.reschedule_session_timeout(id, context);
+        }
         if ids.is_empty() {
             return;
         }
@@ -220,7 +222,7 @@ impl ClassicGroup {
                 decode_versioned(member.metadata(protocol)).ok()?;
             topics.extend(subscription.topics.iter().map(|topic| Arc::from(topic.as_str())));
         }
-        (&*self.protocol_type == CONSUMER).then_some(topics)
+        if &*self.protocol_type == CONSUMER { Some(topics) } else { None }
     }
 
     /// Unloads the group: cancels its timers and fails its pending requests with the error `error`.

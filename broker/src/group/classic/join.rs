@@ -93,7 +93,9 @@ impl ClassicGroup {
         }
         let before = instance.as_deref().and_then(|instance| self.static_member(instance)).cloned();
         let is_replaced = self.state == GroupState::Stable || !context.defects.has(Defect::StaticMemberTwice);
-        if let Some(before) = before.filter(|_| is_replaced) {
+        if let Some(before) = before
+            && is_replaced
+        {
             return Ok(self.replace_static_member(before, new_id, member, context));
         }
         if instance.is_none() && to.api_version >= ID_REQUIRED_VERSION {

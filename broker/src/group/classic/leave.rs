@@ -62,7 +62,8 @@ impl ClassicGroup {
             // As in Kafka 4, this starts a rebalance although the pending member never joined.
             return Ok(self.remove_and_rebalance(&Arc::from(id), context));
         }
-        let named = match instance.filter(|_| id.is_empty()) {
+        let instance_without_id = if id.is_empty() { instance } else { None };
+        let named = match instance_without_id {
             Some(instance) => self.static_member(instance).cloned().ok_or(ErrorCode::UnknownMemberId)?,
             None => Arc::from(id),
         };

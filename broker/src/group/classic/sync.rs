@@ -102,14 +102,16 @@ impl ClassicGroup {
             return Persist::No;
         }
         if let Err(error) = result {
-            self.members.values_mut().for_each(|member| member.assignment = Bytes::new());
+            for member in self.members.values_mut() {
+                member.assignment = Bytes::new();
+            }
             self.fail_pending_syncs(error, context);
             return self.prepare_rebalance(context);
         }
         self.state = GroupState::Stable;
-        self.members
-            .values_mut()
-            .for_each(|member| member.assignment = std::mem::take(&mut member.pending_assignment));
+        for member in self.members.values_mut() {
+            member.assignment = std::mem::take(&mut member.pending_assignment);
+        }
         let (group, generation) = (self.id.clone(), self.generation);
         context.out.emit(Observation::GroupAssigned { group, generation, assignment: self.assignment() });
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();

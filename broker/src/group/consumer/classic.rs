@@ -165,7 +165,7 @@ impl ConsumerGroup {
             return self.members.get(id).ok_or(ErrorCode::UnknownMemberId);
         };
         let (static_member, member) = self.static_member(instance).ok_or(ErrorCode::UnknownMemberId)?;
-        (**static_member == *id).then_some(member).ok_or(ErrorCode::FencedInstanceId)
+        if **static_member == *id { Ok(member) } else { Err(ErrorCode::FencedInstanceId) }
     }
 
     /// Returns the classic member that a request identifies, with its classic metadata, after checking its
@@ -183,7 +183,7 @@ impl ConsumerGroup {
         let member = self.validate_member(id, instance)?;
         let classic = member.subscription.classic.as_ref().ok_or(ErrorCode::UnknownMemberId)?;
         let is_current = member.current.epoch == generation;
-        is_current.then_some((member, classic)).ok_or(ErrorCode::IllegalGeneration)
+        if is_current { Ok((member, classic)) } else { Err(ErrorCode::IllegalGeneration) }
     }
 
     /// Returns whether the group epoch has advanced since the member joined. Returns false while the member

@@ -95,7 +95,9 @@ impl ConsumerGroup {
     }
 
     fn count_subscription(&mut self, subscription: &Subscription, increment: bool) {
-        subscription.topics.iter().for_each(|topic| count(&mut self.topic_subscribers, topic, increment));
+        for topic in &subscription.topics {
+            count(&mut self.topic_subscribers, topic, increment);
+        }
         if !subscription.regex.is_empty() {
             count(&mut self.patterns, &subscription.regex, increment);
         }
@@ -111,11 +113,15 @@ impl ConsumerGroup {
         let is_free = |partition: &_| {
             !has(after, *partition) && !self.members.values().any(|member| has(&member.current, *partition))
         };
-        before.held().filter(is_free).for_each(|partition| _ = self.held.remove(partition));
+        for partition in before.held().filter(is_free) {
+            self.held.remove(partition);
+        }
         self.held.extend(after.held().copied());
         if defects.has(Defect::RemoveEpochsAfterAdd) {
             let removed = before.revoking.difference(&after.revoking);
-            removed.for_each(|partition| _ = self.held.remove(partition));
+            for partition in removed {
+                self.held.remove(partition);
+            }
         }
     }
 
@@ -153,11 +159,14 @@ impl ConsumerGroup {
         let is_done = |member: &ConsumerMember| {
             member.current.state == MemberState::Stable && member.current.epoch == self.target_epoch
         };
-        match () {
-            () if self.members.is_empty() => "Empty",
-            () if self.epoch.epoch > self.target_epoch => "Assigning",
-            () if self.members.values().all(is_done) => "Stable",
-            () => "Reconciling",
+        if self.members.is_empty() {
+            "Empty"
+        } else if self.epoch.epoch > self.target_epoch {
+            "Assigning"
+        } else if self.members.values().all(is_done) {
+            "Stable"
+        } else {
+            "Reconciling"
         }
     }
 

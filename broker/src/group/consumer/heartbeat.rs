@@ -280,7 +280,10 @@ impl ConsumerGroup {
         let mut has_changed = false;
         for pattern in self.patterns() {
             let known = self.regexes.get(pattern);
-            let Some(regex) = known.is_none_or(is_due).then(|| compile(pattern).ok()).flatten() else {
+            if !known.is_none_or(is_due) {
+                continue;
+            }
+            let Ok(regex) = compile(pattern) else {
                 continue;
             };
             let topics = image
@@ -348,7 +351,7 @@ impl ConsumerGroup {
         let changed =
             self.members.keys().zip(&candidates).zip(targets).filter_map(|((id, before), target)| {
                 let Cow::Owned(target) = target else { return None };
-                (target != *before.target).then_some((id, target))
+                if target != *before.target { Some((id, target)) } else { None }
             });
         let records =
             changed.map(|(id, target)| ConsumerRecord::Target { member: id.clone(), value: Some(target) });
@@ -383,7 +386,7 @@ fn check_epoch(current: &CurrentAssignment, heartbeat: &MemberHeartbeat<'_>) -> 
     let has_missed = epoch == current.previous_epoch
         && epoch < current.epoch
         && heartbeat.owned.as_ref().is_some_and(|owned| owned.is_subset(&current.assigned));
-    (epoch == current.epoch || has_missed).then_some(()).ok_or(ErrorCode::FencedMemberEpoch)
+    if epoch == current.epoch || has_missed { Ok(()) } else { Err(ErrorCode::FencedMemberEpoch) }
 }
 
 /// Hashes the names, ids and partition counts of those `topics` that exist. Returns 0 if none exists.

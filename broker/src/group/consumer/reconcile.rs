@@ -33,7 +33,10 @@ impl ConsumerGroup {
         match current.state {
             MemberState::Stable if current.epoch == self.target_epoch && is_all_subscribed => return None,
             MemberState::Unrevoked if owns_any(&current.revoking) => {
-                return (!is_all_subscribed).then(|| CurrentAssignment {
+                if is_all_subscribed {
+                    return None;
+                }
+                return Some(CurrentAssignment {
                     previous_epoch: current.epoch,
                     assigned: &current.assigned - unsubscribed,
                     revoking: &current.revoking | &(&current.assigned & unsubscribed),
@@ -68,7 +71,9 @@ impl ConsumerGroup {
             }
         };
         let mut before = current.assignment_epochs.clone();
-        current.revoking.iter().for_each(|revoked| _ = before.remove(revoked));
+        for revoked in &current.revoking {
+            before.remove(revoked);
+        }
         Some(next.with_assignment_epochs(&before, self.target_epoch)).filter(|next| next != current)
     }
 

@@ -34,9 +34,9 @@ pub(super) fn assign(
             current.get(members[member]).is_some_and(|all| all.contains(&pool[partition]))
         };
         for (partition, holders) in pool.iter().zip(share(members.len(), pool.len(), owned)) {
-            holders.into_iter().for_each(|member| {
-                _ = targets.entry(members[member].clone()).or_default().insert(*partition)
-            });
+            for member in holders {
+                targets.entry(members[member].clone()).or_default().insert(*partition);
+            }
         }
     }
     targets

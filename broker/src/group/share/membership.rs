@@ -63,7 +63,7 @@ fn check_request(request: &ShareGroupHeartbeatRequest) -> Result<(), ErrorCode> 
         epoch => epoch >= LEAVE_EPOCH,
     };
     let has_texts = texts.into_iter().flatten().all(|text| !text.trim().is_empty());
-    (is_valid && has_texts).then_some(()).ok_or(ErrorCode::InvalidRequest)
+    if is_valid && has_texts { Ok(()) } else { Err(ErrorCode::InvalidRequest) }
 }
 
 /// Handles ShareGroupHeartbeat, with which a member joins, renews its session, or leaves. `client` is its `client.id`.
@@ -115,7 +115,7 @@ fn admit(
     let (epoch, id) = (request.member_epoch, &request.group_id);
     let Some(group) = groups.share_group(partition, id) else {
         let may_create = epoch == JOIN_EPOCH && !groups.is_other_group(partition, id);
-        return may_create.then_some(None).ok_or(ErrorCode::GroupIdNotFound);
+        return if may_create { Ok(None) } else { Err(ErrorCode::GroupIdNotFound) };
     };
     match group.members.get(&request.member_id) {
         Some(known)
@@ -152,11 +152,14 @@ fn update_member(
             .map_or(before.subscription.topics.clone(), |all| all.iter().cloned().collect()),
     };
     let has_other_topics = subscription.topics != before.subscription.topics;
-    let changed = (subscription != before.subscription)
-        .then(|| ShareRecord::Member { member: member.clone(), value: Some(subscription) });
+    let changed = if subscription != before.subscription {
+        Some(ShareRecord::Member { member: member.clone(), value: Some(subscription) })
+    } else {
+        None
+    };
     groups.update_share(at, context, |_| Vec::from_iter(changed))?;
     groups.update_share(at, context, |group| {
-        Vec::from_iter((has_other_topics || group.is_outdated(image)).then(|| group.next_epoch(image)))
+        if has_other_topics || group.is_outdated(image) { vec![group.next_epoch(image)] } else { Vec::new() }
     })?;
     let duration = |name, default| group_duration_config(id, name, image).unwrap_or(default);
     let interval = duration("share.assignment.interval.ms", groups.config.group_share_assignment_interval);
@@ -218,11 +221,15 @@ pub(in crate::group) fn remove_member(
     let image = context.image;
     groups.update_share(at, context, |group| {
         let (mut records, mut after) = (ShareGroup::remove(member), group.clone());
-        records.iter().for_each(|record| after.replay(record));
+        for record in &records {
+            after.replay(record);
+        }
         records.push(after.next_epoch(image));
         // An empty group has nothing to assign.
         let value = Some(TargetEpoch { epoch: after.epoch.epoch + 1, timestamp_ms: 0 });
-        records.extend(after.members.is_empty().then_some(ShareRecord::TargetEpoch { value }));
+        if after.members.is_empty() {
+            records.push(ShareRecord::TargetEpoch { value });
+        }
         records
     })?;
     members.cancel_timeouts(at.1, member);

@@ -23,7 +23,11 @@ use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
 fn topic_id(name: &str, api: ApiKey, context: &CoordinatorContext<'_>) -> Result<TopicId, ErrorCode> {
     let is_allowed =
         context.access.as_ref().is_none_or(|access| access.permits(api, ResourceKind::Topic, name));
-    is_allowed.then(|| context.image.topic_id(name).unwrap_or_default()).ok_or(ResourceKind::Topic.denied())
+    if is_allowed {
+        Ok(context.image.topic_id(name).unwrap_or_default())
+    } else {
+        Err(ResourceKind::Topic.denied())
+    }
 }
 
 fn code<T>(result: &Result<T, ErrorCode>) -> i16 {
@@ -34,7 +38,9 @@ fn code<T>(result: &Result<T, ErrorCode>) -> i16 {
 /// NON_EMPTY_GROUP, or GROUP_ID_NOT_FOUND for a group of another type.
 fn check_empty(groups: &Groups, id: &str, image: &MetadataImage) -> Result<i32, ErrorCode> {
     check_enabled(image)?;
-    (!id.is_empty()).then_some(()).ok_or(ErrorCode::InvalidGroupId)?;
+    if id.is_empty() {
+        return Err(ErrorCode::InvalidGroupId);
+    }
     let partition = groups.coordinator_partition(id, image)?;
     match groups.share_group(partition, id) {
         Some(group) if !group.members.is_empty() => Err(ErrorCode::NonEmptyGroup),
@@ -80,7 +86,9 @@ fn selected_topics(
     context: &CoordinatorContext<'_>,
 ) -> Result<Vec<TopicOffsets>, ErrorCode> {
     check_enabled(context.image)?;
-    (!id.is_empty()).then_some(()).ok_or(ErrorCode::InvalidGroupId)?;
+    if id.is_empty() {
+        return Err(ErrorCode::InvalidGroupId);
+    }
     let entry = |name: &Arc<str>, partitions: &[i32]| {
         let topic = topic_id(name, ApiKey::DescribeShareGroupOffsets, context);
         let error_code = code(&topic);
@@ -225,7 +233,9 @@ pub(super) fn response(purpose: Purpose, group: Option<&Arc<str>>, results: &Res
         Purpose::Initialize => PendingOperation::NoResponse,
         Purpose::DeleteGroup(operation) => operation,
         Purpose::DescribeOffsets(to, mut groups) => {
-            groups.iter_mut().for_each(|group| add_offsets(group, results));
+            for group in &mut groups {
+                add_offsets(group, results);
+            }
             let response = DescribeShareGroupOffsetsResponse { throttle_time_ms: 0, groups }.into();
             PendingOperation::Client { to, response, on_error: |response, _| response }
         }

@@ -115,7 +115,7 @@ impl Groups {
                     known.deleting.remove(&partition.0);
                 }
             }
-            Vec::from_iter((!calls.is_empty()).then(|| known.to_record(image)))
+            if calls.is_empty() { Vec::new() } else { vec![known.to_record(image)] }
         })?;
         let operation = self.share_operations.add(Some((partition, id.clone())), purpose, calls);
         self.write(partition, Vec::new(), PendingOperation::ShareCalls(operation), context);
@@ -196,11 +196,15 @@ impl Groups {
         let waiting = &mut self.share_operations.waiting;
         let is_complete =
             waiting.get(&id).is_some_and(|operation| operation.results.len() == operation.calls.len());
-        let Some(operation) = is_complete.then(|| waiting.remove(&id)).flatten() else { return };
+        if !is_complete {
+            return;
+        }
+        let Some(operation) = waiting.remove(&id) else { return };
         let stored = self.store_outcome(&operation, context).map_err(client_error);
         let group = operation.group.as_ref().map(|(_, id)| id);
         let response = offsets::response(operation.purpose, group, &operation.results);
-        match operation.group.filter(|_| stored.is_ok()) {
+        let stored_group = if stored.is_ok() { operation.group } else { None };
+        match stored_group {
             Some((partition, _)) => self.write(partition, Vec::new(), response, context),
             None => self.finish(vec![response], stored, context),
         }
@@ -225,7 +229,9 @@ impl Groups {
         };
         if matches!(operation.purpose, Purpose::DeleteGroup(_)) {
             failures().next().map_or(Ok(()), |(_, error)| Err(error))?;
-            group.members.is_empty().then_some(()).ok_or(ErrorCode::NonEmptyGroup)?;
+            if !group.members.is_empty() {
+                return Err(ErrorCode::NonEmptyGroup);
+            }
             return self.update_share((*partition, id), context, |_| ShareGroup::tombstones());
         }
         let mut known = group.known.clone();
@@ -233,7 +239,9 @@ impl Groups {
             if *call != StateOperation::Delete {
                 let is_initialized =
                     known.initializing.remove(key) && failures().all(|(failed, _)| failed != *key);
-                known.initialized.extend(is_initialized.then_some(*key));
+                if is_initialized {
+                    known.initialized.insert(*key);
+                }
             } else if failures().all(|(failed, _)| failed.0 != key.0) {
                 known.deleting.remove(&key.0);
             }

@@ -68,7 +68,9 @@ struct StickyAssignor<'a> {
 impl<'a> StickyAssignor<'a> {
     fn new(members: &'a [MemberSpec<'a>], active: usize, standbys: usize) -> Self {
         let mut threads: VecMap<&str, Vec<usize>> = VecMap::new();
-        members.iter().enumerate().for_each(|(n, member)| threads.entry(member.process).or_default().push(n));
+        for (n, member) in members.iter().enumerate() {
+            threads.entry(member.process).or_default().push(n);
+        }
         StickyAssignor {
             members,
             assignments: vec![TaskAssignment::default(); members.len()],
@@ -87,7 +89,9 @@ impl<'a> StickyAssignor<'a> {
             });
         }
         sort(&mut unassigned);
-        unassigned.into_iter().for_each(|task| _ = self.assign_to_least_loaded(task, true));
+        for task in unassigned {
+            self.assign_to_least_loaded(task, true);
+        }
     }
 
     fn assign_standbys(&mut self, tasks: &[&Task], copies: usize) {
@@ -128,7 +132,11 @@ impl<'a> StickyAssignor<'a> {
                 .find(|position| (&position.subtopology_id, position.partition) == (&task.0, task.1));
             let is_standby = member.assigned.standby.contains(task);
             let has_stores = (is_standby || reported.is_some()) && !self.has_task(member.process, task);
-            has_stores.then(|| (Reverse((is_standby, reported.map(|position| position.offset))), n))
+            if has_stores {
+                Some((Reverse((is_standby, reported.map(|position| position.offset))), n))
+            } else {
+                None
+            }
         });
         let mut candidates: Vec<_> = candidates.collect();
         sort(&mut candidates);

@@ -136,17 +136,20 @@ impl<'a> PartitionCounts<'a> {
                     .chain(subtopology.source_topics.iter().map(|name| self.existing(name)))
                     .flatten()
                     .max();
-                most.into_iter().for_each(|most| _ = self.decided.entry(sink).or_insert(most));
+                if let Some(most) = most {
+                    self.decided.entry(sink).or_insert(most);
+                }
                 !self.decided.contains_key(sink)
             });
             if open.len() == before {
                 return Err(TopologyError::Invalid);
             }
         }
-        read()
-            .all(|topic| self.decided.contains_key(&&topic.name))
-            .then_some(())
-            .ok_or(TopologyError::Invalid)
+        if read().all(|topic| self.decided.contains_key(&&topic.name)) {
+            Ok(())
+        } else {
+            Err(TopologyError::Invalid)
+        }
     }
 
     /// Enforces co-partitioning: the repartition topics of a group get the partition count of the topics

@@ -111,12 +111,16 @@ impl StreamsGroup {
         let is_done = |member: &StreamsMember| {
             member.current.state == MemberState::Stable && member.current.epoch == self.target.epoch
         };
-        match () {
-            () if self.members.is_empty() => "Empty",
-            () if self.epoch.validated.0.is_none() => "NotReady",
-            () if self.epoch.epoch > self.target.epoch => "Assigning",
-            () if self.members.values().all(is_done) => "Stable",
-            () => "Reconciling",
+        if self.members.is_empty() {
+            "Empty"
+        } else if self.epoch.validated.0.is_none() {
+            "NotReady"
+        } else if self.epoch.epoch > self.target.epoch {
+            "Assigning"
+        } else if self.members.values().all(is_done) {
+            "Stable"
+        } else {
+            "Reconciling"
         }
     }
 
@@ -150,7 +154,7 @@ impl StreamsGroup {
             since.is_some_and(|since| *since <= epoch)
         };
         let is_allowed = epoch == current.epoch || epoch < current.epoch && partitions.all(owned_since_epoch);
-        is_allowed.then_some(()).ok_or(ErrorCode::StaleMemberEpoch)
+        if is_allowed { Ok(()) } else { Err(ErrorCode::StaleMemberEpoch) }
     }
 
     /// Checks that a member may fetch offsets in this epoch. A request without a member id and epoch is
@@ -164,7 +168,7 @@ impl StreamsGroup {
             return Ok(());
         }
         let member = id.and_then(|id| self.members.get(id)).ok_or(ErrorCode::UnknownMemberId)?;
-        (member.current.epoch == epoch).then_some(()).ok_or(ErrorCode::StaleMemberEpoch)
+        if member.current.epoch == epoch { Ok(()) } else { Err(ErrorCode::StaleMemberEpoch) }
     }
 
     /// Returns the trace events for `records`, which must already have been applied. They are the events of a

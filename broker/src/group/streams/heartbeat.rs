@@ -81,7 +81,7 @@ pub fn check_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), Error
     let is_unique = subtopologies().map(|subtopology| &subtopology.id).collect::<VecSet<_>>().len()
         == subtopologies().count();
     let is_valid = is_unique && changelogs().all(|topic| topic.partitions == 0);
-    is_valid.then_some(()).ok_or(ErrorCode::StreamsInvalidTopology)
+    if is_valid { Ok(()) } else { Err(ErrorCode::StreamsInvalidTopology) }
 }
 
 impl MemberHeartbeat<'_> {
@@ -112,10 +112,11 @@ impl MemberHeartbeat<'_> {
             },
             topology_epoch: request.topology.as_ref().map_or(known.topology_epoch, |own| own.epoch),
             process_id: request.process_id.clone().unwrap_or(known.process_id),
-            user_endpoint: request
-                .user_endpoint
-                .clone()
-                .or(known.user_endpoint.filter(|_| !self.is_joining())),
+            user_endpoint: match &request.user_endpoint {
+                Some(endpoint) => Some(endpoint.clone()),
+                None if self.is_joining() => None,
+                None => known.user_endpoint,
+            },
             client_tags,
         }
     }
@@ -129,9 +130,11 @@ impl MemberHeartbeat<'_> {
         };
         let has_missed =
             epoch == current.previous_epoch && epoch < current.epoch && self.owned().is_some_and(is_within);
-        (self.is_joining() || epoch == current.epoch || has_missed)
-            .then_some(())
-            .ok_or(ErrorCode::FencedMemberEpoch)
+        if self.is_joining() || epoch == current.epoch || has_missed {
+            Ok(())
+        } else {
+            Err(ErrorCode::FencedMemberEpoch)
+        }
     }
 
     /// Fails with INVALID_REQUEST if the request names a task that the topology does not have.
@@ -141,7 +144,7 @@ impl MemberHeartbeat<'_> {
             |(id, n): &(Arc<str>, i32)| configured.tasks.get(id).is_some_and(|all| (0..*all).contains(n));
         let fields_valid =
             configured.not_ready.is_some() || reported.into_iter().flatten().flatten().all(exists);
-        fields_valid.then_some(()).ok_or(ErrorCode::InvalidRequest)
+        if fields_valid { Ok(()) } else { Err(ErrorCode::InvalidRequest) }
     }
 }
 

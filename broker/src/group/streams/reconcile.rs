@@ -51,7 +51,7 @@ impl StreamsGroup {
             CurrentTasks { epoch: self.target.epoch, state, assigned, ..Default::default() }
         };
         let since = |task: &Task| {
-            now.assignment_epochs.get(task).filter(|_| current_tasks.active.contains(task)).copied()
+            if current_tasks.active.contains(task) { now.assignment_epochs.get(task).copied() } else { None }
         };
         let held = next.assigned.active.iter().chain(&next.revoking.active);
         next.assignment_epochs =

@@ -91,6 +91,10 @@ impl PartitionLog {
         let ratio_ppm = dirty_bytes.saturating_mul(MILLION).div_ceil(all_bytes.max(1));
         let is_overdue =
             dirty.iter().filter_map(Segment::first_timestamp).any(|first| age(first) > rules.max_lag_ms);
-        (is_overdue || ratio_ppm > rules.min_dirty_ppm).then_some(DirtyRange { from, to, ratio_ppm })
+        if is_overdue || ratio_ppm > rules.min_dirty_ppm {
+            Some(DirtyRange { from, to, ratio_ppm })
+        } else {
+            None
+        }
     }
 }

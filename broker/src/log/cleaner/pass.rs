@@ -133,7 +133,9 @@ impl PartitionLog {
                 vec![disk.sync_dir(&self.dir)]
             }
         };
-        pass.awaited.iter().for_each(|token| self.sync.note_side_file(*token));
+        for token in &pass.awaited {
+            self.sync.note_side_file(*token);
+        }
         self.sync.note_directory_change();
         self.pass = Some(pass);
         Ok(CleaningStatus::Syncing)

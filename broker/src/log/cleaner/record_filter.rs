@@ -41,11 +41,14 @@ impl RecordFilter {
     pub fn new(log: &PartitionLog, dirty_range: DirtyRange, now: Instant) -> RecordFilter {
         let mut committed_producers = ProducerStates::default();
         let headers = log.segments.iter().flat_map(|segment| segment.index.iter()).map(|entry| entry.header);
-        headers
-            .filter(|header| {
-                header.last_offset() < log.high_watermark && log.producers.get(header.producer_id).is_some()
-            })
-            .for_each(|header| committed_producers.update(&header, None));
+        let is_committed = |header: &BatchHeader| {
+            header.last_offset() < log.high_watermark && log.producers.get(header.producer_id).is_some()
+        };
+        for header in headers {
+            if is_committed(&header) {
+                committed_producers.update(&header, None);
+            }
+        }
         let aborted = log.transactions.aborted(0, dirty_range.to).into_iter();
         RecordFilter {
             dirty_range,
@@ -106,14 +109,16 @@ impl RecordFilter {
             for record in unpacked.records() {
                 let record = record?;
                 let counts = self.is_latest(&record) && (record.value.is_some() || !drops_tombstones);
-                records.extend((counts || !self.has_keys(header)).then_some(record));
+                if counts || !self.has_keys(header) {
+                    records.push(record);
+                }
             }
         }
         if records.is_empty() {
             // Keep the last committed batch, even if empty, so that consumers and followers can advance past
             // the gap.
             let stays = self.is_last_of_producer(header) || header.next_offset() == self.high_watermark;
-            return stays.then(|| with_records(header, &[], None)).transpose();
+            return if stays { with_records(header, &[], None).map(Some) } else { Ok(None) };
         }
         let needs_horizon = is_discardable_marker || records.iter().any(|record| record.value.is_none());
         let horizon = header.delete_horizon().or(needs_horizon.then_some(self.horizon_ms));
@@ -127,11 +132,15 @@ impl RecordFilter {
     /// has seen no batch.
     fn track_transaction(&mut self, header: &BatchHeader) -> bool {
         if !header.is_control() {
-            self.in_transaction.extend(header.is_transactional().then_some(header.producer_id));
+            if header.is_transactional() {
+                self.in_transaction.insert(header.producer_id);
+            }
             return false;
         }
         let is_discardable = header.record_count == 0 || !self.in_transaction.remove(&header.producer_id);
-        self.discardable_markers.extend(is_discardable.then_some(header.base_offset));
+        if is_discardable {
+            self.discardable_markers.push(header.base_offset);
+        }
         is_discardable
     }
 

@@ -72,7 +72,8 @@ impl KRaftPlane {
     ) -> Result<(KRaftPlane, Option<BrokerRole>), BootError> {
         let raft = Raft::boot(config, seed, now, disk, out)?;
         let controller = config.is_controller.then(|| Controller::new(config, seed));
-        let booted = config.is_broker.then(|| BrokerRole::boot(config, seed, now, disk, out)).transpose()?;
+        let booted =
+            if config.is_broker { Some(BrokerRole::boot(config, seed, now, disk, out)?) } else { None };
         let link = booted.as_ref().map(|(broker, rng)| BrokerLink::new(config, broker, rng.clone(), now));
         let driver = config.is_migrating().then(|| Box::new(MigrationDriver::new(config, seed, now)));
         Ok((KRaftPlane { raft, controller, link, driver }, booted.map(|(broker, _)| broker)))
@@ -227,7 +228,9 @@ impl ControlPlane for KRaftPlane {
         for event in events {
             self.handle_raft_event(event, cx);
         }
-        self.controller.iter_mut().filter(|_| has_records).for_each(Controller::on_caught_up);
+        if has_records && let Some(controller) = &mut self.controller {
+            controller.on_caught_up();
+        }
         self.with_link(cx, BrokerLink::publish);
         if let (Some(driver), Some(controller)) = (&mut self.driver, &mut self.controller) {
             driver.poll(controller, &mut self.raft, cx.now, cx.out);
@@ -245,7 +248,9 @@ impl ControlPlane for KRaftPlane {
     fn idle_timers(&mut self, idle: &mut IdleTimers) {
         idle.prevent_if(self.driver.is_some());
         self.raft.idle_timers(idle);
-        self.controller.iter_mut().for_each(|controller| controller.idle_timers(idle));
+        if let Some(controller) = &mut self.controller {
+            controller.idle_timers(idle);
+        }
         if let Some(link) = &mut self.link {
             link.lifecycle.idle_timers(idle);
             idle.start_of_age(&mut link.applied_at);

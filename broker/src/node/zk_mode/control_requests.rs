@@ -111,7 +111,9 @@ impl ControlRequests {
             if new_topics.is_empty() {
                 self.respond(to, &request, configs, broker, cx);
             } else {
-                new_topics.into_iter().for_each(|topic| configs.load(topic));
+                for topic in new_topics {
+                    configs.load(topic);
+                }
                 self.awaiting_configs.push((to, request));
             }
         }
@@ -254,7 +256,9 @@ fn update_metadata(
         })
     });
     cx.out.emit(Observation::ZkMode(ZkModeEvent::MetadataCached { partitions: partitions.collect() }));
-    delta.changed_configs.iter().for_each(|topic| configs.load(config_of(topic)));
+    for topic in &delta.changed_configs {
+        configs.load(config_of(topic));
+    }
     broker.topics_changed(&delta, cx.now, cx.disk, cx.out);
     // Only StopReplica deletes logs.
     delta.deleted_topics.clear();

@@ -117,7 +117,9 @@ impl Lifecycle {
         self.state = match self.state {
             State::Running => {
                 cx.out.emit(Observation::BrokerState { state: SHUTTING_DOWN });
-                cx.broker.iter_mut().for_each(|broker| broker.replica.start_no_more_fetchers());
+                if let Some(broker) = &mut cx.broker {
+                    broker.replica.start_no_more_fetchers();
+                }
                 State::ShuttingDown(match is_kraft {
                     true => ControlledShutdown::awaiting_approval(),
                     false => ControlledShutdown::new(&cx.config.broker, cx.now),
@@ -206,7 +208,12 @@ impl Lifecycle {
                 self.register();
                 State::Registering
             }
-            State::ShuttingDown(shutdown) => shutdown.poll(broker, cx).then_some(State::ClosingLogs(None))?,
+            State::ShuttingDown(shutdown) => {
+                if !shutdown.poll(broker, cx) {
+                    return None;
+                }
+                State::ClosingLogs(None)
+            }
             State::ClosingLogs(failure) if broker.replica.is_stopped() => {
                 State::ClosingSession(failure.take().unwrap_or_else(|| exit_reason(Some(broker))))
             }

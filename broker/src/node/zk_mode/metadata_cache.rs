@@ -34,7 +34,9 @@ pub(super) fn update(
     if request.request_type == FULL_REQUEST {
         let named: VecSet<TopicId> = request.topic_states.iter().map(|topic| topic.topic_id).collect();
         let gone: Vec<TopicId> = image.topics.keys().copied().filter(|id| !named.contains(id)).collect();
-        gone.into_iter().for_each(|id| remove_topic(image, id, &mut delta));
+        for id in gone {
+            remove_topic(image, id, &mut delta);
+        }
     }
     for topic in &request.topic_states {
         update_topic(image, topic, &mut delta);

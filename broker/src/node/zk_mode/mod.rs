@@ -67,7 +67,7 @@ impl ZooKeeperPlane {
         out: &mut Outbox,
     ) -> Result<(ZooKeeperPlane, BrokerRole), BootError> {
         let quorum =
-            config.is_migrating().then(|| QuorumLink::boot(config, seed, now, disk, out)).transpose()?;
+            if config.is_migrating() { Some(QuorumLink::boot(config, seed, now, disk, out)?) } else { None };
         let (broker, mut rng) = BrokerRole::boot(config, seed, now, disk, out)?;
         let zk = Zk::default();
         let plane = ZooKeeperPlane {
@@ -138,7 +138,9 @@ impl ZooKeeperPlane {
     /// Lets every component continue, each after those that it waits for.
     fn run_components(&mut self, broker: &mut BrokerRole, cx: &mut Context<'_>) {
         self.apply_configs(broker, cx);
-        self.quorum.iter_mut().for_each(|quorum| quorum.poll(cx));
+        if let Some(quorum) = &mut self.quorum {
+            quorum.poll(cx);
+        }
         self.requests.poll(self.broker_epochs(), &mut self.configs, broker, cx);
         self.admin.poll(cx.config, &broker.image, &mut self.configs, cx.now, cx.out);
         self.apply_configs(broker, cx);
@@ -147,7 +149,9 @@ impl ZooKeeperPlane {
         }
         if self.lifecycle.poll(self.configs.is_idle(), broker, cx) {
             self.controller.on_registered();
-            self.quorum.iter_mut().for_each(|quorum| quorum.start(broker, cx));
+            if let Some(quorum) = &mut self.quorum {
+                quorum.start(broker, cx);
+            }
         }
         self.follow_controller(broker, cx);
         if self.lifecycle.is_closing_logs() || self.lifecycle.must_close_session() {
@@ -187,12 +191,10 @@ impl ControlPlane for ZooKeeperPlane {
         match component {
             // The port is closed until the broker has registered.
             _ if !self.lifecycle.is_serving() => cx.out.list.push(Outgoing::Disconnect { to }),
-            Component::Controller if AdminManager::handles(&request) => {
-                match refusal().filter(|_| !self.controller.is_active()) {
-                    Some(refusal) => cx.out.reply(to, refusal),
-                    None => self.admin.submit(to, request),
-                }
-            }
+            Component::Controller if AdminManager::handles(&request) => match refusal() {
+                Some(refusal) if !self.controller.is_active() => cx.out.reply(to, refusal),
+                _ => self.admin.submit(to, request),
+            },
             Component::ZooKeeperMode if to.api_key != ApiKey::ControlledShutdown => {
                 self.requests.submit(to, request, cx.now)
             }
@@ -217,7 +219,9 @@ impl ControlPlane for ZooKeeperPlane {
     fn handle_timer(&mut self, cx: &mut Context<'_>) {
         if self.next_deadline().is_some_and(|at| at <= cx.now) {
             self.session.step(cx.now, Input::TimerDue);
-            self.quorum.iter_mut().for_each(|quorum| quorum.handle_timer(cx));
+            if let Some(quorum) = &mut self.quorum {
+                quorum.handle_timer(cx);
+            }
             self.has_work = true;
         }
         with_broker(cx, |broker, cx| {
@@ -259,8 +263,11 @@ impl ControlPlane for ZooKeeperPlane {
 
     fn shut_down(&mut self, cx: &mut Context<'_>) {
         let is_kraft = self.requests.controller() == KnownController::KRaft;
-        if self.lifecycle.shut_down(is_kraft, cx) && is_kraft {
-            self.quorum.iter_mut().for_each(|quorum| quorum.shut_down(cx));
+        if self.lifecycle.shut_down(is_kraft, cx)
+            && is_kraft
+            && let Some(quorum) = &mut self.quorum
+        {
+            quorum.shut_down(cx);
         }
         self.has_work = true;
     }
@@ -277,7 +284,9 @@ impl ControlPlane for ZooKeeperPlane {
         loop {
             let event = self.session.next_event(cx.now);
             let is_last = event.is_none();
-            event.into_iter().for_each(|event| self.handle_session_event(event, cx.out));
+            if let Some(event) = event {
+                self.handle_session_event(event, cx.out);
+            }
             with_broker(cx, |broker, cx| self.run_components(broker, cx));
             if is_last {
                 break;
@@ -306,7 +315,8 @@ impl ControlPlane for ZooKeeperPlane {
         scrape.add(Metric::BrokerState, self.lifecycle.broker_state() as i64);
         scrape.add(Metric::ActiveControllerCount, self.controller.is_active());
         scrape.add(Metric::UncleanLeaderElections, self.controller.unclean_elections());
-        match broker.filter(|_| self.controller.is_active()) {
+        let active_broker = if self.controller.is_active() { broker } else { None };
+        match active_broker {
             Some(broker) => scrape_image(&broker.image, scrape),
             None => scrape_image(&MetadataImage::default(), scrape),
         }

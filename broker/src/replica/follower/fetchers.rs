@@ -54,7 +54,7 @@ impl ReplicaFetcherManager {
         source: Option<NodeId>,
         out: &mut Outbox,
     ) {
-        let source = source.filter(|_| !self.is_draining);
+        let source = if self.is_draining { None } else { source };
         let mut was_fetched = false;
         for fetcher in self.by_leader.values_mut() {
             was_fetched |= fetcher.remove(&key);
@@ -79,7 +79,9 @@ impl ReplicaFetcherManager {
 
     /// Marks all partitions of all fetchers as changed, after a broker config change.
     pub fn mark_all_changed(&mut self) {
-        self.by_leader.values_mut().for_each(Fetcher::mark_all_changed);
+        for fetcher in self.by_leader.values_mut() {
+            fetcher.mark_all_changed();
+        }
     }
 
     /// Sends a Fetch request to one leader, unless one is in flight or the broker epoch is not yet known
@@ -181,7 +183,9 @@ impl ReplicaFetcherManager {
         };
         let fetcher = self.by_leader.get_mut(&from);
         let Some(fetcher) = fetcher.and_then(|fetcher| fetcher.on_response(id).then_some(fetcher)) else {
-            response.iter().for_each(|response| self.process_stale_response(partitions, response, scope));
+            if let Some(response) = &response {
+                self.process_stale_response(partitions, response, scope);
+            }
             return;
         };
         let pause = scope.now + partitions.config().replica_fetch_backoff;

@@ -39,13 +39,16 @@ impl AssignmentsManager {
     }
 
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.next.filter(|_| !self.is_in_flight && self.controller.is_some())
+        if !self.is_in_flight && self.controller.is_some() { self.next } else { None }
     }
 
     /// Sends the assignments that differ from the metadata, if a check is due.
     pub fn send(&mut self, partitions: &Partitions, scope: &mut Scope<'_>) {
         let is_due = self.next_deadline().is_some_and(|at| at <= scope.now);
-        let Some(to) = self.controller.filter(|_| is_due) else { return };
+        if !is_due {
+            return;
+        }
+        let Some(to) = self.controller else { return };
         let directories = corrections(partitions, scope.image);
         (self.next, self.is_in_flight) = (None, !directories.is_empty());
         if self.is_in_flight {

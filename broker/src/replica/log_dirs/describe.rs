@@ -51,10 +51,9 @@ pub(in crate::replica) fn describe(
                 .with_partitions(partitions)
         };
         let is_cordoned = version >= CORDONED_VERSION && dir.is_cordoned(partitions.config());
+        let added_fields = if is_cordoned { Some((ADDED_FIELDS, vec![1].into())) } else { None };
         DescribeLogDirsResult::default()
-            .with_unknown_tagged_fields(
-                is_cordoned.then(|| (ADDED_FIELDS, vec![1].into())).into_iter().collect(),
-            )
+            .with_unknown_tagged_fields(added_fields.into_iter().collect())
             .with_error_code(if dir.is_online { NO_ERROR } else { ErrorCode::KafkaStorageError.code() })
             .with_log_dir(StrBytes::from_string(dir.path.clone()))
             .with_topics(topics.into_iter().map(topic).collect())

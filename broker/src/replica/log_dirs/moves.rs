@@ -133,7 +133,8 @@ impl LogDirMoves {
         }
         self.cancel(partitions, &key, scope.disk, scope.out);
         let is_stopping = partitions.is_stopping();
-        let Some(partition) = partitions.get_mut(&key).filter(|_| !is_stopping) else {
+        let running = if is_stopping { None } else { partitions.get_mut(&key) };
+        let Some(partition) = running else {
             partitions.set_preferred_log_dir(key, to);
             return Err(ErrorCode::ReplicaNotAvailable);
         };
@@ -163,7 +164,10 @@ impl LogDirMoves {
         self.futures.retain(|key, future| {
             let path = partitions.log_dirs().get(future.log_dir()).path.clone();
             let has_no_leftover = leftovers.iter().all(|leftover| leftover.key != *key);
-            let Some(log) = partitions.log_mut(key).filter(|_| has_no_leftover) else { return true };
+            if !has_no_leftover {
+                return true;
+            }
+            let Some(log) = partitions.log_mut(key) else { return true };
             let (id, log_dir) = (log.id().clone(), log.log_dir());
             match future.step(log, &mut budget, scope.now, scope.disk) {
                 Ok(MoveStatus::InProgress) => {}

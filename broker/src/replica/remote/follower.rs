@@ -71,7 +71,9 @@ impl RemoteStart {
         let segment = remote.segments.find(self.epoch, self.offset - 1)?;
         let mut state = segment.indexes(disk).ok()?.before;
         let all = batches(segment.records(disk).ok()?).map_while(Result::ok);
-        all.take_while(|batch| batch.header.base_offset < self.offset).for_each(|batch| state.apply(&batch));
+        for batch in all.take_while(|batch| batch.header.base_offset < self.offset) {
+            state.apply(&batch);
+        }
         Some(state)
     }
 }

@@ -82,7 +82,8 @@ impl Job {
                 Step::Delete => Awaited::Call(remote.calls.start(Pool::Expiration, &segment.log, scope.now)),
             });
             let result = match awaited {
-                Awaited::Write(id) => remote.metadata.is_complete(id).then_some(Ok(()))?,
+                Awaited::Write(id) if remote.metadata.is_complete(id) => Ok(()),
+                Awaited::Write(_) => return None,
                 Awaited::Call(id) => remote.calls.result(id).inspect(|_| remote.calls.release(id))?,
             };
             self.awaited = None;

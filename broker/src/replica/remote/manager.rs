@@ -111,7 +111,9 @@ impl RemoteLogManager {
         let new = TieredReplica { leader: None, refresh_at: scope.now, usage: LocalUsage::default() };
         let replica = self.replicas.entry(key).or_insert(new);
         if replica.leader.as_ref().map(|tasks| tasks.epoch) != epoch {
-            replica.leader.take().into_iter().for_each(|tasks| tasks.cancel(partitions));
+            if let Some(tasks) = replica.leader.take() {
+                tasks.cancel(partitions);
+            }
             let (copy, expiration) = (Task::Due(scope.now), Task::Due(scope.now));
             replica.leader = epoch.map(|epoch| LeaderTasks {
                 epoch,
@@ -231,7 +233,7 @@ impl LeaderTasks {
                     .map(|()| self.copied = Some(*end - 1))
                     .is_ok(),
             };
-            let next = continues.then(|| self.next_upload(key, ids, partitions, scope)).flatten();
+            let next = if continues { self.next_upload(key, ids, partitions, scope) } else { None };
             self.copy = next.unwrap_or(Task::Due(next_run(partitions, scope)));
         }
     }
@@ -297,7 +299,7 @@ impl LeaderTasks {
         let job = Job::delete(&rules::obsolete(remote, start));
         let may_delete = partitions.rules().defects.has(Defect::DeletedBeforeLogStartMoves)
             || expire_below(key, start, partitions, scope);
-        may_delete.then_some(Task::Running(job, start))
+        if may_delete { Some(Task::Running(job, start)) } else { None }
     }
 }
 

@@ -48,7 +48,9 @@ impl RemoteReads {
 
     /// Discards the results, also those that are still to come.
     pub fn release(&self, partitions: &mut Partitions) {
-        self.0.values().for_each(|call| partitions.remote.calls.release(*call));
+        for call in self.0.values() {
+            partitions.remote.calls.release(*call);
+        }
     }
 }
 
@@ -70,7 +72,10 @@ impl DelayedLookups {
             let Some(id) = scope.image.topic_id(topic.name.0.as_str()) else { continue };
             for requested in topic.partitions.iter().filter(|requested| requested.timestamp >= 0) {
                 let key = (id, requested.partition_index);
-                let remote = partitions.remote_log(&key).ok().filter(|_| partitions[&key].is_leader());
+                let remote = match partitions.remote_log(&key) {
+                    Ok(remote) if partitions[&key].is_leader() => Some(remote),
+                    _ => None,
+                };
                 keys.extend(
                     remote.and_then(|remote| remote.segment_for_timestamp(requested.timestamp)).map(|_| key),
                 );

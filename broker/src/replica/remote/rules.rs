@@ -17,8 +17,11 @@ pub(super) fn highest_uploaded(remote: RemoteLog<'_>) -> Offset {
     }
     let found = log.epochs().entries().iter().rev().find_map(|entry| {
         let highest = remote.segments.highest_in(entry.epoch)?;
-        let end =
-            log.end_offset_for_epoch(entry.epoch).filter(|_| !defects.has(Defect::ResumeBeyondEpochEnd));
+        let end = if defects.has(Defect::ResumeBeyondEpochEnd) {
+            None
+        } else {
+            log.end_offset_for_epoch(entry.epoch)
+        };
         Some(end.map_or(highest, |end| highest.min(end.end_offset - 1)))
     });
     found.unwrap_or(-1)

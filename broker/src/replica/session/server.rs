@@ -198,7 +198,7 @@ impl FetchSession {
     /// Records that `data` was returned for a partition. A partition that returned records moves to the end
     /// of the read order. After an error, the next response includes the partition again.
     pub fn record_response(&mut self, key: &PartitionKey, data: &PartitionData) {
-        let turn = has_records(data).then(|| self.next_turn(*key));
+        let turn = if has_records(data) { Some(self.next_turn(*key)) } else { None };
         let Some(cached) = self.partitions.get_mut(key) else { return };
         cached.high_watermark = if is_urgent(data) { NOT_SENT } else { data.high_watermark };
         cached.log_start = data.log_start_offset;

@@ -87,9 +87,9 @@ impl ShareCoordinator {
             };
             match self.decide(&key, operation, context) {
                 Ok((partition, record, state)) => {
-                    initialized
-                        .into_iter()
-                        .for_each(|change| events::emit(&key, change, context.image, context.out));
+                    if let Some(change) = initialized {
+                        events::emit(&key, change, context.image, context.out);
+                    }
                     if let Some(request) = self.requests.get_mut(&id) {
                         request.results[index].1 = Ok(state);
                     }
@@ -114,7 +114,7 @@ impl ShareCoordinator {
             && self.defects.has(Defect::ShareReadEpochNotStored);
         let (record, state) =
             shard.decide(key, operation, self.updates_per_snapshot, context.image, context.now)?;
-        Ok((partition, record.filter(|_| !is_unstored), state))
+        Ok((partition, if is_unstored { None } else { record }, state))
     }
 
     fn write(
@@ -194,7 +194,9 @@ impl ShareCoordinator {
         );
         for (partition, records) in all {
             // A batch of several snapshots could exceed `max.message.bytes`.
-            records.into_iter().for_each(|record| self.write(partition, vec![record], None, context));
+            for record in records {
+                self.write(partition, vec![record], None, context);
+            }
         }
     }
 
@@ -228,17 +230,19 @@ fn first_needed_offset(partition: i32, high_watermark: Offset, log: &dyn Coordin
         for batch in batches(log.read(partition, next).ok().filter(|bytes| !bytes.is_empty())?) {
             let batch = batch.ok()?;
             next = batch.header.next_offset();
-            for record in batch.records().filter(|_| next <= high_watermark) {
-                let record = record.ok()?;
-                match records::decode(record.key?, record.value).ok()? {
-                    Some(found @ ShareStateRecord::Snapshot { value: Some(_), .. }) => {
-                        snapshots.insert(found.key(), record.offset)
-                    }
-                    Some(found @ ShareStateRecord::Snapshot { value: None, .. }) => {
-                        snapshots.remove(&found.key())
-                    }
-                    _ => None,
-                };
+            if next <= high_watermark {
+                for record in batch.records() {
+                    let record = record.ok()?;
+                    match records::decode(record.key?, record.value).ok()? {
+                        Some(found @ ShareStateRecord::Snapshot { value: Some(_), .. }) => {
+                            snapshots.insert(found.key(), record.offset)
+                        }
+                        Some(found @ ShareStateRecord::Snapshot { value: None, .. }) => {
+                            snapshots.remove(&found.key())
+                        }
+                        _ => None,
+                    };
+                }
             }
         }
     }

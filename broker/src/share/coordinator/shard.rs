@@ -143,7 +143,9 @@ impl ShareShard {
             StateOperation::Read { leader_epoch } => {
                 let state = stored.map_or(none.clone(), Stored::state);
                 let is_new_leader = leader_epoch > state.leader_epoch;
-                (is_new_leader.then(|| write(&PartitionState { leader_epoch, ..none })).flatten(), state)
+                let record =
+                    if is_new_leader { write(&PartitionState { leader_epoch, ..none }) } else { None };
+                (record, state)
             }
             StateOperation::Write(change) => (write(&change), none),
             StateOperation::Delete => (stored.map(|_| ShareStateRecord::snapshot(key, None)), none),

@@ -58,7 +58,7 @@ impl Window {
             }
             unread = unread.max(run.span.last + 1);
         }
-        (self.end() - self.start < config.max_record_locks).then_some(unread)
+        if self.end() - self.start < config.max_record_locks { Some(unread) } else { None }
     }
 
     /// Acquires records of the producer batches that a read from `fetch_offset` has returned.

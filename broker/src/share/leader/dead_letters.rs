@@ -41,7 +41,11 @@ impl Destination {
             None => broker.dead_letter_auto_create,
         };
         let max_bytes = usize::try_from(configs.max_message_bytes).ok()?;
-        (accepts && topic.starts_with(&broker.dead_letter_prefix)).then_some(Destination { topic, max_bytes })
+        if accepts && topic.starts_with(&broker.dead_letter_prefix) {
+            Some(Destination { topic, max_bytes })
+        } else {
+            None
+        }
     }
 
     /// Builds the dead letters of some records. Returns batches that fit the topic, unless one record alone does not, each

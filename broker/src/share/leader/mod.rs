@@ -206,16 +206,18 @@ impl SharePartitionManager {
             fetch::try_fetch(request, &mut self.partitions, context);
         }
         let is_complete = request.fetch.is_none() && request.writes == 0;
-        let Some(mut request) = is_complete.then(|| self.requests.remove(&id)).flatten() else { return };
+        if !is_complete {
+            return;
+        }
+        let Some(mut request) = self.requests.remove(&id) else { return };
         if let Some(session) = self.sessions.get_mut(&request.member) {
             request.add_unreported(session);
         }
         let lock_duration = self.partitions.config(&request.member.group, context.image).lock_duration;
         context.out.reply(request.to, request.take_response(lock_duration, context.image));
-        request
-            .closed_partitions
-            .iter()
-            .for_each(|key| self.partitions.release(&request.member, *key, context));
+        for key in &request.closed_partitions {
+            self.partitions.release(&request.member, *key, context);
+        }
         if request.is_disconnected {
             self.connection_closed(request.to.connection, context);
         }
@@ -228,7 +230,9 @@ impl SharePartitionManager {
         {
             request.is_disconnected = true;
         } else if let Some((member, partitions)) = self.sessions.disconnect(connection) {
-            partitions.iter().for_each(|key| self.partitions.release(&member, *key, context));
+            for key in &partitions {
+                self.partitions.release(&member, *key, context);
+            }
             if !self.sessions.has_group(&member.group) {
                 self.partitions.abandon(&member.group);
             }
@@ -240,7 +244,9 @@ impl SharePartitionManager {
         if context.leader(&key).is_err() {
             self.partitions.unload(|loaded| loaded.partition == key);
         }
-        self.find(|request| request.awaits(&key)).into_iter().for_each(|id| self.try_complete(id, context));
+        for id in self.find(|request| request.awaits(&key)) {
+            self.try_complete(id, context);
+        }
     }
 
     fn find(&self, selects: impl Fn(&PendingRequest) -> bool) -> Vec<RequestId> {
@@ -303,6 +309,8 @@ impl SharePartitionManager {
             request.fetch.as_ref().is_some_and(|(limits, _)| limits.deadline <= now)
                 || !request.remote_reads.is_empty() && remote::are_done(request, &self.partitions)
         });
-        due.into_iter().for_each(|id| self.try_complete(id, context));
+        for id in due {
+            self.try_complete(id, context);
+        }
     }
 }

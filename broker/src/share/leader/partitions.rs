@@ -226,10 +226,9 @@ impl SharePartitions {
 
     /// Gives up the share-partitions of a group that has no session left. The next fetch loads the stored state.
     pub fn abandon(&mut self, group: &str) {
-        self.loaded
-            .iter_mut()
-            .filter(|(key, _)| *key.group == *group)
-            .for_each(|(_, partition)| partition.is_abandoned = true);
+        for (_, partition) in self.loaded.iter_mut().filter(|(key, _)| *key.group == *group) {
+            partition.is_abandoned = true;
+        }
         self.unload_abandoned();
     }
 
@@ -290,8 +289,11 @@ impl SharePartitions {
         purpose: Purpose,
         context: &mut LeaderContext<'_>,
     ) -> bool {
+        if batches.is_empty() {
+            return false;
+        }
         let Some(SharePartition { load, leader_epoch, state_epoch, window: Some(window), .. }) =
-            self.loaded.get(key).filter(|_| !batches.is_empty())
+            self.loaded.get(key)
         else {
             return false;
         };
@@ -426,7 +428,8 @@ impl SharePartitions {
         let destination = archiving.first().and_then(|_| Destination::of(config, &self.broker, context));
         let log_end = context.leader(&key.partition).map_or(0, |leader| leader.log.log_end_offset());
         for discarded @ Discarded { records, .. } in archiving {
-            let Some(destination) = destination.as_ref().filter(|_| records.last_offset < log_end) else {
+            let usable = if records.last_offset < log_end { destination.as_ref() } else { None };
+            let Some(destination) = usable else {
                 let drop = if destination.is_some() {
                     DeadLetterDrop::Truncated
                 } else {

@@ -56,7 +56,9 @@ impl ShareRequest<'_> {
             Request::ShareAcknowledge(request) => {
                 let (member, epoch) =
                     (member(&request.group_id, &request.member_id)?, request.share_session_epoch);
-                (epoch != INITIAL_EPOCH).then_some(()).ok_or(ErrorCode::InvalidShareSessionEpoch)?;
+                if epoch == INITIAL_EPOCH {
+                    return Err(ErrorCode::InvalidShareSessionEpoch);
+                }
                 let (topics, may_renew) = (&request.topics, request.is_renew_ack.0);
                 Ok(ShareRequest { member, epoch, topics, forgotten: Vec::new(), may_renew, limits: None })
             }
@@ -74,14 +76,18 @@ impl ShareRequest<'_> {
             return Err(ErrorCode::InvalidRequest);
         }
         let size = |bytes: i32| usize::try_from(bytes).unwrap_or(0);
-        let limits = (epoch != FINAL_EPOCH && request.max_records > 0).then(|| FetchLimits {
-            deadline: now + Duration::from_millis(size(request.max_wait_ms) as u64),
-            min_bytes: size(request.min_bytes),
-            max_bytes: size(request.max_bytes),
-            max_records: request.max_records.into(),
-            batch_size: request.batch_size.into(),
-            is_record_limit: request.share_acquire_mode.0 == RECORD_LIMIT_MODE,
-        });
+        let limits = if epoch != FINAL_EPOCH && request.max_records > 0 {
+            Some(FetchLimits {
+                deadline: now + Duration::from_millis(size(request.max_wait_ms) as u64),
+                min_bytes: size(request.min_bytes),
+                max_bytes: size(request.max_bytes),
+                max_records: request.max_records.into(),
+                batch_size: request.batch_size.into(),
+                is_record_limit: request.share_acquire_mode.0 == RECORD_LIMIT_MODE,
+            })
+        } else {
+            None
+        };
         let forgotten =
             each_partition(&request.forgotten_topics).map(|(topic, partition)| (topic, *partition)).collect();
         Ok(ShareRequest { member, epoch, topics, forgotten, may_renew, limits })
@@ -147,7 +153,9 @@ impl PendingRequest {
 
     /// Ends the fetch of one partition with an error.
     pub fn fail_fetch(&mut self, key: PartitionKey, error: ErrorCode) {
-        self.fetch.iter_mut().for_each(|(_, partitions)| partitions.retain(|other| *other != key));
+        if let Some((_, partitions)) = &mut self.fetch {
+            partitions.retain(|other| *other != key);
+        }
         self.result(key).error_code = error.code();
     }
 
@@ -169,9 +177,8 @@ impl PendingRequest {
         let results =
             std::mem::take(&mut self.results).into_iter().map(|((topic, partition), mut result)| {
                 let error = if is_fetch { result.error_code } else { result.acknowledge_error_code };
-                if let Some(state) = image
-                    .partition(&topic, partition)
-                    .filter(|_| error == ErrorCode::NotLeaderOrFollower.code())
+                if let Some(state) = image.partition(&topic, partition)
+                    && error == ErrorCode::NotLeaderOrFollower.code()
                 {
                     result.current_leader = (state.leader.map_or(-1, |leader| leader.0), state.leader_epoch);
                     let endpoint = state.leader.and_then(|leader| endpoint(leader, image));

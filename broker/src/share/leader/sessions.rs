@@ -70,7 +70,9 @@ impl Sessions {
         }
         let session = self.sessions.get_mut(member).ok_or(ErrorCode::ShareSessionNotFound)?;
         if epoch != FINAL_EPOCH {
-            (epoch == session.epoch).then_some(()).ok_or(ErrorCode::InvalidShareSessionEpoch)?;
+            if epoch != session.epoch {
+                return Err(ErrorCode::InvalidShareSessionEpoch);
+            }
             session.epoch = epoch.checked_add(1).unwrap_or(1);
         }
         Ok(session)

@@ -286,7 +286,9 @@ impl Window {
             for run in self.within(span) {
                 let (trigger, state) = match kind {
                     RENEW => {
-                        run.lock.iter_mut().for_each(|lock| lock.expires_at = now + config.lock_duration);
+                        if let Some(lock) = &mut run.lock {
+                            lock.expires_at = now + config.lock_duration;
+                        }
                         continue;
                     }
                     ACCEPT => (Trigger::Accept, RecordState::Acknowledged),
@@ -309,10 +311,11 @@ impl Window {
             return Err(ErrorCode::InvalidRecordState);
         }
         self.run_at(span.last).ok_or(ErrorCode::InvalidRequest)?;
-        self.overlapping(span)
-            .all(|run| run.is_held_by(member))
-            .then_some(())
-            .ok_or(ErrorCode::InvalidRecordState)
+        if self.overlapping(span).all(|run| run.is_held_by(member)) {
+            Ok(())
+        } else {
+            Err(ErrorCode::InvalidRecordState)
+        }
     }
 
     /// Releases all records of a member, and returns the states that `write` must store.
@@ -367,7 +370,7 @@ impl Window {
     /// Returns when the lock of a run expires, unless it has none or is being written.
     fn expiry_of(&self, run: &Run) -> Option<Instant> {
         let may_expire = run.write.is_none() || self.defects.has(Defect::ExpiryDuringWrite);
-        run.lock.as_ref().filter(|_| may_expire).map(|lock| lock.expires_at)
+        if may_expire { run.lock.as_ref().map(|lock| lock.expires_at) } else { None }
     }
 
     /// Returns when the first lock expires.

@@ -105,7 +105,7 @@ impl World {
         let harness = &mut self.harness;
         match step {
             Step::Init { is_known } => {
-                let expected = is_known.then(|| self.producers.last().copied()).flatten();
+                let expected = if is_known { self.producers.last().copied() } else { None };
                 harness.send(5, init(expected));
             }
             Step::Add { is_late, partition } => {
@@ -177,7 +177,7 @@ proptest! {
     #[test]
     fn only_legal_transitions_are_written_and_every_prepared_transaction_completes(steps in steps()) {
         let mut world = World { harness: Harness::new(), producers: Vec::new() };
-        steps.into_iter().for_each(|step| world.apply(step));
+        for step in steps { world.apply(step); }
 
         // With no more faults, every prepared transaction completes.
         let harness = &mut world.harness;

@@ -127,7 +127,10 @@ impl AdminManager {
         let Ok(existing) = result else {
             // The session has expired or a KRaft controller has taken over, so this broker is no longer the controller.
             let refusal = not_controller(pending.to.api_version, &pending.request);
-            return refusal.into_iter().for_each(|refusal| out.reply(pending.to, refusal));
+            if let Some(refusal) = refusal {
+                out.reply(pending.to, refusal);
+            }
+            return;
         };
         for topic in &existing {
             fail_topic(&mut pending.response, topic, ErrorCode::TopicAlreadyExists);

@@ -103,7 +103,10 @@ impl BrokerChannels {
                 Head::InFlight { .. } => false,
                 Head::Failed { retry_at } => retry_at <= now,
             };
-            let Some(request) = channel.queue.front().filter(|_| is_due) else { continue };
+            if !is_due {
+                continue;
+            }
+            let Some(request) = channel.queue.front() else { continue };
             self.last_call += 1;
             channel.head = Head::InFlight { call: self.last_call };
             out.call(Call {

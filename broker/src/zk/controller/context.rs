@@ -166,8 +166,12 @@ impl Context {
         for (id, partition) in self.partitions.iter().filter(|(id, _)| *id.topic == *topic) {
             let Assignment { replicas, adding, removing } = partition.assignment.clone();
             znode.partitions.insert(id.partition, replicas);
-            znode.adding_replicas.extend((!adding.is_empty()).then_some((id.partition, adding)));
-            znode.removing_replicas.extend((!removing.is_empty()).then_some((id.partition, removing)));
+            if !adding.is_empty() {
+                znode.adding_replicas.insert(id.partition, adding);
+            }
+            if !removing.is_empty() {
+                znode.removing_replicas.insert(id.partition, removing);
+            }
         }
         znode
     }

@@ -37,7 +37,11 @@ impl Term {
         let elected: VecSet<_> = self.elect(&needed, strategy).await?.into_iter().collect();
         let mut topics: VecMap<_, Vec<PartitionResult>> = VecMap::new();
         for (id, checked) in checked {
-            let error = checked.err().or((!elected.contains(&id)).then_some(failure));
+            let error = match checked {
+                Err(error) => Some(error),
+                Ok(_) if elected.contains(&id) => None,
+                Ok(_) => Some(failure),
+            };
             let result = PartitionResult::default().with_partition_id(id.partition).with_error_message(None);
             topics
                 .entry(id.topic)

@@ -34,7 +34,10 @@ pub(super) fn elect(
     let candidates = if strategy == Strategy::Preferred { replicas.get(..1)? } else { replicas };
     let online = context.online(id, candidates);
     let Some(&leader) = online.iter().find(|replica| isr.contains(replica)) else {
-        let leader = *online.first().filter(|_| strategy == Strategy::Unclean)?;
+        if strategy != Strategy::Unclean {
+            return None;
+        }
+        let leader = *online.first()?;
         let mut next = current.next_epoch(leader, vec![leader]);
         next.state.leader_recovery_state = LeaderRecoveryState::Recovering.code();
         return Some(next);

@@ -140,7 +140,9 @@ impl Term {
         let configs = self.read::<EntityConfig>(paths, false).await?;
         let default = self.host.is_unclean_by_default.with(|default| *default);
         let allowing = topics.into_iter().zip(configs).filter_map(|(topic, config)| {
-            config.and_then(|(it, _)| unclean_override(&it.config)).unwrap_or(default).then_some(topic)
+            let is_allowed =
+                config.and_then(|(stored, _)| unclean_override(&stored.config)).unwrap_or(default);
+            is_allowed.then_some(topic)
         });
         Ok(allowing.collect())
     }

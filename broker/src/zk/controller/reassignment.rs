@@ -68,7 +68,8 @@ impl Term {
         id: &TopicPartition,
         requested: &ReassignablePartition,
     ) -> Result<Assignment, (ErrorCode, &'static str)> {
-        let partition = self.context.partitions.get(id).filter(|_| !self.context.is_being_deleted(&id.topic));
+        let partition =
+            if self.context.is_being_deleted(&id.topic) { None } else { self.context.partitions.get(id) };
         let unknown = (ErrorCode::UnknownTopicOrPartition, "The partition does not exist.");
         let current = &partition.ok_or(unknown)?.assignment;
         let original = without(&current.replicas, &current.adding);

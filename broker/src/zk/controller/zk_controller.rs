@@ -161,7 +161,11 @@ impl ZkController {
             self.enqueue(Event::UncleanElectionEnabled(None));
         }
         let enabled = |((kind, name), config): (&(ResourceType, String), &BTreeMap<String, String>)| {
-            (*kind == ResourceType::Topic && unclean_override(config)?).then(|| Arc::from(name.as_str()))
+            if *kind == ResourceType::Topic && unclean_override(config)? {
+                Some(Arc::from(name.as_str()))
+            } else {
+                None
+            }
         };
         let topics: VecSet<Arc<str>> = image.configs.iter().filter_map(enabled).collect();
         let before = std::mem::take(&mut self.unclean_topics);

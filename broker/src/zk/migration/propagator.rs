@@ -36,7 +36,9 @@ impl Propagator {
         let all = self.recipients.clone();
         self.add_metadata(&all, image.partitions(), image);
         self.flush(0, image);
-        image.partitions().for_each(|partition| self.add_roles(&all, partition, image));
+        for partition in image.partitions() {
+            self.add_roles(&all, partition, image);
+        }
         self.flush(FULL_REQUEST, image);
         std::mem::take(&mut self.outputs)
     }
@@ -54,7 +56,9 @@ impl Propagator {
         if !changed.is_empty() {
             self.add_metadata(&changed, after.partitions(), after);
             self.flush(0, after);
-            after.partitions().for_each(|partition| self.add_roles(&changed, partition, after));
+            for partition in after.partitions() {
+                self.add_roles(&changed, partition, after);
+            }
         }
         for topic in delta.deleted_topics.iter().filter_map(|(id, _)| before.topic(id)) {
             self.add_deletion(topic, after);

@@ -27,7 +27,9 @@ impl Stored {
     /// Returns the records as an image, without the partitions that have no state.
     pub fn image(&self) -> MetadataImage {
         let mut image = MetadataImage::default();
-        self.records.iter().for_each(|record| image.apply(0, record, &mut MetadataDelta::default()));
+        for record in &self.records {
+            image.apply(0, record, &mut MetadataDelta::default());
+        }
         for (id, number) in &self.stateless {
             image.topics.get_mut(id).and_then(|topic| topic.partitions.remove(number));
         }
@@ -139,5 +141,5 @@ fn producer_ids(last: &ProducerIdBlock, defects: &DefectSet) -> Option<MetadataR
         false => last.block_end.saturating_add(1),
     };
     let record = ProducerIdsRecord { broker_id: last.broker, broker_epoch: -1, next_producer_id };
-    (next_producer_id > 0).then(|| record.into())
+    if next_producer_id > 0 { Some(record.into()) } else { None }
 }

@@ -100,7 +100,9 @@ fn a_full_cluster_restart_keeps_all_metadata() {
     for node in (0..4).map(NodeId) {
         cluster.crash(node);
     }
-    (0..4).map(NodeId).for_each(|node| cluster.restart(node));
+    for node in (0..4).map(NodeId) {
+        cluster.restart(node);
+    }
     cluster.run_for(SECOND * 30);
     for number in 0..6 {
         assert!(leader_of(&mut cluster, NodeId(1), &format!("topic-{number}")).is_some(), "topic {number}");

@@ -254,7 +254,9 @@ fn every_accepted_batch_is_readable_replicated_and_recovered() {
         }
     }
     assert!(taken > 0 && rejected > 0, "{taken} taken, {rejected} refused");
-    TIMESTAMPS.into_iter().for_each(|timestamp| list_offsets(&mut fixture, timestamp));
+    for timestamp in TIMESTAMPS {
+        list_offsets(&mut fixture, timestamp);
+    }
     let before = readable_end(&mut fixture);
     for broker in 0..3 {
         fixture.cluster.crash(NodeId(broker));
@@ -265,6 +267,8 @@ fn every_accepted_batch_is_readable_replicated_and_recovered() {
     fixture.cluster.run_for(Duration::from_secs(30));
     fixture.refresh(NodeId(0));
     assert_eq!(readable_end(&mut fixture), before);
-    TIMESTAMPS.into_iter().for_each(|timestamp| list_offsets(&mut fixture, timestamp));
+    for timestamp in TIMESTAMPS {
+        list_offsets(&mut fixture, timestamp);
+    }
     fixture.assert_healthy();
 }

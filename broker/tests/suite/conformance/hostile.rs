@@ -150,21 +150,25 @@ fn mutate(listener: Listener, api_key: ApiKey, runner: &mut TestRunner) {
 #[test]
 fn a_mutated_byte_is_harmless_on_the_client_listener() {
     let mut runner = TestRunner::deterministic();
-    offered(Listener::Client).into_iter().for_each(|key| mutate(Listener::Client, key, &mut runner));
+    for key in offered(Listener::Client) {
+        mutate(Listener::Client, key, &mut runner);
+    }
 }
 
 #[test]
 fn a_mutated_byte_is_harmless_on_the_replication_listener() {
     let mut runner = TestRunner::deterministic();
-    offered(Listener::Replication)
-        .into_iter()
-        .for_each(|key| mutate(Listener::Replication, key, &mut runner));
+    for key in offered(Listener::Replication) {
+        mutate(Listener::Replication, key, &mut runner);
+    }
 }
 
 #[test]
 fn a_mutated_byte_is_harmless_on_the_controller_listener() {
     let mut runner = TestRunner::deterministic();
-    offered(Listener::Controller).into_iter().for_each(|key| mutate(Listener::Controller, key, &mut runner));
+    for key in offered(Listener::Controller) {
+        mutate(Listener::Controller, key, &mut runner);
+    }
 }
 
 /// Writes values that overflow arithmetic at every position where a number could be.
@@ -201,7 +205,9 @@ fn extremes(listener: Listener, api_key: ApiKey) {
 #[ignore = "a campaign"]
 fn extreme_numbers_are_harmless() {
     for listener in LISTENERS {
-        offered(listener).into_iter().for_each(|key| extremes(listener, key));
+        for key in offered(listener) {
+            extremes(listener, key);
+        }
     }
 }
 

@@ -94,7 +94,10 @@ impl Client {
                 panic!()
             };
             assert!([NO_ERROR, ErrorCode::SaslAuthenticationFailed.code()].contains(&response.error_code));
-            (response.error_code == NO_ERROR).then_some(response.auth_bytes)?
+            if response.error_code != NO_ERROR {
+                return None;
+            }
+            response.auth_bytes
         };
         Some(String::from_utf8(response.into()).unwrap())
     }

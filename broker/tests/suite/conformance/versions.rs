@@ -559,7 +559,7 @@ fn features_are_listed_and_changed_in_every_version_that_supports_them() {
             assert_eq!((r.error_code, r.results.len()), (0, usize::from(version < 2)), "v{version}");
             fixture.cluster.run_for(kafkasim_broker::time::Duration::from_secs(1));
             let found = levels(&mut fixture, Listener::Client, 4).0;
-            assert_eq!(found, expected.filter(|_| level > 0), "v{version}");
+            assert_eq!(found, if level > 0 { expected } else { None }, "v{version}");
         }
         let request = update_features("metadata.version", 99, version);
         let Some(Response::UpdateFeatures(r)) = fixture.call(NodeId(0), Listener::Client, &request, version)

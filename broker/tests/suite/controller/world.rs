@@ -468,7 +468,9 @@ impl World {
     fn check(&mut self) {
         let images: Vec<&MetadataImage> = self.controllers.values().map(|(c, _)| c.image()).collect();
         assert!(images.windows(2).all(|w| w[0] == w[1]), "controllers disagree about what is committed");
-        if let Some(active) = self.active.filter(|_| self.is_sound) {
+        if let Some(active) = self.active
+            && self.is_sound
+        {
             let (controller, _) = &self.controllers[&active];
             assert_eq!(controller.uncommitted_image(), Some(controller.image()), "CTL-1: nothing is pending");
         }

@@ -261,7 +261,7 @@ impl Cluster {
                 }
                 Effect::Send { connection, frame } => {
                     if let Some(&(node, connection)) = self.peers.get(&(from, connection)) {
-                        let tamper = self.tamper.as_mut().filter(|_| node != CLIENT);
+                        let tamper = if node != CLIENT { self.tamper.as_mut() } else { None };
                         let frame = match tamper {
                             Some(tamper) => tamper(frame),
                             None => frame,

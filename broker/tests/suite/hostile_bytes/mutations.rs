@@ -45,7 +45,9 @@ pub fn mutation() -> impl Strategy<Value = Mutation> {
 /// Returns the bytes with all `mutations` applied.
 pub fn mutated(bytes: &[u8], mutations: &[Mutation]) -> BytesMut {
     let mut bytes = BytesMut::from(bytes);
-    mutations.iter().for_each(|mutation| mutation.apply(&mut bytes));
+    for mutation in mutations {
+        mutation.apply(&mut bytes);
+    }
     bytes
 }
 

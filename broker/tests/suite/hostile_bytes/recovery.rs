@@ -83,7 +83,9 @@ impl Workload {
         let mut log = open(&mut disk, RecoveryHints::default()).expect("a new log");
         let at = |log: &PartitionLog, percent: i64| log.log_end_offset() * percent / 100;
         for n in 0..self.batches {
-            if let Some(percent) = self.truncate_at.filter(|_| n == self.batches / 2) {
+            if let Some(percent) = self.truncate_at
+                && n == self.batches / 2
+            {
                 let to = at(&log, percent);
                 log.truncate_to(to, TruncationReason::DivergingEpoch, &mut disk, &mut out).expect("a cut");
             }
@@ -169,7 +171,7 @@ proptest! {
     ) {
         let mut disk = workload.run_workload();
         let before = files(&disk);
-        damages.iter().for_each(|damage| corrupt(damage, &mut disk));
+        for damage in &damages { corrupt(damage, &mut disk); }
         let is_intact = |name: &str| {
             let path = format!("{DIR}/{name}");
             let content = before.iter().find(|(found, _)| *found == path).map(|(_, content)| content);
@@ -212,13 +214,13 @@ proptest! {
         recovery_point: i64,
     ) {
         let mut disk = workload.run_workload();
-        damages.iter().for_each(|damage| corrupt(damage, &mut disk));
+        for damage in &damages { corrupt(damage, &mut disk); }
         let hints = RecoveryHints { clean_shutdown, recovery_point, ..RecoveryHints::default() };
         let Ok(log) = open(&mut disk, hints) else { return Ok(()) };
         for timestamp in [0, NOW.as_unix_ms(), i64::MAX] {
             let _ = log.offset_for_timestamp(timestamp, &disk);
         }
-        read(&log, &disk).into_iter().for_each(|batch| read_batches(batch.bytes));
+        for batch in read(&log, &disk) { read_batches(batch.bytes); }
     }
 }
 

@@ -123,7 +123,9 @@ impl Checks {
                 seen.log.clear();
                 (seen.log_start, seen.chain_before, seen.high_watermark) =
                     (*log_start, chain_before, *high_watermark);
-                batches.iter().for_each(|batch| seen.push(batch));
+                for batch in batches {
+                    seen.push(batch);
+                }
                 assert_eq!(*log_end, seen.log_end());
                 self.log_matching(node);
             }

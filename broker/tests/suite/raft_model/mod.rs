@@ -97,7 +97,10 @@ fn apply(world: &mut World, step: &Step) {
         Step::Resign(k) => world.resign(node(k)),
         Step::AddVoter(k) | Step::RemoveVoter(k) => {
             let controllers = world.controllers();
-            let requested = world.leader().filter(|_| k % 4 > 0).unwrap_or(node(k));
+            let requested = match world.leader() {
+                Some(leader) if k % 4 > 0 => leader,
+                _ => node(k),
+            };
             let voter = controllers[k / 7 % controllers.len()];
             match step {
                 Step::AddVoter(_) => world.add_voter(requested, voter),

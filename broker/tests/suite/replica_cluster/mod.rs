@@ -184,7 +184,8 @@ impl Model {
                 // Mostly produce to the leader, and sometimes to a broker that a client may mistake for it.
                 let leader = self.registration().and_then(|state| state.leader);
                 let is_to_leader = self.rng.gen_bool(0.8);
-                self.produce(leader.filter(|_| is_to_leader).unwrap_or(id));
+                let to = if is_to_leader { leader.unwrap_or(id) } else { id };
+                self.produce(to);
             }
             880..945 => self.advance_time(),
             945..955 => self.fence(id),
@@ -210,7 +211,7 @@ impl Model {
     /// Picks a random in-flight message.
     fn pick(&mut self) -> Option<usize> {
         let count = self.calls.messages.len();
-        (count > 0).then(|| self.rng.gen_range(0..count))
+        if count > 0 { Some(self.rng.gen_range(0..count)) } else { None }
     }
 
     pub fn lose(&mut self) {

@@ -122,7 +122,9 @@ fn a_dead_letter_is_dropped_unless_its_topic_takes_it() {
     ];
     for (broker, topic, letters) in cases {
         let mut queue = held(broker, &[DEAD_LETTERS], [&[0], &[0]]);
-        topic.into_iter().for_each(|configs| _ = queue.create("dlq.t", &[0], configs));
+        if let Some(configs) = topic {
+            queue.create("dlq.t", &[0], configs);
+        }
         assert_eq!(queue.acknowledge("A", "REJECT 0, ACCEPT 1-5"), "NONE");
         queue.cluster.run_for(SECOND * 5);
         assert_eq!(
@@ -152,7 +154,9 @@ fn the_last_delivery_gets_its_dead_letter_with_its_reason_even_if_the_only_membe
 #[test]
 fn a_fetch_takes_one_batch_beyond_its_byte_limit_and_counts_unread_bytes_as_available() {
     let mut queue = Queue::new(&[], &[EARLIEST], [&[0], &[0]]);
-    (0..3).for_each(|_| _ = queue.write(2, BatchBuilder::new()));
+    for _ in 0..3 {
+        queue.write(2, BatchBuilder::new());
+    }
     let (group_id, member_id, topics) =
         (Some("g".into()), Some("A".into()), vec![(queue.topic, vec![(0, Vec::new())])]);
     let request = ShareFetchRequest {

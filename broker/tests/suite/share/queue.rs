@@ -172,7 +172,9 @@ impl Queue {
     }
 
     pub fn disconnect(&mut self, member: &str) {
-        self.sessions.remove(member).into_iter().for_each(|session| self.cluster.close(session.connection));
+        if let Some(session) = self.sessions.remove(member) {
+            self.cluster.close(session.connection);
+        }
         self.cluster.run_for(SECOND / 100);
     }
 
@@ -236,7 +238,7 @@ impl Queue {
             member_id: Some(member.into()),
             share_session_epoch,
             is_renew_ack: InVersion(acknowledgements.contains("RENEW")),
-            topics: Vec::from_iter((!batches.is_empty()).then(|| (self.topic, vec![(0, batches)]))),
+            topics: if batches.is_empty() { Vec::new() } else { vec![(self.topic, vec![(0, batches)])] },
         };
         let Response::ShareAcknowledge(response) = self.exchange(member, request.into()) else {
             unreachable!()

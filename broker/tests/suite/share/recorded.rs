@@ -109,9 +109,12 @@ impl Script {
             self.queue.cluster.run_for(SECOND / 10);
             return format!("marker at {}", self.end_offset() - 1);
         }
-        match (step.contains("batches of").then(|| numbers(step)), numbers(expected)) {
+        let sizes = if step.contains("batches of") { Some(numbers(step)) } else { None };
+        match (sizes, numbers(expected)) {
             (Some(sizes), _) => {
-                (0..sizes[0]).for_each(|_| _ = self.queue.write(sizes[1], BatchBuilder::new()))
+                for _ in 0..sizes[0] {
+                    self.queue.write(sizes[1], BatchBuilder::new());
+                }
             }
             (None, offsets) => _ = self.queue.write(offsets[offsets.len() - 1] - offsets[0] + 1, batch),
         }
@@ -150,14 +153,16 @@ impl Script {
             queue.session(member).epoch = epoch.unwrap_or(queue.session(member).epoch);
             let max_records = number_after("MaxRecords", step).unwrap_or(500) as i32;
             let fetched = queue.fetch_up_to(member, max_records, step.contains("record-limit"));
-            for acquired in fetched.acquired_records.iter().filter(|_| step.ends_with("then accepts")) {
-                assert_eq!(
-                    queue.acknowledge(
-                        member,
-                        &format!("ACCEPT {}", range(acquired.first_offset, acquired.last_offset))
-                    ),
-                    "NONE"
-                );
+            if step.ends_with("then accepts") {
+                for acquired in &fetched.acquired_records {
+                    assert_eq!(
+                        queue.acknowledge(
+                            member,
+                            &format!("ACCEPT {}", range(acquired.first_offset, acquired.last_offset))
+                        ),
+                        "NONE"
+                    );
+                }
             }
             result = describe_fetch(&fetched, expected.contains("sent"));
         }

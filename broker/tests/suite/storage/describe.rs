@@ -61,7 +61,9 @@ impl Node {
         for name in disk.list(&format!("{TOPIC}-0")).iter().filter(|name| name.contains(".log")) {
             let base: i64 = name.trim_end_matches(".log").parse().expect("Kafka's name of a segment");
             let bytes = disk.read_file(&format!("{TOPIC}-0/{name}")).ok().flatten().expect("it was listed");
-            rows.extend(bytes.is_empty().then(|| format!("| {base} | (empty file) | | | | | | |")));
+            if bytes.is_empty() {
+                rows.push(format!("| {base} | (empty file) | | | | | | |"));
+            }
             rows.extend(
                 batches(bytes)
                     .map(|batch| format!("| {base} | {} |", self.row(&batch.expect("a whole batch")))),

@@ -33,7 +33,7 @@ fn text(text: &str) -> StrBytes {
 }
 
 fn transactional_id(producer: &str) -> Option<TransactionalId> {
-    (producer == X).then(|| TransactionalId(text(X)))
+    if producer == X { Some(TransactionalId(text(X))) } else { None }
 }
 
 fn number(text: &str) -> i64 {
@@ -48,7 +48,9 @@ impl Node {
             transaction_topic_min_isr: 1,
             ..BrokerConfig::default()
         };
-        broker.iter().for_each(|(name, value)| assert_eq!(config.set(name, value), Ok(true)));
+        for (name, value) in broker {
+            assert_eq!(config.set(name, value), Ok(true));
+        }
         let mut cluster = Cluster::configured(1, 1, &config);
         cluster.run_for(Duration::from_secs(10));
         let Request::CreateTopics(mut create) = net::create_topic(TOPIC, 1, 1) else { unreachable!() };
@@ -80,10 +82,9 @@ impl Node {
         if let Some((times, steps)) = operation.split_once(" times: ") {
             let first = self.offset(-1).0;
             for n in 0..number(times) {
-                steps
-                    .replace("N (N from 0)", &n.to_string())
-                    .split("; ")
-                    .for_each(|step| _ = self.execute(step));
+                for step in steps.replace("N (N from 0)", &n.to_string()).split("; ") {
+                    self.execute(step);
+                }
             }
             return format!("offsets {first} to {}", self.offset(-1).0 - 1);
         }

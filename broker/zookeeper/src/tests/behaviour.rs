@@ -14,7 +14,9 @@ fn secs(seconds: u64) -> Duration {
 /// Returns a world whose two clients are connected.
 fn started(servers: usize) -> World {
     let mut world = World::new(1, servers, 2);
-    (0..servers + 2).for_each(|host| world.start(host));
+    for host in 0..servers + 2 {
+        world.start(host);
+    }
     world.run_for(Duration::from_millis(300));
     assert!(world.leader().is_some());
     world.run_for(secs(3));
@@ -91,10 +93,14 @@ fn a_loss_of_quorum_disconnects_clients_and_expires_no_session() {
     let world = &mut started(3);
     call(world, 3, Request::Write(create("/e", CreateMode::Ephemeral))).unwrap();
     let leader = world.leader();
-    (0..3).filter(|server| Some(*server) != leader).for_each(|server| world.crash(server, false));
+    for server in (0..3).filter(|server| Some(*server) != leader) {
+        world.crash(server, false);
+    }
     world.run_for(secs(60));
     assert_eq!((world.leader(), events(world, 3).pop()), (None, Some(ClientEvent::Disconnected)));
-    (0..3).for_each(|server| world.start(server));
+    for server in 0..3 {
+        world.start(server);
+    }
     world.run_for(secs(30));
     assert_eq!(call(world, 3, children("/")), Ok(Response::Children(vec!["e".into()])));
 }

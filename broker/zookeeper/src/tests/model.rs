@@ -87,7 +87,9 @@ impl Model {
                 let (oldest, request) = session.pending.pop_first().unwrap();
                 assert_eq!(xid, oldest, "results out of order");
                 assert_ne!(result, Err(KeeperError::SessionMoved), "expected a lost connection instead");
-                result.into_iter().for_each(|response| self.on_response(client, &request, response));
+                if let Ok(response) = result {
+                    self.on_response(client, &request, response);
+                }
             }
         }
     }
@@ -133,10 +135,17 @@ impl Model {
         let world = &mut self.world;
         let (any, other) =
             (world.rng.gen_range(0..world.hosts.len()), world.rng.gen_range(0..world.hosts.len()));
-        let server = world.leader().filter(|_| world.rng.r#gen()).unwrap_or(any % world.servers);
+        let server = match world.leader() {
+            Some(leader) if world.rng.r#gen() => leader,
+            _ => any % world.servers,
+        };
         match world.rng.gen_range(0..20) {
             kind @ 0..4 => world.crash(server, kind > 0),
-            4 => (0..world.servers).for_each(|server| world.crash(server, true)),
+            4 => {
+                for server in 0..world.servers {
+                    world.crash(server, true);
+                }
+            }
             5 => world.hosts[server].is_paused = true,
             6 => world.isolate(server),
             7 => world.isolate(any),
@@ -147,7 +156,11 @@ impl Model {
                 world.with_client(any, Client::close);
             }
             10..14 => world.start(any % world.servers),
-            14..17 => (0..world.servers).for_each(|server| world.start(server)),
+            14..17 => {
+                for server in 0..world.servers {
+                    world.start(server);
+                }
+            }
             _ => self.heal(),
         }
     }
@@ -206,9 +219,13 @@ fn run(seed: u64) -> World {
     let mut model =
         Model { world, sessions: BTreeMap::new(), created: BTreeSet::new(), versions: BTreeSet::new() };
     model.heal();
-    (servers..servers + CLIENTS).for_each(|client| model.new_session(client));
+    for client in servers..servers + CLIENTS {
+        model.new_session(client);
+    }
     for _ in 0..80 {
-        (0..model.world.rng.gen_range(0..6)).for_each(|_| model.random_request());
+        for _ in 0..model.world.rng.gen_range(0..6) {
+            model.random_request();
+        }
         let short = model.world.rng.gen_range(0..model.world.latency_us * 4);
         model.run_for(Duration::from_micros(short));
         model.random_fault();

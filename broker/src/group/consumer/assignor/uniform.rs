@@ -24,7 +24,9 @@ pub fn assign<'a>(members: &[MemberSpec<'a>]) -> Vec<MemberTarget<'a>> {
     }
     // Assign the topics with the fewest subscribers first, so that the other members take the rest.
     sort_by_key(&mut topics, |topic| (topic.subscribers.len(), topic.id));
-    topics.iter().for_each(|topic| builder.assign_unassigned(topic));
+    for topic in &topics {
+        builder.assign_unassigned(topic);
+    }
     while topics.iter().filter(|topic| builder.balance(topic)).count() > 0 {}
     builder.assignments
 }
@@ -78,8 +80,9 @@ impl<'a> AssignmentBuilder<'a> {
     fn free(&self, topic: &Topic) -> Vec<PartitionKey> {
         let mut is_taken = vec![false; topic.partitions as usize];
         for member in &topic.subscribers {
-            of_topic(&self.assignments[*member], topic.id)
-                .for_each(|partition| is_taken[partition as usize] = true);
+            for partition in of_topic(&self.assignments[*member], topic.id) {
+                is_taken[partition as usize] = true;
+            }
         }
         (0..topic.partitions)
             .filter(|number| !is_taken[*number as usize])
@@ -100,12 +103,16 @@ impl<'a> AssignmentBuilder<'a> {
                 (*quota, larger) = (*quota + 1, larger - 1);
             }
             let surplus: Vec<_> = self.assignments[member].iter().skip(*quota).copied().collect();
-            surplus.iter().rev().for_each(|partition| self.remove(member, partition));
+            for partition in surplus.iter().rev() {
+                self.remove(member, partition);
+            }
             free.extend(surplus);
         }
         let mut free = free.into_iter();
         for (member, quota) in quotas.into_iter().enumerate() {
-            free.by_ref().take(quota - self.sizes[member]).for_each(|partition| self.add(member, partition));
+            for partition in free.by_ref().take(quota - self.sizes[member]) {
+                self.add(member, partition);
+            }
         }
     }
 
@@ -143,10 +150,9 @@ impl<'a> AssignmentBuilder<'a> {
             *count -= 1;
             self.remove(*most_loaded, &(topic.id, partition));
             self.add(least_loaded, (topic.id, partition));
-            owners
-                .iter_mut()
-                .filter(|(member, _)| *member == least_loaded)
-                .for_each(|(_, count)| *count += 1);
+            for (_, count) in owners.iter_mut().filter(|(member, _)| *member == least_loaded) {
+                *count += 1;
+            }
             has_moved = true;
         }
     }

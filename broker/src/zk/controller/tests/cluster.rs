@@ -238,18 +238,24 @@ impl Cluster {
         let watches = &mut self.sessions.get_mut(&id).unwrap().watches;
         match request {
             Request::Exists { path, watch } => {
-                watches.extend(watch.then(|| (path.clone(), false)));
+                if watch {
+                    watches.insert((path.clone(), false));
+                }
                 Ok(Response::Exists(self.tree.get(&path).ok_or(KeeperError::NoNode)?.1))
             }
             Request::GetData { path, watch } => {
                 let (data, stat) = self.tree.get(&path).ok_or(KeeperError::NoNode)?;
-                watches.extend(watch.then_some((path, false)));
+                if watch {
+                    watches.insert((path, false));
+                }
                 Ok(Response::Data(data.clone(), *stat))
             }
             Request::GetChildren { path, watch } => {
                 let children = self.tree.keys().filter(|child| parent(child) == path);
                 let names = children.map(|child| child[path.len() + 1..].to_owned()).collect();
-                watches.extend(watch.then_some((path, true)));
+                if watch {
+                    watches.insert((path, true));
+                }
                 Ok(Response::Children(names))
             }
             Request::Write(op) => match self.commit(vec![op], id) {
@@ -283,8 +289,11 @@ impl Cluster {
             if kind != WatchKind::DataChanged {
                 self.notify(parent(path), WatchKind::ChildrenChanged);
             }
-            let state =
-                self.get::<PartitionState>(path).filter(|_| *path == znodes::partition_state(&partition()));
+            let state = if *path == znodes::partition_state(&partition()) {
+                self.get::<PartitionState>(path)
+            } else {
+                None
+            };
             self.states.extend(state.map(|(state, _)| describe(&state)));
         }
         Ok(results)
