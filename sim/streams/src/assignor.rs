@@ -69,7 +69,9 @@ impl Assignor {
                 }
             }
             assignments[owner].active.insert(task);
-            standbys.into_iter().for_each(|n| _ = assignments[n].standby.insert(task));
+            for n in standbys {
+                assignments[n].standby.insert(task);
+            }
         }
         for (task, _) in tasks.iter().filter(|(_, end)| end.is_none()) {
             let load = |n: &usize| (assignments[*n].active.len() / threads[*n], assignments[*n].active.len());

@@ -96,8 +96,10 @@ pub(crate) fn parse_boolean(text: &str) -> Option<bool> {
 /// Parses a decimal whose digits and exponent are within [`MAX_PRECISION`].
 pub(crate) fn parse_decimal(text: &str) -> Option<BigDecimal> {
     let limit = u64::from(MAX_PRECISION);
-    let number: BigDecimal =
-        (text.len() as u64 <= limit && !text.contains('_')).then(|| text.parse().ok())??;
+    if text.len() as u64 > limit || text.contains('_') {
+        return None;
+    }
+    let number: BigDecimal = text.parse().ok()?;
     (number.fractional_digit_count().unsigned_abs() <= limit).then_some(number)
 }
 
@@ -111,7 +113,11 @@ pub(crate) fn type_of_decimal(number: &BigDecimal) -> Type {
 pub(crate) fn rounded(number: &BigDecimal, to: &Type) -> Option<Value> {
     let (whole, scale) = to.digits()?;
     let limit = BigDecimal::new(1.into(), -i64::from(whole));
-    (number.abs() < limit).then(|| number.with_scale_round(scale.into(), RoundingMode::HalfUp).into())
+    if number.abs() < limit {
+        Some(number.with_scale_round(scale.into(), RoundingMode::HalfUp).into())
+    } else {
+        None
+    }
 }
 
 /// Converts a number to a decimal type. Returns `None` if that would change it.

@@ -98,7 +98,7 @@ impl Pattern {
         }
         let is_too_wide =
             parts.iter().any(|part| matches!(part, Part::Field(_, width) if *width > MAX_WIDTH));
-        (!is_quoted && !is_too_wide).then_some(Pattern(parts))
+        if !is_quoted && !is_too_wide { Some(Pattern(parts)) } else { None }
     }
 
     /// Formats a time as it is in a zone.
@@ -269,13 +269,18 @@ pub(crate) fn parse_iso_timestamp(text: &str) -> Option<Millis> {
 
 /// Parses any beginning of `2020-05-26` into days since the Unix epoch.
 pub(crate) fn parse_iso_date(text: &str) -> Option<i64> {
-    parse_iso_timestamp(text).filter(|_| !text.contains('T')).map(|at| at / DAY)
+    if text.contains('T') {
+        return None;
+    }
+    parse_iso_timestamp(text).map(|at| at / DAY)
 }
 
 /// Parses `23:59`, with optional seconds and milliseconds, into milliseconds since midnight.
 pub(crate) fn parse_iso_time(text: &str) -> Option<Millis> {
+    if text.len() < 5 || text.contains(['+', '-', 'Z']) {
+        return None;
+    }
     parse_iso_timestamp(&format!("1970-01-01T{text}"))
-        .filter(|_| text.len() >= 5 && !text.contains(['+', '-', 'Z']))
 }
 
 /// Formats a `DATE`, `TIME` or `TIMESTAMP`. A `TIME` has no milliseconds, and no seconds if they are zero.

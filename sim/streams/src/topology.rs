@@ -208,7 +208,9 @@ impl Topology {
         }
         for subtopology in &self.subtopologies {
             let tasks = subtopology.tasks(&counts);
-            subtopology.stores.iter().for_each(|store| counts[*store] = tasks);
+            for store in &subtopology.stores {
+                counts[*store] = tasks;
+            }
         }
         let describe = |id: TopicId| format!("{} ({})", self.topics[id].name, counts[id]);
         if let Some(&[left, right]) =
@@ -294,14 +296,14 @@ impl Builder {
         let sink = &mut self.built.topics[query.into];
         // As in ksqlDB, rounding can give a decimal one digit more than its type has. Differs from ksqlDB: it can still be read.
         if let (false, Codec::Declared(schema)) = (sink.is_written, &mut sink.codec) {
-            schema
-                .keys
-                .iter_mut()
-                .chain(&mut schema.values)
-                .for_each(|column| column.kind = column.kind.with_carry_digit());
+            for column in schema.keys.iter_mut().chain(&mut schema.values) {
+                column.kind = column.kind.with_carry_digit();
+            }
         }
         sink.is_written = true;
-        sink.partitioned_like = sink.partitioned_like.or((query.from < query.into).then_some(query.from));
+        if sink.partitioned_like.is_none() && query.from < query.into {
+            sink.partitioned_like = Some(query.from);
+        }
     }
 
     fn aggregate(&mut self, flow: &mut Flow, grouping: &Grouping) -> Aggregation {
@@ -320,7 +322,9 @@ impl Builder {
     /// Builds something whose internal topics have the number of a join in their names, unless it is the first.
     fn of_join<T>(&mut self, n: usize, build: impl FnOnce(&mut Self) -> T) -> T {
         let length = self.prefix.len();
-        self.prefix.extend((n > 0).then(|| format!("-join{}", n + 1)));
+        if n > 0 {
+            self.prefix.push_str(&format!("-join{}", n + 1));
+        }
         let built = build(self);
         self.prefix.truncate(length);
         built
@@ -350,7 +354,7 @@ impl Builder {
         let right = self.keyed(right, join, 1, partitioned_like);
         let stores = [self.store(&left, "left"), self.store(&right, "right")];
         let waits = join.is_outer.contains(&true) && !within.is_eager;
-        let unmatched = waits.then(|| self.store(&left, "unmatched"));
+        let unmatched = if waits { Some(self.store(&left, "unmatched")) } else { None };
         let step = |side| Processor::StreamJoin { join: join.clone(), within, side, stores, unmatched };
         self.merge([(&left, step(0)), (&right, step(1))])
     }
@@ -433,7 +437,9 @@ impl Builder {
     fn then(&mut self, flow: &Flow, step: Processor) -> Flow {
         let node = self.built.nodes.len();
         self.built.nodes.push(Node { step, children: Vec::new() });
-        flow.nodes.iter().for_each(|parent| self.built.nodes[*parent].children.push(node));
+        for parent in &flow.nodes {
+            self.built.nodes[*parent].children.push(node);
+        }
         Flow { nodes: vec![node], ..*flow }
     }
 

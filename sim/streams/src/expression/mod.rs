@@ -112,7 +112,9 @@ impl Expr {
     pub(crate) fn walk(&mut self, visit: &mut impl FnMut(&mut Expr)) {
         visit(self);
         if let Expr::Call(call) = self {
-            call.arguments.iter_mut().for_each(|argument| argument.walk(visit));
+            for argument in &mut call.arguments {
+                argument.walk(visit);
+            }
         }
     }
 

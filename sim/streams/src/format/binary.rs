@@ -22,12 +22,16 @@ pub(super) fn pack(values: &[&Value]) -> Vec<u8> {
             Value::Inserted(InsertionOrder(order)) => head(b'o', &order.to_be_bytes()),
             Value::Row(fields) => {
                 head(b'r', &(fields.len() as u32).to_be_bytes());
-                fields.iter().for_each(|field| put(field, out));
+                for field in fields.iter() {
+                    put(field, out);
+                }
             }
         }
     }
     let mut out = Vec::with_capacity(64);
-    values.iter().for_each(|value| put(value, &mut out));
+    for value in values {
+        put(value, &mut out);
+    }
     out
 }
 

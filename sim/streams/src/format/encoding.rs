@@ -38,7 +38,7 @@ impl Encoding {
             Encoding::Json { is_wrapped: true } => json::read_object(text, columns),
             Encoding::Protobuf => json::read_object(text, columns).map(|row| with_defaults(&row, columns)),
             Encoding::Json { .. } => {
-                let plain = || (*first == Type::String).then(|| text.into());
+                let plain = || if *first == Type::String { Some(text.into()) } else { None };
                 let only = json::validated(text).map_or_else(plain, |text| json::read(text, first))?;
                 Some(if only.is_null() { only } else { Value::row([only]) })
             }

@@ -98,10 +98,14 @@ impl Codec {
                 let key = key.map_or(Some(Key::default()), |key| schema.read_key(key))?;
                 let row = value
                     .map_or(Some(Value::Null), |value| schema.value_encoding.read(&schema.values, value))?;
-                let column = schema.timestamp.as_ref().filter(|_| !row.is_null());
+                let column = if row.is_null() { None } else { schema.timestamp.as_ref() };
                 let timestamp =
                     column.map_or(Some(timestamp), |column| schema.event_time(column, &key, &row))?;
-                (0..MAX_TIMESTAMP).contains(&timestamp).then(|| Record::new(key, row, timestamp))
+                if (0..MAX_TIMESTAMP).contains(&timestamp) {
+                    Some(Record::new(key, row, timestamp))
+                } else {
+                    None
+                }
             }
             Codec::Repartition => {
                 let rest = &mut value?;
@@ -199,8 +203,10 @@ impl Schema {
     }
 
     fn write_key(&self, key: &Key) -> Option<Vec<u8>> {
-        let fields =
-            (!key.value.is_null() && !self.keys.is_empty()).then(|| Vec::from_iter(self.key_fields(key)))?;
+        if key.value.is_null() || self.keys.is_empty() {
+            return None;
+        }
+        let fields = Vec::from_iter(self.key_fields(key));
         let mut bytes = self.key_encoding.write(&self.keys, &fields)?;
         bytes.extend(key.window.iter().flat_map(|(start, end)| format!("@{start}/{end}").into_bytes()));
         Some(bytes)

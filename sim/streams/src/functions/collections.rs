@@ -65,7 +65,10 @@ fn sorted(all: &[Value], direction: &str) -> Option<Value> {
 
 fn cube(all: &[Value]) -> Option<Value> {
     let mut rows = vec![Vec::new()];
-    for element in (all.len() <= MAX_LENGTH.ilog2() as usize).then_some(all)? {
+    if all.len() > MAX_LENGTH.ilog2() as usize {
+        return None;
+    }
+    for element in all {
         let options = BTreeSet::from([Value::Null, element.clone()]);
         rows = rows
             .iter()
@@ -93,7 +96,9 @@ fn filter(a: &Arguments<'_>) -> Option<Value> {
             std::slice::from_ref(element)
         };
         let Value::Bool(is_kept) = a.apply(1, parameters)? else { return None };
-        kept.extend(is_kept.then(|| element.clone()));
+        if is_kept {
+            kept.push(element.clone());
+        }
     }
     Some(Value::row(kept))
 }

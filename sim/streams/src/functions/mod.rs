@@ -151,7 +151,7 @@ impl Arguments<'_> {
 
     fn lambda(&self, n: usize) -> Option<&Expr> {
         let Expr::Call(call) = &self.call.arguments[n] else { return None };
-        (call.operator == crate::expression::Operator::Lambda).then(|| &call.arguments[0])
+        if call.operator == crate::expression::Operator::Lambda { Some(&call.arguments[0]) } else { None }
     }
 
     /// Calls the lambda that is this argument.

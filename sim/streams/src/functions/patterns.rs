@@ -32,7 +32,8 @@ fn matches(a: &Arguments<'_>) -> Option<Value> {
     let (pattern, text) = (Regex::new(a.text(0)?).ok()?, a.text(1)?);
     let group = usize::try_from(a.int_or(2, 0)?).ok()?;
     let groups = pattern.captures_iter(text).map(|found| found.get(group).map(|part| part.as_str()).into());
-    Some((group < pattern.captures_len()).then(|| Value::row(groups)).into())
+    let matches = if group < pattern.captures_len() { Some(Value::row(groups)) } else { None };
+    Some(matches.into())
 }
 
 /// Replaces matches with Java's syntax, in which a group has one digit and a backslash escapes the next character.
@@ -63,7 +64,11 @@ fn split(text: &str, pattern: &Regex) -> Value {
 /// Decodes percent signs. Returns `None` if one is not followed by two hexadecimal digits.
 fn decoded(text: &str) -> Option<String> {
     let is_escape = |rest: &str| rest.get(..2).is_some_and(|digits| hex::decode(digits).is_ok());
-    text.split('%').skip(1).all(is_escape).then(|| percent_decode_str(text).decode_utf8_lossy().into_owned())
+    if text.split('%').skip(1).all(is_escape) {
+        Some(percent_decode_str(text).decode_utf8_lossy().into_owned())
+    } else {
+        None
+    }
 }
 
 /// Returns a decoded part of a URL, if it has that part. Returns `None` if the URL is malformed (RFC 3986).

@@ -195,8 +195,10 @@ fn split_to_map(text: &str, between: &str, within: &str) -> Option<Value> {
         let mut parts = entry.split(within).map(Value::from);
         parts.next().zip(parts.next())
     };
-    (!between.is_empty() && !within.is_empty() && between != within)
-        .then(|| Value::map(text.split(between).filter_map(entry)))
+    if between.is_empty() || within.is_empty() || between == within {
+        return None;
+    }
+    Some(Value::map(text.split(between).filter_map(entry)))
 }
 
 fn substring(a: &Arguments<'_>) -> Option<Value> {

@@ -85,16 +85,20 @@ impl<'a> Groups<'a> {
                     is_in_open_window: Cell::new(false),
                 });
                 (time, time_of_task) = (time.max(at), time_of_task.max(at));
-                stream_times.extend(self.grouping.is_final.then_some(time));
+                if self.grouping.is_final {
+                    stream_times.insert(time);
+                }
             }
         }
         for (key, arrivals) in by_key {
             let times = || arrivals.iter().map(|arrival| arrival.at);
             self.timestamps.entry(key.clone()).or_default().extend(times());
             match windows {
-                Windows::Hopping { size, advance } => arrivals.iter().for_each(|arrival| {
-                    self.add_to_hopping_windows(&key, arrival, (size, advance), &stream_times)
-                }),
+                Windows::Hopping { size, advance } => {
+                    for arrival in &arrivals {
+                        self.add_to_hopping_windows(&key, arrival, (size, advance), &stream_times);
+                    }
+                }
                 Windows::Sliding { size } => {
                     let starts = times().flat_map(|at| [(at - size).max(0), at + 1]);
                     self.add_to_windows(
@@ -182,7 +186,9 @@ impl<'a> Groups<'a> {
     ) {
         for window in windows {
             let inside = arrivals.iter().filter(|arrival| (window.0..=window.1).contains(&arrival.at));
-            inside.for_each(|arrival| self.put(key, window, arrival, last_time));
+            for arrival in inside {
+                self.put(key, window, arrival, last_time);
+            }
         }
         let late = arrivals.iter().filter(|arrival| arrival.at + self.grouping.grace <= arrival.time);
         self.late_records
@@ -238,7 +244,7 @@ impl<'a> Groups<'a> {
                     stored.get(key).map(|row| row.field(n)).filter(is_equivalent).unwrap_or(exact)
                 }));
             let passes = self.grouping.having.as_ref().is_none_or(|having| having.is_true(key, &row));
-            passes.then(|| Record::new(key.clone(), row, 0))
+            if passes { Some(Record::new(key.clone(), row, 0)) } else { None }
         })
     }
 
@@ -251,7 +257,7 @@ impl<'a> Groups<'a> {
                 return Some(DifferenceCause::Expired);
             }
             Windows::Hopping { .. } => {
-                return self.reopened.contains(key).then_some(DifferenceCause::Reopened);
+                return if self.reopened.contains(key) { Some(DifferenceCause::Reopened) } else { None };
             }
             Windows::Sliding { size } => size + 1,
             Windows::Session { gap } => gap,

@@ -98,7 +98,9 @@ pub fn compare(topology: &Topology, received: &Logs, written: &Logs, relation: u
             .differences
             .iter_mut()
             .filter(|difference| others.iter().all(|other| other.key != difference.key));
-        explained.for_each(|difference| _ = difference.cause.get_or_insert(DifferenceCause::Overtaken));
+        for difference in explained {
+            difference.cause.get_or_insert(DifferenceCause::Overtaken);
+        }
     }
     comparison
 }
@@ -108,10 +110,15 @@ fn retained_rows(topology: &Topology, (logs, written): (&Logs, &Logs), relation:
     let mut queries = topology.script.queries.iter().zip(&topology.table_stores);
     let Some((query, stores)) = queries.find(|(query, _)| query.into == relation) else { return Vec::new() };
     let is_inner = query.joins.first().is_some_and(|join| join.on[0].is_some() && !join.is_outer[0]);
-    let Some(store) = stores.first().filter(|_| is_inner) else { return Vec::new() };
+    if !is_inner {
+        return Vec::new();
+    }
+    let Some(store) = stores.first() else { return Vec::new() };
     let mut stored = table(records(&written[*store]));
     for choice in rows::joined_rows(&topology.script, query.from, &query.joins[..1], logs, &[]) {
-        choice.options.iter().for_each(|row| _ = stored.remove(&row.key));
+        for row in &choice.options {
+            stored.remove(&row.key);
+        }
     }
     stored.into_iter().map(|(key, row)| Record::new(key, row, 0)).collect()
 }
@@ -148,8 +155,9 @@ fn compare_with(
     if !script.relations[relation].is_table {
         comparer.stream(relation, events);
     }
-    let is_affected = |key: &Option<Value>| {
-        key.as_ref().filter(|_| keeps_keys).map_or(!scattered.is_empty(), |key| scattered.contains(key))
+    let is_affected = |key: &Option<Value>| match key {
+        Some(key) if keeps_keys => scattered.contains(key),
+        _ => !scattered.is_empty(),
     };
     for difference in comparer.found.differences.iter_mut().filter(|difference| is_affected(&difference.key))
     {
@@ -212,8 +220,10 @@ impl Occurrences {
     fn difference(&self, topic: TopicId, subject: impl FnOnce() -> String) -> Option<Difference> {
         let (found, due) = (self.found, self.found.clamp(self.should, self.may));
         let cause = (self.must..self.should).contains(&found).then_some(DifferenceCause::Late);
-        let what = (found != due)
-            .then(|| format!("{}: the output has {found}, the query gives {due}", subject()))?;
+        if found == due {
+            return None;
+        }
+        let what = format!("{}: the output has {found}, the query gives {due}", subject());
         Some(Difference {
             topic,
             surplus: found - due,
@@ -248,7 +258,8 @@ impl Comparer<'_> {
     /// decode it.
     fn result(&self, query: &Query, row: Record) -> Option<Record> {
         let codec = &self.topology.topics[query.into].codec;
-        let value = (!row.value.is_null()).then(|| Value::row(rows::evaluate(&query.select, &row)));
+        let value =
+            if row.value.is_null() { None } else { Some(Value::row(rows::evaluate(&query.select, &row))) };
         codec.decode(&codec.encode(&Record { value: value.into(), ..row }))
     }
 
@@ -268,10 +279,12 @@ impl Comparer<'_> {
         for Choice { options, requirement: need } in expected {
             let times: BTreeSet<_> = options.iter().map(|option| option.timestamp).collect();
             let of_each = |count: usize| if count == 1 { need } else { Requirement::May };
-            times.iter().for_each(|time| by_time.entry(*time).or_default().expect(of_each(times.len())));
-            options.iter().for_each(|option| {
-                by_record.entry(option.clone()).or_default().expect(of_each(options.len()))
-            });
+            for time in &times {
+                by_time.entry(*time).or_default().expect(of_each(times.len()));
+            }
+            for option in &options {
+                by_record.entry(option.clone()).or_default().expect(of_each(options.len()));
+            }
         }
         for record in self.written(topic) {
             by_time.entry(record.timestamp).or_default().found += 1;
@@ -309,14 +322,14 @@ impl Comparer<'_> {
                     .map(|row| (false, Some(row))),
             );
             // A group remains in the table after all of its rows have left it.
-            table(self.written(query.into))
-                .into_keys()
-                .for_each(|key| _ = groups.rows.entry(key).or_default());
+            for key in table(self.written(query.into)).into_keys() {
+                groups.rows.entry(key).or_default();
+            }
         } else if query.new_key.is_some() {
             self.stream(input, rows::expected_rows(script, query, logs, &[]).collect());
-            logs[input].iter().for_each(|log| {
-                groups.add(log.iter().map(|entry| (entry.follows_task_start, Some(entry.record.clone()))))
-            });
+            for log in &logs[input] {
+                groups.add(log.iter().map(|entry| (entry.follows_task_start, Some(entry.record.clone()))));
+            }
         } else {
             let row = |entry: &Entry| {
                 (
@@ -324,7 +337,9 @@ impl Comparer<'_> {
                     rows::filter_and_rekey(query, from.schema.widen(entry.record.clone(), entry.position)),
                 )
             };
-            logs[input].iter().for_each(|log| groups.add(log.iter().map(row)));
+            for log in &logs[input] {
+                groups.add(log.iter().map(row));
+            }
         }
         self.found.in_open_windows += groups.in_open_windows;
         let stored = table(records(&self.written[store]));

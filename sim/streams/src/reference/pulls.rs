@@ -31,7 +31,11 @@ impl StoreHistory {
             let (_, row) = changes[..changes.partition_point(|(at, _)| *at < offset)].last()?;
             let passes =
                 !row.value.is_null() && condition.iter().all(|filter| filter.is_true(&row.key, &row.value));
-            passes.then(|| Record { value: Value::row(evaluate(&query.select, row)), ..row.clone() })
+            if passes {
+                Some(Record { value: Value::row(evaluate(&query.select, row)), ..row.clone() })
+            } else {
+                None
+            }
         });
         pull.evaluate(script, rows)
     }

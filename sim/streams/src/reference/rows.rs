@@ -91,9 +91,9 @@ pub(super) fn joined_rows(
         };
         rows =
             all.into_iter().map(|choice| choice.map(|row| (!row.value.is_null()).then_some(row))).collect();
-        rows.extend(
-            retained.iter().filter(|_| n == 0).map(|row| Choice::only(row.clone(), Requirement::Must)),
-        );
+        if n == 0 {
+            rows.extend(retained.iter().map(|row| Choice::only(row.clone(), Requirement::Must)));
+        }
     }
     rows
 }
@@ -131,11 +131,13 @@ pub(super) fn filter_and_rekey(query: &Query, mut row: Record) -> Option<Record>
             // A record without a value keeps only the key columns that do not depend on one.
             let missing =
                 columns.iter_mut().zip(by).filter(|(_, by)| row.value.is_null() && !by.columns().is_empty());
-            missing.for_each(|(column, _)| *column = Value::Null);
+            for (column, _) in missing {
+                *column = Value::Null;
+            }
             row.key.value = key_of(columns);
         }
     }
-    (passes && (query.grouping.is_none() || !row.key.value.is_null())).then_some(row)
+    if passes && (query.grouping.is_none() || !row.key.value.is_null()) { Some(row) } else { None }
 }
 
 /// Returns the value on which a row of one side is joined.
@@ -163,7 +165,10 @@ impl Joined<'_> {
     /// Returns a left row's key in the result, and the right rows with its join key.
     fn partners(&self, left: &Record) -> (Key, &[&Record]) {
         let key = join_key(self.join, 0, left);
-        let partners = self.rights.get(&key).filter(|_| !key.is_null()).map_or(&[][..], Vec::as_slice);
+        let partners = match self.rights.get(&key) {
+            Some(rights) if !key.is_null() => rights.as_slice(),
+            _ => &[],
+        };
         (if self.is_table { left.key.clone() } else { key.into() }, partners)
     }
 
@@ -180,7 +185,8 @@ impl Joined<'_> {
         fields.resize(left_width, Value::Null);
         fields.extend_from_slice(right.fields());
         fields.resize(left_width + right_width, Value::Null);
-        Record::new(key.clone(), exists.then(|| Value::row(fields)).into(), timestamp)
+        let value = if exists { Some(Value::row(fields)) } else { None };
+        Record::new(key.clone(), value.into(), timestamp)
     }
 
     /// Returns the right rows as results without a match, for the keys that have a requirement.
@@ -200,8 +206,10 @@ impl Joined<'_> {
         let versions = |left: &Record| {
             let (key, partners) = self.partners(left);
             let none = (!self.is_table || partners.is_empty()).then_some(&Value::Null);
-            let rights =
-                partners.iter().map(|right| &right.value).chain(none).filter(|_| !left.value.is_null());
+            if left.value.is_null() {
+                return Vec::new();
+            }
+            let rights = partners.iter().map(|right| &right.value).chain(none);
             Vec::from_iter(rights.map(|right| self.row(&key, [&left.value, right], left.timestamp)))
         };
         let choice = |left: &Choice| Choice {

@@ -44,7 +44,8 @@ impl Scope<'_, '_> {
         if !is_exploding {
             return Some(call);
         }
-        let Some(arrays) = self.exploded.as_mut().filter(|_| self.variables.is_empty()) else {
+        let exploded = if self.variables.is_empty() { self.exploded.as_mut() } else { None };
+        let Some(arrays) = exploded else {
             let help = "use it in the SELECT of a stream without GROUP BY, and do not nest it";
             return self.error(name.span, format!("{} is not allowed here", name.text), help);
         };
@@ -128,8 +129,10 @@ impl Scope<'_, '_> {
                 && variables.accept(&parameter.kind, &typed.kind, true);
             all.push(if is_widened {
                 typed.cast(&variables.resolve(&parameter.kind))
+            } else if is_exact {
+                typed
             } else {
-                is_exact.then_some(typed)?
+                return None;
             });
         }
         parameters
@@ -137,7 +140,7 @@ impl Scope<'_, '_> {
             .zip(&all)
             .try_for_each(|(parameter, typed)| self.check_pattern(parameter, typed))?;
         let result = variables.resolve(&signature.result);
-        (!result.contains(&|kind| *kind == Type::Null)).then_some((all, result))
+        if result.contains(&|kind| *kind == Type::Null) { None } else { Some((all, result)) }
     }
 
     fn lambda(&mut self, names: &[Name], kinds: impl Iterator<Item = Type>, body: &Node) -> Option<Typed> {
@@ -168,12 +171,12 @@ impl Scope<'_, '_> {
                 format!("use the letters {LETTERS}, and quote other ones"),
             );
         }
-        match parameter.is("REGEX").then(|| regex_lite::Regex::new(text)) {
-            Some(Err(error)) => {
-                self.error(argument.span, "this regular expression is not supported", error.to_string())
-            }
-            _ => Some(()),
+        if parameter.is("REGEX")
+            && let Err(error) = regex_lite::Regex::new(text)
+        {
+            return self.error(argument.span, "this regular expression is not supported", error.to_string());
         }
+        Some(())
     }
 
     fn aggregate(
@@ -214,7 +217,9 @@ impl Scope<'_, '_> {
         let result = self.bind(&node);
         self.definitions = outside;
         self.aggregate_calls.truncate(calls);
-        self.aggregates.as_mut()?[known..].iter_mut().for_each(|(_, own)| *own = span);
+        for (_, own) in &mut self.aggregates.as_mut()?[known..] {
+            *own = span;
+        }
         result
     }
 
@@ -261,7 +266,9 @@ impl Scope<'_, '_> {
             self.aggregates.as_mut()?,
         );
         let n = all.iter().position(|(known, _)| *known == wanted).unwrap_or(all.len());
-        all.extend((n == all.len()).then_some((wanted, span)));
+        if n == all.len() {
+            all.push((wanted, span));
+        }
         let result = Typed { expr: Expr::Aggregate(n), kind: kind.clone(), span };
         // An empty sum is the integer 0, and that of INT values is kept with 64 bits.
         Some(if aggregate == Aggregate::Sum {

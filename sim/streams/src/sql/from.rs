@@ -58,15 +58,16 @@ impl Scope<'_, '_> {
         let (left_width, right) = (self.fields.len(), self.add(with, &clause.with));
         self.check_relations(left, clause, with, earlier);
         let sides = self.join_operands(clause, left_width)?;
-        let mut on = [(&*left, &sides[0]), (&right, &sides[1])]
-            .map(|(input, side)| (!input.equal_to_key.contains(&side.expr)).then(|| side.expr.clone()));
-        on[1].iter_mut().for_each(|expr| {
+        let mut on = [(&*left, &sides[0]), (&right, &sides[1])].map(|(input, side)| {
+            if input.equal_to_key.contains(&side.expr) { None } else { Some(side.expr.clone()) }
+        });
+        if let Some(expr) = &mut on[1] {
             expr.walk(&mut |part| {
                 if let Expr::Column(n) = part {
                     *n -= left_width;
                 }
-            })
-        });
+            });
+        }
         let join = Join {
             with,
             on,
@@ -167,7 +168,7 @@ impl Scope<'_, '_> {
         let mut forms =
             Vec::from_iter(input.equal_to_key.iter().filter(|expr| matches!(expr, Expr::Column(_))).cloned());
         let (kind, span) = (left.kind.clone(), left.span);
-        input.synthetic_key = forms.is_empty().then(|| {
+        input.synthetic_key = if forms.is_empty() {
             let time = self
                 .fields
                 .iter()
@@ -175,8 +176,10 @@ impl Scope<'_, '_> {
                 .expect("every relation has it");
             let is_unmatched =
                 Typed::call(Operator::IsNull, vec![self.field(time, span)], Type::Boolean, span);
-            Typed::call(Operator::Case, vec![is_unmatched, left, right], kind.clone(), span)
-        });
+            Some(Typed::call(Operator::Case, vec![is_unmatched, left, right], kind.clone(), span))
+        } else {
+            None
+        };
         forms.extend(input.synthetic_key.iter().map(|key| key.expr.clone()));
         let name = self.name_of(&forms[0]).unwrap_or_else(|| self.unused_name("ROWKEY", &[]));
         input.key = vec![KeyPart { column: Column::new(name, kind), forms }];
@@ -199,10 +202,9 @@ impl Scope<'_, '_> {
         let is_right = |side: &Typed| {
             let columns = side.expr.columns();
             let first = *columns.first()?;
-            columns
-                .iter()
-                .all(|n| self.fields[*n].alias == self.fields[first].alias)
-                .then_some(first >= left_width)
+            let is_of_one_relation =
+                columns.iter().all(|n| self.fields[*n].alias == self.fields[first].alias);
+            is_of_one_relation.then_some(first >= left_width)
         };
         match [&first_side, &second_side].map(is_right) {
             [Some(first), Some(second)] if first != second && first_side.kind != second_side.kind => self
@@ -229,7 +231,9 @@ impl Scope<'_, '_> {
         );
         let nested =
             self.aggregate_calls.iter().find(|name| !["COUNT", "SUM", "MIN", "MAX"].contains(&&*name.text));
-        if let Some(name) = nested.filter(|_| matches!(encodings[0], Encoding::Delimited(_))) {
+        if let Some(name) = nested
+            && matches!(encodings[0], Encoding::Delimited(_))
+        {
             self.compiler.error(
                 name.span,
                 format!("as in ksqlDB, {} does not support a DELIMITED source", name.text),

@@ -103,16 +103,18 @@ impl Scope<'_, '_> {
             node.form,
             Form::Operator(Operator::Compare(_) | Operator::Between | Operator::IsDistinct)
         );
-        for operand in operands.iter_mut().filter(|_| is_comparison && node.children.iter().any(is_time)) {
-            let Expr::Literal(Value::Text(text)) = &operand.expr else { continue };
-            let Some(at) = parse_iso_timestamp(text) else {
-                return self.error(
-                    operand.span,
-                    format!("'{text}' is not a time"),
-                    "write any beginning of '2020-05-26T23:59:58.000+0200'",
-                );
-            };
-            (operand.expr, operand.kind) = (Expr::Literal(at.into()), Type::Bigint);
+        if is_comparison && node.children.iter().any(is_time) {
+            for operand in operands.iter_mut() {
+                let Expr::Literal(Value::Text(text)) = &operand.expr else { continue };
+                let Some(at) = parse_iso_timestamp(text) else {
+                    return self.error(
+                        operand.span,
+                        format!("'{text}' is not a time"),
+                        "write any beginning of '2020-05-26T23:59:58.000+0200'",
+                    );
+                };
+                (operand.expr, operand.kind) = (Expr::Literal(at.into()), Type::Bigint);
+            }
         }
         Some(())
     }
@@ -206,7 +208,9 @@ impl Scope<'_, '_> {
             unify(&so_far, &operand.kind, Some(&operand.expr))
                 .or_else(|| self.error(operand.span, message(), USE_CAST))
         })?;
-        all.into_iter().for_each(|operand| *operand = operand.clone().cast(&common));
+        for operand in all {
+            *operand = operand.clone().cast(&common);
+        }
         Some(common)
     }
 }
@@ -224,5 +228,5 @@ fn arithmetic_type(symbol: char, left: &Type, right: &Type) -> Option<Type> {
         '%' => (whole.min(other_whole), scale),
         _ => (precision - scale + 1, scale),
     };
-    (whole + scale <= crate::cast::MAX_PRECISION).then(|| Type::decimal(whole, scale))
+    if whole + scale <= crate::cast::MAX_PRECISION { Some(Type::decimal(whole, scale)) } else { None }
 }

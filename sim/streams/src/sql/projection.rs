@@ -102,9 +102,13 @@ impl Scope<'_, '_> {
         let with_role = |role: Role| {
             Vec::from_iter(fields.iter().filter(|n| self.fields[**n].role == role).map(column)).into_iter()
         };
-        let synthetic = self.definitions.iter().filter(|_| of.is_none()).cloned();
-        let bounds = WINDOW_BOUNDS.into_iter().filter(|_| self.has_windows && self.aggregates.is_none());
-        let bounds = bounds.map(|(name, expr)| (name.to_owned(), Typed { expr, kind: Type::Bigint, span }));
+        let definitions = if of.is_none() { &self.definitions[..] } else { &[] };
+        let synthetic = definitions.iter().cloned();
+        let bounds =
+            if self.has_windows && self.aggregates.is_none() { Vec::from(WINDOW_BOUNDS) } else { Vec::new() };
+        let bounds = bounds
+            .into_iter()
+            .map(|(name, expr)| (name.to_owned(), Typed { expr, kind: Type::Bigint, span }));
         let Some(new_key) = new_key else {
             return Some(match self.is_join() {
                 true => synthetic

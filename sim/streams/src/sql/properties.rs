@@ -265,10 +265,9 @@ impl Compiler<'_> {
             properties.apply_window(&mut relation.schema, is_declared),
             properties.apply_timestamp(&mut relation.schema),
         ];
-        results
-            .into_iter()
-            .filter_map(Result::err)
-            .for_each(|(span, message, help)| self.error(span, message, help));
+        for (span, message, help) in results.into_iter().filter_map(Result::err) {
+            self.error(span, message, help);
+        }
         let mut formats = ["VALUE", "KEY"].into_iter().filter_map(|part| properties.format(part));
         if let Some(format) = formats.find(|format| REGISTRY_FORMATS.contains(&&**format)) {
             self.script.notes.push(format!(

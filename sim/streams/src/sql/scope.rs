@@ -181,7 +181,10 @@ impl<'a, 'b> Scope<'a, 'b> {
         let found = Vec::from_iter(
             (0..self.fields.len()).filter(|n| of.is_none_or(|of| of.text == self.fields[*n].alias)),
         );
-        let Some(of) = of.filter(|_| found.is_empty()) else { return Some(found) };
+        if !found.is_empty() {
+            return Some(found);
+        }
+        let Some(of) = of else { return Some(found) };
         let help = suggest(&of.text, self.fields.iter().map(|field| field.alias.as_str()));
         self.error(of.span, format!("unknown stream, table or alias `{}`", of.written), help)
     }

@@ -50,11 +50,12 @@ impl Compiler<'_> {
         let new_key = scope.new_key(select, &mut input, is_windowed)?;
         let is_grouped = !select.group_by.is_empty();
         scope.has_windows = if is_grouped { select.windows.is_some() } else { is_windowed };
-        scope.aggregates = is_grouped.then(|| vec![((Aggregate::Count, EVERY_ROW), Span::default())]);
+        scope.aggregates =
+            if is_grouped { Some(vec![((Aggregate::Count, EVERY_ROW), Span::default())]) } else { None };
         scope.exploded = (!input.is_table && !is_grouped).then(Vec::new);
         let items = scope.items(&select.items.0, (!select.partition_by.is_empty()).then_some(&input.key));
         let explode = scope.exploded.take().unwrap_or_default();
-        let grouping = is_grouped.then(|| scope.grouping(select, &input));
+        let grouping = if is_grouped { Some(scope.grouping(select, &input)) } else { None };
         let mut items = items?;
         if is_persistent {
             scope.check_state_format(&relations, is_grouped, select.from.name.span);
@@ -212,7 +213,9 @@ impl Scope<'_, '_> {
         let mut by = Vec::from_iter(by.into_iter().map(|typed| typed.expr));
         if is_plain && select.group_by.is_empty() {
             // A record without a value still has its key.
-            by.iter_mut().for_each(|expr| read_from_key(expr, &old_key));
+            for expr in &mut by {
+                read_from_key(expr, &old_key);
+            }
         }
         Some(Some(by))
     }

@@ -29,7 +29,9 @@ impl Compiler<'_> {
                 return self.types.extend(kind.map(|kind| Column::new(&name.text, kind)));
             }
         };
-        self.failed_relations.extend(created.is_none().then(|| head.name.text.clone()));
+        if created.is_none() {
+            self.failed_relations.push(head.name.text.clone());
+        }
     }
 
     pub(super) fn resolve_type(&mut self, written: &TypeName) -> Option<Type> {
@@ -151,7 +153,11 @@ impl Compiler<'_> {
         let [key_encoding, value_encoding] =
             self.default_encodings.map(|encoding| encoding.unwrap_or(Encoding::Json { is_wrapped: true }));
         self.create(head, Schema { key_encoding, value_encoding, ..Schema::new(keys, values) }, true);
-        is_complete.then_some(()).or_else(|| self.script.relations.pop().and(None))
+        if !is_complete {
+            self.script.relations.pop();
+            return None;
+        }
+        Some(())
     }
 
     /// Adds a query and its result. That of a persistent query has the formats of its source, unless it names others.
@@ -289,7 +295,9 @@ impl Compiler<'_> {
                 "use up to 100 of a-z, A-Z, 0-9, `.`, `_` and `-`",
             );
         }
-        self.read_only.extend(head.is_read_only.then_some(self.script.relations.len()));
+        if head.is_read_only {
+            self.read_only.push(self.script.relations.len());
+        }
         self.script.relations.push(relation);
     }
 }

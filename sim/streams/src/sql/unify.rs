@@ -31,7 +31,7 @@ pub(super) fn unify(target: &Type, kind: &Type, written: Option<&Expr>) -> Optio
         (Type::String, _, _) if literal.is_some() && is_scalar(kind) => Some(Type::String),
         (time, Type::String, _) | (Type::String, time, _) if time.is_time() => Some(time.clone()),
         (Type::Date, Type::Timestamp, _) | (Type::Timestamp, Type::Date, _) => Some(Type::Timestamp),
-        _ => target.wider(kind).or_else(|| (target == kind).then(|| target.clone())),
+        _ => target.wider(kind).or_else(|| if target == kind { Some(target.clone()) } else { None }),
     }
 }
 

@@ -106,6 +106,8 @@ fn sum(so_far: &Value, next: &Value, sign: i64) -> Value {
 fn count_in(histogram: &Value, value: Value, change: i64) -> Value {
     let mut counts = BTreeMap::from_iter(histogram.entries());
     let count = counts.remove(&value).and_then(|count| count.int()).unwrap_or(0) + change;
-    counts.extend((count > 0).then_some((value, count.into())));
+    if count > 0 {
+        counts.insert(value, count.into());
+    }
     Value::map(counts)
 }

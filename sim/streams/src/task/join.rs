@@ -84,7 +84,9 @@ impl StreamJoin<'_> {
         if record.key.value.is_null() || record.value.is_null() {
             return self.emit_unmatched(self.side, record, context);
         }
-        if let Some(store) = self.unmatched.filter(|_| at == time) {
+        if let Some(store) = self.unmatched
+            && at == time
+        {
             self.scan(store, time, context);
         }
         if !self.emit_matches(&record, context) && self.join.is_outer[self.side] {

@@ -130,7 +130,9 @@ impl ProcessorContext<'_> {
             Processor::Sink(topic) => self.task.output.push((*topic, record)),
             Processor::Filter(condition) => self.filter(condition, record),
             Processor::Explode(array) => {
-                explode(array, &record).into_iter().for_each(|exploded| self.forward(exploded))
+                for exploded in explode(array, &record) {
+                    self.forward(exploded);
+                }
             }
             Processor::Project(columns) => {
                 let row = project(columns, &record.key, &record.value);
@@ -225,7 +227,9 @@ impl ProcessorContext<'_> {
     }
 
     fn flush_cache(&mut self, store: TopicId) {
-        self.store(store).flush_cache().into_iter().for_each(|change| self.log_and_forward(store, change));
+        for change in self.store(store).flush_cache() {
+            self.log_and_forward(store, change);
+        }
     }
 
     fn log_and_forward(&mut self, store: TopicId, change: Record) {

@@ -40,7 +40,9 @@ impl Sliding<'_> {
     fn process_regular(&self, near: &NearbyWindows, context: &mut ProcessorContext<'_>) {
         let (at, left_start) = (self.record.timestamp, self.record.timestamp - self.size);
         let around = || near.iter().rev().filter(|((start, _), _)| (left_start..=at).contains(start));
-        around().for_each(|((start, _), group)| self.add_to_window(*start, Some(group), context));
+        for ((start, _), group) in around() {
+            self.add_to_window(*start, Some(group), context);
+        }
         let left = starting(near, left_start);
         if left.is_some_and(|(_, latest)| *latest >= at) {
             // An earlier record with this timestamp has already created all windows.
@@ -64,7 +66,9 @@ impl Sliding<'_> {
     fn process_early(&self, near: &NearbyWindows, context: &mut ProcessorContext<'_>) {
         let (at, shared) = (self.record.timestamp, starting(near, 0));
         let around = || near.iter().filter(|((start, _), _)| (1..=at).contains(start));
-        around().for_each(|((start, _), group)| self.add_to_window(*start, Some(group), context));
+        for ((start, _), group) in around() {
+            self.add_to_window(*start, Some(group), context);
+        }
         self.open_right(near, around().next_back().map(|(_, group)| group).or(shared), context);
         if let Some((_, previous)) = shared
             && *previous < at

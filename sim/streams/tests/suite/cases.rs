@@ -46,7 +46,9 @@ fn outputs(case: &Json) -> Vec<Json> {
             let (key, value) = (to_json(&record.key.value), record.value.fields().last().map(to_json));
             let mut output =
                 json!({ "after": input["n"], "key": key, "value": value, "timestamp": record.timestamp });
-            record.key.window.into_iter().for_each(|window| output["window"] = json!(window));
+            if let Some(window) = record.key.window {
+                output["window"] = json!(window);
+            }
             all.push(output);
         }
     }

@@ -232,7 +232,11 @@ fn rows(sql: &str) -> Vec<String> {
 fn expressions_have_their_values() {
     let wrong = OPERATORS.iter().chain(FUNCTIONS).filter_map(|(select, expected)| {
         let found = rows(&format!("SELECT {select} FROM s")).join(";");
-        (found != *expected).then(|| format!("{select}: expected {expected}, but it is {found}\n"))
+        if found != *expected {
+            Some(format!("{select}: expected {expected}, but it is {found}\n"))
+        } else {
+            None
+        }
     });
     assert_eq!(String::from_iter(wrong), "");
 }

@@ -91,7 +91,9 @@ fn run(topology: &Topology, seed: u64, disorder: i64) -> Logs {
             begun.clear();
             for (id, old) in std::mem::replace(&mut task, Task::new(cache_bytes)).stores {
                 let store = task.stores.entry(id).or_default();
-                logs[id][0].iter().for_each(|entry| _ = store.put(&entry.record));
+                for entry in &logs[id][0] {
+                    store.put(&entry.record);
+                }
                 assert_eq!(store.digest(), old.digest(), "{}", topology.topics[id].name);
             }
         }

@@ -74,7 +74,7 @@ impl<'a> Parser<'a> {
         keywords: &str,
         read: impl FnOnce(&mut Self) -> Parsed<T>,
     ) -> Parsed<Option<T>> {
-        self.eat(keywords).then(|| read(self)).transpose()
+        if self.eat(keywords) { read(self).map(Some) } else { Ok(None) }
     }
 
     /// Reads with `read`, or reads nothing if that fails.

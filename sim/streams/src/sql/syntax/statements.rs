@@ -150,7 +150,8 @@ impl Parser<'_> {
     }
 
     fn alias(&mut self) -> Parsed<Option<Name>> {
-        (self.eat("AS") || self.peek_is("_") && !self.peek_is_clause()).then(|| self.name()).transpose()
+        let has_alias = self.eat("AS") || self.peek_is("_") && !self.peek_is_clause();
+        if has_alias { self.name().map(Some) } else { Ok(None) }
     }
 
     pub(super) fn peek_is_clause(&self) -> bool {
