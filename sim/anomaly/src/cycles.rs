@@ -34,8 +34,10 @@ pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
         let mut report_cycle = |kinds: &[Dependency], names: [Anomaly; 2], severity| {
             let Some(cycle) = cycle(&graph, &component, kinds, ops.len()) else { return false };
             let is_reported = has_future_reads && names[0] == Anomaly::G1cRealtime && cycle.len() == 2;
-            for name in names.into_iter().filter(|_| !is_reported) {
-                findings.add(name, severity, None, || witness(order, &cycle));
+            if !is_reported {
+                for name in names {
+                    findings.add(name, severity, None, || witness(order, &cycle));
+                }
             }
             true
         };
@@ -62,7 +64,9 @@ fn future_reads(order: &VersionOrder<'_>, findings: &mut Findings<'_>) -> bool {
     // For each record, the event at which it was first sent.
     let mut sent_at = vec![None; history.records.len()];
     for op in history.ops.iter().rev() {
-        history.seen(&op.sends).for_each(|seen| sent_at[seen.record] = op.invoked);
+        for seen in history.seen(&op.sends) {
+            sent_at[seen.record] = op.invoked;
+        }
     }
     let mut is_found = false;
     for (number, op) in history.ops.iter().enumerate() {
@@ -87,13 +91,12 @@ fn dependencies(order: &VersionOrder<'_>) -> Graph {
     completion_times.sort_unstable();
     let mut graph = Graph::with_capacity(ops.iter().map(|op| op.reads.len() + op.sends.len() + 3).sum());
     for (number, op) in ops.iter().enumerate() {
-        let sends = history.seen(&op.sends).filter(|_| history.options.has_ww_deps);
+        let sends = history.seen(if history.options.has_ww_deps { &op.sends } else { &[] });
         let before = sends.filter_map(|seen| Some((previous_writer(order, seen)?.op, Ww)));
         let read = history.seen(&op.reads).filter_map(|seen| Some((writers[seen.record]?, Wr)));
-        before
-            .chain(read)
-            .filter(|(other, _)| *other != number)
-            .for_each(|(other, dependency)| graph.add_edge(other, dependency));
+        for (other, dependency) in before.chain(read).filter(|(other, _)| *other != number) {
+            graph.add_edge(other, dependency);
+        }
         let past = completion_times.partition_point(|at| Some(*at) < op.invoked);
         if past > 0 && op.sends_or_polls() && op.completed.is_some() {
             graph.add_edge(ops.len() + past - 1, Realtime);

@@ -100,12 +100,12 @@ impl<'a> Findings<'a> {
         let (mut ops, witness): (Vec<i64>, _) = steps.into_iter().map(|step| self.step(step)).unzip();
         ops.dedup();
         let last = history.events.last().map_or(0, |event| event.index);
-        let min_prefix = ops.iter().copied().max().filter(|_| !is_absence(anomaly)).unwrap_or(last);
+        let min_prefix = if is_absence(anomaly) { last } else { ops.iter().copied().max().unwrap_or(last) };
         self.list.push(HistoryAnomaly {
             anomaly: anomaly.name().to_owned(),
             key: key.map(|key| key.name.clone()),
             severity,
-            permitted_by: setting.filter(|_| severity == Severity::Permitted).cloned(),
+            permitted_by: if severity == Severity::Permitted { setting.cloned() } else { None },
             ops,
             detail,
             min_prefix,

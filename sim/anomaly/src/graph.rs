@@ -83,9 +83,13 @@ impl Graph {
                 }
                 if low[*node] == *position {
                     let component = &mut stack[*position - 1..];
-                    component.iter().for_each(|member| low[*member] = DONE);
+                    for member in component.iter() {
+                        low[*member] = DONE;
+                    }
                     component.sort_unstable();
-                    components.extend((component.len() > 1).then(|| component.to_vec()));
+                    if component.len() > 1 {
+                        components.push(component.to_vec());
+                    }
                     stack.truncate(*position - 1);
                 }
                 path.pop();

@@ -47,19 +47,23 @@ pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
         let key_of = |observation: &u32| history.observations[*observation as usize].key;
         for reads in op.reads.chunk_by(|a, b| key_of(a) == key_of(b)) {
             let progress = all.entry((group, key_of(&reads[0]))).or_default();
-            reads.iter().for_each(|observation| progress.deliver(order, number, *observation, findings));
+            for observation in reads {
+                progress.deliver(order, number, *observation, findings);
+            }
         }
-        for &(key, offset) in op.offsets.iter().filter(|_| op.is_ok()) {
-            let progress = all.entry((group, key)).or_default();
-            if op.function == Function::Seek {
-                // A commit can be beyond all reads, after aborted records and transaction markers.
-                let highest = progress.reached.max(progress.commits.last().copied());
-                progress.seeks.insert(op.process, (highest.map_or(0, |(offset, _)| offset), number));
-                progress.reached = progress.reached.max(Some((offset, number)));
-            } else {
-                progress.check_regression(order, key, (offset, number), findings);
-                progress.check_commit_beyond_read(order, key, (offset, number), has_markers, findings);
-                progress.commits.push((offset, number));
+        if op.is_ok() {
+            for &(key, offset) in &op.offsets {
+                let progress = all.entry((group, key)).or_default();
+                if op.function == Function::Seek {
+                    // A commit can be beyond all reads, after aborted records and transaction markers.
+                    let highest = progress.reached.max(progress.commits.last().copied());
+                    progress.seeks.insert(op.process, (highest.map_or(0, |(offset, _)| offset), number));
+                    progress.reached = progress.reached.max(Some((offset, number)));
+                } else {
+                    progress.check_regression(order, key, (offset, number), findings);
+                    progress.check_commit_beyond_read(order, key, (offset, number), has_markers, findings);
+                    progress.commits.push((offset, number));
+                }
             }
         }
     }
@@ -114,7 +118,7 @@ impl Progress {
             .partition_point(|(_, commit)| ops[*commit].completed < since.invoked.or(since.completed));
         let (offset, commit) = *self.commits[..known].last()?;
         let is_zombie = since.generation.zip(ops[commit].generation).is_some_and(|(own, other)| own < other);
-        (seen.offset? < offset && !is_zombie).then_some((offset, commit))
+        if seen.offset? < offset && !is_zombie { Some((offset, commit)) } else { None }
     }
 
     fn check_regression(

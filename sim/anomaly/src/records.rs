@@ -180,7 +180,9 @@ fn uncommitted_reads(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
         order.record_infos.iter().map(|info| info.writer.is_some_and(has_failed)).collect();
     let mut last_sender = vec![usize::MAX; order.record_infos.len()];
     for (number, op) in history.ops.iter().enumerate() {
-        history.seen(&op.sends).for_each(|seen| last_sender[seen.record] = number);
+        for seen in history.seen(&op.sends) {
+            last_sender[seen.record] = number;
+        }
         let counts = op.is_ok() || !history.options.is_jepsen_compatible;
         for seen in history.seen(&op.reads) {
             let anomaly = match last_sender[seen.record] == number {

@@ -49,7 +49,11 @@ pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
             cursors.read.retain(|key, _| op.has_key(*key) && !rewinds);
             cursors.aborted.retain(|key, _| op.has_key(*key) && !rewinds);
             cursors.sent.retain(|key, _| op.has_key(*key));
-            cursors.sought = op.keys.iter().filter(|_| rewinds && op.is_ok()).map(|key| (*key, 0)).collect();
+            cursors.sought = if rewinds && op.is_ok() {
+                op.keys.iter().map(|key| (*key, 0)).collect()
+            } else {
+                Default::default()
+            };
         } else if op.function == Function::Seek && op.outcome != Outcome::Fail {
             for (key, offset) in &op.offsets {
                 cursors.sought.insert(
@@ -156,7 +160,9 @@ impl SequenceChecker<'_, '_> {
                 Some(before) => on_gap(self, [before, seen]),
             }
         }
-        ends.iter_mut().for_each(|[first, last]| *last = self.last[first.key].take().unwrap_or(*first));
+        for [first, last] in &mut ends {
+            *last = self.last[first.key].take().unwrap_or(*first);
+        }
         ends
     }
 

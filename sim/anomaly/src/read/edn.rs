@@ -81,7 +81,8 @@ impl<'a> Edn<'a> {
             b'[' => tape.nest(Token::List, |tape| self.until(b']', tape, depth).map(drop)),
             b'(' => tape.nest(Token::List, |tape| self.until(b')', tape, depth).map(drop)),
             b'{' => tape.nest(Token::Map, |tape| {
-                self.until(b'}', tape, depth)?.is_multiple_of(2).then_some(()).ok_or(EdnError::OddMap)
+                let count = self.until(b'}', tape, depth)?;
+                if count.is_multiple_of(2) { Ok(()) } else { Err(EdnError::OddMap) }
             }),
             b']' | b')' | b'}' => Err(EdnError::Bracket(first.into())),
             b'"' => self.string(tape),
@@ -163,7 +164,7 @@ fn digits(bytes: &[u8], end: u8) -> Option<(i64, &[u8])> {
     let mut number = 0;
     for (at, byte) in bytes.iter().enumerate().take(18) {
         if !byte.is_ascii_digit() {
-            return (at > 0 && *byte == end).then(|| (number, &bytes[at + 1..]));
+            return if at > 0 && *byte == end { Some((number, &bytes[at + 1..])) } else { None };
         }
         number = number * 10 + i64::from(byte - b'0');
     }

@@ -159,7 +159,9 @@ impl Reader {
     fn end(&mut self, item: Item<'_>) -> Result<(), &'static str> {
         let ends = item.get("log_end").map(|ends| self.names.offsets(ends)).transpose()?;
         let history = &mut self.names.history;
-        ends.into_iter().flatten().for_each(|(key, end)| history.keys[key].log_end = Some(end));
+        for (key, end) in ends.into_iter().flatten() {
+            history.keys[key].log_end = Some(end);
+        }
         let unsure = item.get("unsure").into_iter().flat_map(Item::items);
         history.inconclusive_reasons.extend(unsure.filter_map(Item::text).map(str::to_owned));
         history.is_truncated = false;
@@ -199,8 +201,8 @@ impl Reader {
             process: self.names.name(process)?,
             function,
             outcome: outcome.unwrap_or(Outcome::Info),
-            invoked: event.filter(|_| outcome.is_none()),
-            completed: event.filter(|_| outcome.is_some()),
+            invoked: if outcome.is_none() { event } else { None },
+            completed: if outcome.is_some() { event } else { None },
             is_pipelined: call.is_some(),
             sends: Vec::new(),
             reads: Vec::new(),
@@ -235,7 +237,10 @@ impl Reader {
     }
 
     fn check_time(&mut self, time: Option<Item<'_>>, line: usize) -> Result<(), String> {
-        let Some(time) = time.filter(|_| !self.ignores_times) else { return Ok(()) };
+        if self.ignores_times {
+            return Ok(());
+        }
+        let Some(time) = time else { return Ok(()) };
         let time = time.number().ok_or("a timestamp must be an integer number of nanoseconds")?;
         // Jepsen writes -1 if there is no timestamp.
         if time == -1 {
@@ -264,7 +269,10 @@ impl Reader {
             }
         }
         for list in lists {
-            for key in list.is_list().then(|| list.items()).ok_or("expected keys as a list")? {
+            if !list.is_list() {
+                return Err("expected keys as a list");
+            }
+            for key in list.items() {
                 op.keys.push(self.names.key(key)?);
             }
         }

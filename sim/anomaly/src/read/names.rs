@@ -61,8 +61,10 @@ impl Interner {
     /// Parses a map of the form `{KEY: OFFSET}`.
     pub fn offsets(&mut self, map: Item<'_>) -> Result<Vec<(usize, Offset)>, &'static str> {
         let shape = "expected offsets as {KEY: OFFSET}";
-        let entries = map.is_map().then(|| map.entries()).ok_or(shape)?;
-        entries.map(|(key, offset)| Ok((self.key(key)?, offset.number().ok_or(shape)?))).collect()
+        if !map.is_map() {
+            return Err(shape);
+        }
+        map.entries().map(|(key, offset)| Ok((self.key(key)?, offset.number().ok_or(shape)?))).collect()
     }
 
     /// Parses a list of sends and polls into `op`.
@@ -125,8 +127,11 @@ impl Interner {
         let (offset, value) = record.numbers()?;
         let number = self.successors[last as usize];
         let seen = self.history.observations[number as usize];
-        (seen.offset == Some(offset) && self.history.records[seen.record].value == Name::Number(value))
-            .then_some(number)
+        if seen.offset == Some(offset) && self.history.records[seen.record].value == Name::Number(value) {
+            Some(number)
+        } else {
+            None
+        }
     }
 
     fn observation(

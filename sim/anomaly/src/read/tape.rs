@@ -102,7 +102,10 @@ impl<'a> Item<'a> {
     pub fn items(self) -> impl Iterator<Item = Item<'a>> {
         let (mut at, end) = (self.at + 1, self.end());
         std::iter::from_fn(move || {
-            let item = (at < end).then_some(Item { tape: self.tape, at })?;
+            if at >= end {
+                return None;
+            }
+            let item = Item { tape: self.tape, at };
             at = item.end();
             Some(item)
         })
@@ -111,7 +114,8 @@ impl<'a> Item<'a> {
     /// Returns the elements of a list that has exactly two.
     pub fn pair(self) -> Option<(Item<'a>, Item<'a>)> {
         let mut items = self.items();
-        items.next().zip(items.next()).filter(|_| self.is_list() && items.next().is_none())
+        let pair = items.next().zip(items.next())?;
+        if self.is_list() && items.next().is_none() { Some(pair) } else { None }
     }
 
     /// Returns the elements of a list of exactly two numbers.

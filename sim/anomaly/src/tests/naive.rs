@@ -90,7 +90,10 @@ impl Naive {
     /// Returns all records observed at each observed offset of a key.
     fn log(&self, key: char) -> Vec<Vec<Record>> {
         let observed = || {
-            self.0.iter().flat_map(|op| op.sends.iter().filter(|_| self.is_committed(op)).chain(&op.reads))
+            self.0.iter().flat_map(|op| {
+                let sends = if self.is_committed(op) { &op.sends[..] } else { &[] };
+                sends.iter().chain(&op.reads)
+            })
         };
         let mut log: BTreeMap<usize, Vec<Record>> = BTreeMap::new();
         for (record, offset) in
@@ -111,13 +114,16 @@ impl Naive {
 
     fn delta(&self, from: Record, to: Record) -> Option<i64> {
         let index = |record: Record| self.log(record.0).iter().rposition(|slot| slot[0] == record);
-        Some(index(to)? as i64 - index(from)? as i64).filter(|_| from.0 == to.0)
+        if from.0 != to.0 {
+            return None;
+        }
+        Some(index(to)? as i64 - index(from)? as i64)
     }
 
     fn records(&self, key: char, counts: &mut Counts) {
-        self.log(key).iter().for_each(|slot| {
-            count(counts, "inconsistent-offsets", slot.iter().any(|value| *value != slot[0]))
-        });
+        for slot in &self.log(key) {
+            count(counts, "inconsistent-offsets", slot.iter().any(|value| *value != slot[0]));
+        }
         let all = self.0.iter().flat_map(|op| op.sends.iter().chain(&op.reads)).map(|seen| seen.0);
         let all: BTreeSet<Record> = all.filter(|record| record.0 == key).collect();
         for &record in &all {
@@ -146,23 +152,26 @@ impl Naive {
         };
         let mut step = |skip: Option<&'static str>, back, from: Option<Record>, to: Option<&Record>| {
             let delta = from.zip(to).and_then(|(from, to)| self.delta(from, *to)).unwrap_or(1);
-            skip.into_iter().for_each(|skip| count(counts, skip, delta > 1));
+            if let Some(skip) = skip {
+                count(counts, skip, delta > 1);
+            }
             count(counts, back, delta < 1);
         };
         for op in &self.0 {
             let (reads, sends) = (own(&op.reads), own(&op.sends));
-            reads.windows(2).for_each(|two| {
-                step(Some("int-poll-skip"), "int-nonmonotonic-poll", Some(two[0]), two.last())
-            });
-            sends.windows(2).for_each(|two| {
-                step(Some("int-send-skip"), "int-nonmonotonic-send", Some(two[0]), two.last())
-            });
+            for two in reads.windows(2) {
+                step(Some("int-poll-skip"), "int-nonmonotonic-poll", Some(two[0]), two.last());
+            }
+            for two in sends.windows(2) {
+                step(Some("int-send-skip"), "int-nonmonotonic-send", Some(two[0]), two.last());
+            }
             let before =
                 || self.0.iter().rev().filter(|other| other.process == op.process && other.start < op.start);
             let read = before().filter(|op| op.outcome == "ok").find_map(|op| own(&op.reads).pop());
             step(Some("poll-skip"), "nonmonotonic-poll", read, reads.first());
             let sent = before().filter(|op| op.outcome != "fail").find_map(|op| own(&op.sends).pop());
-            step(None, "nonmonotonic-send", sent, sends.first().filter(|_| op.outcome != "fail"));
+            let first_send = if op.outcome != "fail" { sends.first() } else { None };
+            step(None, "nonmonotonic-send", sent, first_send);
         }
     }
 
@@ -184,7 +193,9 @@ impl Naive {
         for via in 0..reach.len() {
             let onwards = reach[via].clone();
             for row in reach.iter_mut().filter(|row| row[via]) {
-                row.iter_mut().zip(&onwards).for_each(|(own, other)| *own |= other);
+                for (own, other) in row.iter_mut().zip(&onwards) {
+                    *own |= other;
+                }
             }
         }
         reach
@@ -206,7 +217,9 @@ impl Naive {
                 (["G0-realtime", "strong-PL-1-cycle-exists"], timed && !g0),
                 (["G1c-realtime", "strong-PL-2-cycle-exists"], !g1c && !timed),
             ] {
-                names.into_iter().for_each(|name| count(counts, name, is_so));
+                for name in names {
+                    count(counts, name, is_so);
+                }
             }
         }
     }
