@@ -93,7 +93,11 @@ impl AsyncRead for Connection {
         let read = self.0.wait(None, |socket, _, _| {
             let count = socket.received.len().min(buffer.remaining());
             let is_ready = socket.is_closed || !socket.received.is_empty();
-            is_ready.then(|| buffer.put_slice(&socket.received.split_to(count)))
+            if !is_ready {
+                return None;
+            }
+            buffer.put_slice(&socket.received.split_to(count));
+            Some(())
         });
         pin!(read).poll(context).map(|_| Ok(()))
     }

@@ -142,7 +142,9 @@ impl State {
 
     fn wake_waiters(&mut self) {
         self.wait_deadline = None;
-        self.waiters.drain(..).for_each(Waker::wake);
+        for waker in self.waiters.drain(..) {
+            waker.wake();
+        }
     }
 
     /// Returns the wakers of the tasks that wait for a change of this state.
@@ -176,7 +178,9 @@ impl State {
         let is_closed = slot.is_closing && slot.client.is_closed();
         let external = out.history.into_iter().filter(|event| matches!(event, HistoryEvent::External(_)));
         self.outputs.history.extend(external);
-        out.effects.list.into_iter().for_each(|effect| self.pass_on(index, effect));
+        for effect in out.effects.list {
+            self.pass_on(index, effect);
+        }
         if is_closed {
             self.clients.remove(&index);
             let own = self.connections.extract_if(.., |_, (client, _)| *client == index);

@@ -163,7 +163,9 @@ impl ConsumerContext for Listener {
             Rebalance::Error(error) => panic!("{error}"),
         };
         let entry = format!("{sign}{}={}", list.count(), consumer.assignment().unwrap().count());
-        self.0.lock().unwrap().extend((list.count() > 0).then_some(entry));
+        if list.count() > 0 {
+            self.0.lock().unwrap().push(entry);
+        }
     }
 
     fn commit_callback(&self, result: KafkaResult<()>, _: &TopicPartitionList) {
