@@ -82,7 +82,9 @@ pub trait Consumer<C: ConsumerContext = DefaultConsumerContext> {
         let group = member.call(|member, now, out| {
             member.subscribe(topics, now, out).map(|()| member.identity.group.clone())
         })?;
-        topics.iter().for_each(|topic| check_subscription(&group, topic));
+        for topic in topics {
+            check_subscription(&group, topic);
+        }
         Ok(())
     }
 

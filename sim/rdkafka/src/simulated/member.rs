@@ -215,7 +215,10 @@ impl Member {
 
     /// Stores an offset for the next commit. Returns `false` if the partition is not assigned.
     pub fn store(&mut self, partition: TopicPartition, position: Position) -> bool {
-        let Some(group) = self.group.as_mut().filter(|_| self.assigned.contains(&partition)) else {
+        if !self.assigned.contains(&partition) {
+            return false;
+        }
+        let Some(group) = self.group.as_mut() else {
             return false;
         };
         group.store([(partition.clone(), position)]);
@@ -258,20 +261,22 @@ impl Member {
         now: Instant,
         out: &mut Outputs,
     ) -> Option<KafkaResult<()>> {
-        let Some(group) = self.group.as_ref().filter(|_| offset >= 0 && self.assigned.contains(partition))
-        else {
+        let assigning_group =
+            if offset >= 0 && self.assigned.contains(partition) { self.group.as_ref() } else { None };
+        let Some(group) = assigning_group else {
             return Some(Err(KafkaError::Seek(format!(
                 "{partition} is not assigned, or offset {offset} is negative"
             ))));
         };
-        group.has_position(partition).then(|| {
-            self.records.retain(|message| message.record.place != *partition);
-            self.with_group(out, |group, out| {
-                group.seek(partition, (offset, NO_EPOCH), out);
-                group.pump(now, out);
-            });
-            Ok(())
-        })
+        if !group.has_position(partition) {
+            return None;
+        }
+        self.records.retain(|message| message.record.place != *partition);
+        self.with_group(out, |group, out| {
+            group.seek(partition, (offset, NO_EPOCH), out);
+            group.pump(now, out);
+        });
+        Some(Ok(()))
     }
 
     pub fn pause(
@@ -284,7 +289,9 @@ impl Member {
         for (partition, _) in partitions.entries() {
             self.with_group(out, |group, _| group.pause(&partition, is_paused));
             self.paused.remove(&partition);
-            self.paused.extend((is_paused && self.assigned.contains(&partition)).then_some(partition));
+            if is_paused && self.assigned.contains(&partition) {
+                self.paused.insert(partition);
+            }
         }
         self.with_group(out, |group, out| group.pump(now, out));
     }

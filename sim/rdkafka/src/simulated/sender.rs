@@ -89,13 +89,16 @@ impl Sender {
             _ if self.fatal.is_some() => Some(Code::Fatal),
             Some(stage) if stage != Stage::Open || self.ending.is_some() => Some(Code::State),
             _ if size > self.config.max_request_size as usize => Some(Code::MessageSizeTooLarge),
-            _ => (is_full || self.producer.check_queue().is_err()).then_some(Code::QueueFull),
+            _ if is_full || self.producer.check_queue().is_err() => Some(Code::QueueFull),
+            _ => None,
         }
     }
 
     /// Notes that the application gets this error for a [refused](Sender::refusal) record.
     pub fn on_refused(&mut self, message: &OwnedMessage, code: Code, now: Instant, out: &mut Outputs) {
-        self.reporter.iter_mut().for_each(|reporter| reporter.on_refused(message, code, now, out));
+        if let Some(reporter) = &mut self.reporter {
+            reporter.on_refused(message, code, now, out);
+        }
     }
 
     /// Queues a record that is not [refused](Sender::refusal).
@@ -107,7 +110,9 @@ impl Sender {
     ) -> oneshot::Receiver<OwnedDeliveryResult> {
         let ((result, receiver), id) = (oneshot::channel(), Value(self.next_id));
         self.next_id += 1;
-        self.reporter.iter_mut().for_each(|reporter| reporter.on_queued(&message));
+        if let Some(reporter) = &mut self.reporter {
+            reporter.on_queued(&message);
+        }
         self.pending.insert(id, (message, result));
         self.unpartitioned.push_back((id, now));
         self.pump(now, out);
@@ -171,14 +176,19 @@ impl Sender {
                     // An error that is not Kafka's belongs to the end of a transaction.
                     let code = Code::of_error(error).unwrap_or(Code::PurgeQueue);
                     let code = if has_expired { Code::MessageTimedOut } else { code };
-                    values.into_iter().for_each(|id| self.complete(id, Err(code), out));
+                    for id in values {
+                        self.complete(id, Err(code), out);
+                    }
                 }
                 HistoryEvent::External(_) => out.history.push(event),
                 _ => {}
             }
         }
         let is_fenced = self.producer.transaction() == Some(Stage::Fenced);
-        self.fatal = self.fatal.or(Code::fatal_in(out)).or(is_fenced.then_some(Code::Fenced));
+        self.fatal = self.fatal.or(Code::fatal_in(out));
+        if is_fenced && self.fatal.is_none() {
+            self.fatal = Some(Code::Fenced);
+        }
         if self.fatal.is_some() {
             self.purge(out);
         }
@@ -186,7 +196,9 @@ impl Sender {
 
     fn complete(&mut self, id: Value, result: Result<(i32, i64), Code>, out: &mut Outputs) {
         let Some((message, receiver)) = self.pending.remove(&id) else { return };
-        self.reporter.iter().for_each(|reporter| reporter.on_completed(&message, result.err(), out));
+        if let Some(reporter) = &self.reporter {
+            reporter.on_completed(&message, result.err(), out);
+        }
         self.transaction_error = self.transaction_error.or(result.err());
         let timestamp = message.timestamp();
         let result = result.map(|(partition, offset)| Delivery { partition, offset, timestamp });
@@ -282,9 +294,9 @@ impl Sender {
             }
             (Stage::Open | Stage::Failed, false) => {
                 self.ending = Some(false);
-                std::mem::take(&mut self.unpartitioned)
-                    .iter()
-                    .for_each(|(id, _)| self.complete(*id, Err(Code::PurgeQueue), out));
+                for (id, _) in &std::mem::take(&mut self.unpartitioned) {
+                    self.complete(*id, Err(Code::PurgeQueue), out);
+                }
                 self.producer.abort(now, out);
             }
             _ => {}
@@ -328,7 +340,9 @@ fn append(
 
 impl Client for Sender {
     fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
-        self.reporter.iter_mut().for_each(|reporter| reporter.expire(now, out));
+        if let Some(reporter) = &mut self.reporter {
+            reporter.expire(now, out);
+        }
         if self.fatal.is_none() {
             self.producer.step(now, input, out);
             self.read_results(out);
@@ -340,13 +354,15 @@ impl Client for Sender {
 
     fn next_deadline(&self) -> Option<Instant> {
         let expiry = self.unpartitioned.front().map(|(_, sent_at)| self.expiry(*sent_at).0);
-        let sending = earliest(expiry, self.producer.next_deadline())
-            .filter(|_| self.is_started && self.fatal.is_none());
+        let next = earliest(expiry, self.producer.next_deadline());
+        let sending = if self.is_started && self.fatal.is_none() { next } else { None };
         earliest(sending, self.reporter.as_ref().and_then(ResultReporter::next_deadline))
     }
 
     fn close(&mut self, _now: Instant, out: &mut Outputs) {
-        self.reporter.iter_mut().for_each(|reporter| reporter.expire(Instant::NEVER, out));
+        if let Some(reporter) = &mut self.reporter {
+            reporter.expire(Instant::NEVER, out);
+        }
         self.purge(out);
     }
 }
