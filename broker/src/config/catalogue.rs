@@ -130,7 +130,10 @@ impl ConfigDef {
     ///
     /// Differs from Kafka: segments may be smaller than 1 MiB, so that a short run can have many.
     fn valid(&self) -> Option<&'static str> {
-        self.valid.strip_prefix('[')?.strip_suffix(']').filter(|_| !self.name.ends_with("segment.bytes"))
+        if self.name.ends_with("segment.bytes") {
+            return None;
+        }
+        self.valid.strip_prefix('[')?.strip_suffix(']')
     }
 
     fn range(&self) -> Option<(&'static str, &'static str)> {
@@ -155,7 +158,7 @@ impl ConfigDef {
             ConfigKind::List if self.name.ends_with("throttled.replicas") => {
                 let is_number = |text: &str| text.parse::<u32>().is_ok();
                 let is_replica =
-                    |one: &str| one.split_once(':').is_some_and(|(a, b)| is_number(a) && is_number(b));
+                    |pair: &str| pair.split_once(':').is_some_and(|(a, b)| is_number(a) && is_number(b));
                 value == "*" || split_list(value).all(is_replica)
             }
             ConfigKind::List => split_list(value).all(is_word),

@@ -67,7 +67,8 @@ impl MemberTimer {
             .consumer_group(coordinator_partition, &self.group)
             .and_then(|group| group.members.get(&self.member));
         let thread = groups.streams_member(coordinator_partition, &self.group, &self.member);
-        let state = consumer.map(|one| one.current.state).or(thread.map(|one| one.current.state));
+        let state =
+            consumer.map(|consumer| consumer.current.state).or(thread.map(|thread| thread.current.state));
         match self.kind {
             TimeoutKind::Session => {
                 let share_group = groups.share_group(coordinator_partition, &self.group);
@@ -233,7 +234,9 @@ impl Members {
 
     /// Cancels all timers of a member.
     pub fn cancel_timeouts(&mut self, id: &Arc<str>, member: &Arc<str>) {
-        TimeoutKind::ALL.into_iter().for_each(|kind| self.timers.cancel(&kind.of(id, member)));
+        for kind in TimeoutKind::ALL {
+            self.timers.cancel(&kind.of(id, member));
+        }
     }
 
     /// Cancels the rebalance timer of a static member that has left temporarily and so has nothing to revoke.

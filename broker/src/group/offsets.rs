@@ -87,7 +87,10 @@ pub(super) fn accept_offsets(
     let group: Arc<str> = Arc::from(request.group_id.as_str());
     // Check the topics first, so that no group is created for a request without any valid partition.
     let has_any = request.topics.iter().any(|topic| {
-        topic.partitions.iter().any(|one| exists(&topic.name, one.partition_index, context).is_ok())
+        topic
+            .partitions
+            .iter()
+            .any(|partition| exists(&topic.name, partition.partition_index, context).is_ok())
     });
     let allowed = match has_any {
         true => verified
@@ -206,10 +209,16 @@ fn check_member_epoch(
 ) -> Result<(), ErrorCode> {
     let (group, id, epoch) = (&*request.group_id, &*request.member_id, request.generation_id_or_member_epoch);
     let partitions = request.topics.iter().flat_map(|topic| {
-        let is_taken = |one: &&OffsetCommitRequestPartition| {
-            exists(&topic.name, one.partition_index, context).and(check_metadata(groups, one)).is_ok()
+        let is_taken = |partition: &&OffsetCommitRequestPartition| {
+            exists(&topic.name, partition.partition_index, context)
+                .and(check_metadata(groups, partition))
+                .is_ok()
         };
-        topic.partitions.iter().filter(is_taken).map(|one| (topic.name.as_str(), one.partition_index))
+        topic
+            .partitions
+            .iter()
+            .filter(is_taken)
+            .map(|partition| (topic.name.as_str(), partition.partition_index))
     });
     if let Some(streams) = groups.streams_group(coordinator_partition, group) {
         return streams.check_commit(id, epoch, version, partitions);
@@ -224,7 +233,7 @@ fn check_member_epoch(
 fn check_metadata(groups: &Groups, requested: &OffsetCommitRequestPartition) -> Result<(), ErrorCode> {
     let length = requested.committed_metadata.as_ref().map_or(0, |metadata| metadata.len());
     let is_small = length <= groups.config.offset_metadata_max_bytes as usize;
-    is_small.then_some(()).ok_or(ErrorCode::OffsetMetadataTooLarge)
+    if is_small { Ok(()) } else { Err(ErrorCode::OffsetMetadataTooLarge) }
 }
 
 /// Handles OffsetFetch. Returns only offsets whose records are committed in the log.
@@ -291,7 +300,8 @@ fn offsets_of(
         Err(error) => {
             // Versions without a top-level error code get the error on each partition. Later versions get no
             // partitions (`OffsetFetchResponse.groupError`).
-            let topics = wanted.filter(|_| version < GROUP_ERROR_VERSION).unwrap_or_default();
+            let topics =
+                if version < GROUP_ERROR_VERSION { wanted.unwrap_or_default() } else { Default::default() };
             return response.with_error_code(error.code()).with_topics(topics_of(topics, |_, _| Err(error)));
         }
     };
@@ -325,7 +335,7 @@ pub(super) fn delete_offsets(
     let is_foreign =
         groups.classic.get(&group).is_some_and(|loaded| **loaded.group.protocol_type() != *CONSUMER);
     let found = found.and_then(|summary| {
-        (summary.is_empty || !is_foreign).then_some(summary).ok_or(ErrorCode::NonEmptyGroup)
+        if summary.is_empty || !is_foreign { Ok(summary) } else { Err(ErrorCode::NonEmptyGroup) }
     });
     let summary = match found {
         Ok(summary) => summary,

@@ -91,7 +91,7 @@ impl<'a> ConfigLayers<'a> {
         config: &ConfigDef,
         overrides: &BTreeMap<String, String>,
     ) -> EffectiveConfig {
-        let default = (config.default != "null").then(|| self.default_of(config).to_owned());
+        let default = if config.default != "null" { Some(self.default_of(config).to_owned()) } else { None };
         let synonym = config.synonyms().next().and_then(|synonym| ConfigDef::find("broker", synonym));
         let mut synonyms = synonym.map_or_else(Vec::new, |synonym| self.resolve_broker(synonym).synonyms);
         if resource == ResourceType::Group && synonym.is_none() {
@@ -123,7 +123,7 @@ impl<'a> ConfigLayers<'a> {
         });
         let defaults = config.synonyms().filter_map(|name| ConfigDef::find("broker", name));
         let all = set.chain(defaults.map(|def| (ConfigSource::Default, def.name, self.default_of(def))));
-        all.filter(|one| one.2 != "null")
+        all.filter(|setting| setting.2 != "null")
             .map(|(source, name, value)| (source, name.into(), value.into()))
             .collect()
     }

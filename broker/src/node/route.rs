@@ -23,13 +23,17 @@ impl Node {
     /// Returns the component that handles a request, or `None` if the listener or the node does not offer
     /// it.
     pub(super) fn component(&self, to: ReplyTo) -> Option<Component> {
-        wire::handled_by(to.listener, to.api_key).filter(|_| self.config.coordination().offers(to.api_key))
+        if !self.config.coordination().offers(to.api_key) {
+            return None;
+        }
+        wire::handled_by(to.listener, to.api_key)
     }
 
     /// Returns the error of a request that needs no handler: one for ACLs in a cluster without an authorizer,
     /// one for SASL on a connection that is not authenticating, or ApiVersions for another node.
     fn immediate_error(&self, request: &Request) -> Option<ErrorCode> {
-        let has_authorizer = || self.config.security.as_ref().is_some_and(|one| one.authorizer.is_some());
+        let has_authorizer =
+            || self.config.security.as_ref().is_some_and(|security| security.authorizer.is_some());
         match request {
             Request::DescribeAcls(_) | Request::CreateAcls(_) | Request::DeleteAcls(_)
                 if !has_authorizer() =>

@@ -89,7 +89,10 @@ impl Node {
 
     /// Completes a handler's response with what [`Node::screen`] has kept for it.
     pub(super) fn amend(&mut self, to: ReplyTo, response: &mut Response) {
-        let Some(broker) = self.broker.as_ref().filter(|_| self.is_screened(to)) else { return };
+        let Some(broker) = &self.broker else { return };
+        if !self.is_screened(to) {
+            return;
+        }
         let Some(amendment) = self.server.take_amendment(to) else { return };
         if let Some(access) = &amendment.access {
             access.restrict(response);
@@ -101,7 +104,9 @@ impl Node {
                 requested.or_else(|| broker.image.topic_id(name)).map(wire::topic_id_field)
             });
         }
-        amendment.refusals.into_iter().for_each(|refusal| add_refusal(response, refusal));
+        for refusal in amendment.refusals {
+            add_refusal(response, refusal);
+        }
     }
 }
 
@@ -120,10 +125,9 @@ impl Amendment {
         }
         let access = self.access.clone();
         for kind in permissions(to.api_key).iter().map(|needed| needed.resource) {
-            let is_unknown =
-                |one: Resource<'_>| matches!(one, Resource::Topic(id) if image.topic(&id).is_none());
-            let is_denied = |one: Resource<'_>| {
-                let name = match one {
+            let is_unknown = |resource: Resource<'_>| matches!(resource, Resource::Topic(id) if image.topic(&id).is_none());
+            let is_denied = |resource: Resource<'_>| {
+                let name = match resource {
                     Resource::Named(name) => name,
                     Resource::Topic(id) => image.topic(&id).map_or("", |topic| &topic.name),
                 };
@@ -164,7 +168,9 @@ impl Amendment {
                     access.explain_undeleted(refusal, image);
                 }
                 if denied.is_whole {
-                    self.refusals.drain(..).for_each(|earlier| add_refusal(&mut response, earlier));
+                    for earlier in self.refusals.drain(..) {
+                        add_refusal(&mut response, earlier);
+                    }
                     out.reply(to, response);
                 } else {
                     self.refusals.push(response);

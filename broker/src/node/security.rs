@@ -44,15 +44,19 @@ pub(super) fn describe_credentials(
     image: &MetadataImage,
 ) -> DescribeUserScramCredentialsResponse {
     let mut mentions: VecMap<&str, usize> = VecMap::new();
-    request.users.iter().flatten().for_each(|user| *mentions.entry(&user.name).or_default() += 1);
+    for user in request.users.iter().flatten() {
+        *mentions.entry(&user.name).or_default() += 1;
+    }
     if mentions.is_empty() {
         mentions = image.scram_credentials.values().map(|credential| (credential.name.as_str(), 1)).collect();
     }
     let results = mentions.into_iter().map(|(user, count)| {
         let own = image.scram_credentials.values().filter(|credential| credential.name == user);
         let infos: Vec<_> = own
-            .map(|one| {
-                CredentialInfo::default().with_mechanism(one.mechanism).with_iterations(one.iterations)
+            .map(|credential| {
+                CredentialInfo::default()
+                    .with_mechanism(credential.mechanism)
+                    .with_iterations(credential.iterations)
             })
             .collect();
         let result = DescribeUserScramCredentialsResult::default().with_user(text(user));

@@ -60,7 +60,9 @@ impl Node {
     }
 
     fn broker_with_slow_disk(&self, disk: &dyn Disk) -> Option<&BrokerRole> {
-        self.broker.as_ref().filter(|_| self.log_dirs().any(|dir| !disk.append_delay(dir).is_zero()))
+        let broker = self.broker.as_ref()?;
+        let is_slow = self.log_dirs().any(|dir| !disk.append_delay(dir).is_zero());
+        is_slow.then_some(broker)
     }
 
     /// Returns the request, unless it must wait for the disk.
@@ -78,7 +80,10 @@ impl Node {
                 for topic in &produce.topic_data {
                     let id = broker.image.topic_id(topic.name.0.as_str()).unwrap_or(topic.topic_id);
                     wait.1.extend(
-                        topic.partition_data.iter().filter_map(|one| broker.log_dir_of(id, one.index)),
+                        topic
+                            .partition_data
+                            .iter()
+                            .filter_map(|partition| broker.log_dir_of(id, partition.index)),
                     );
                 }
             }
@@ -110,12 +115,13 @@ impl Node {
             && let Some(broker) = self.broker_with_slow_disk(disk)
         {
             for topic in &fetch.responses {
-                let filled = topic
-                    .partitions
-                    .iter()
-                    .filter(|one| one.records.as_ref().is_some_and(|records| !records.is_empty()));
+                let filled = topic.partitions.iter().filter(|partition| {
+                    partition.records.as_ref().is_some_and(|records| !records.is_empty())
+                });
                 wait.1
-                    .extend(filled.filter_map(|one| broker.log_dir_of(topic.topic_id, one.partition_index)));
+                    .extend(filled.filter_map(|partition| {
+                        broker.log_dir_of(topic.topic_id, partition.partition_index)
+                    }));
             }
         }
         if wait.end(disk) == now {

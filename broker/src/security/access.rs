@@ -33,7 +33,10 @@ impl Access {
         config: &AuthorizerConfig,
         image: &MetadataImage,
     ) -> Option<Access> {
-        (!config.super_users.contains(&**principal)).then(|| Access {
+        if config.super_users.contains(&**principal) {
+            return None;
+        }
+        Some(Access {
             acls: image.acls.clone(),
             principal: principal.clone(),
             host,
@@ -92,7 +95,7 @@ impl Access {
         };
         acl.permission_type == permission
             && (acl.principal == *self.principal || acl.principal == ALL_USERS)
-            && [All, operation].iter().chain(implying).any(|one| acl.operation == *one as i8)
+            && [All, operation].iter().chain(implying).any(|granting| acl.operation == *granting as i8)
             && covers_host(acl, self.host)
     }
 }

@@ -105,11 +105,11 @@ impl<'a> RemoteLog<'a> {
                 break;
             }
             let aborted = indexes.aborted.into_iter();
-            found.extend(
-                aborted.filter(|one| own.contains(&one.last_offset) && one.first_offset < offsets.end),
-            );
+            found.extend(aborted.filter(|transaction| {
+                own.contains(&transaction.last_offset) && transaction.first_offset < offsets.end
+            }));
         }
-        sort_by_key(&mut found, |one| one.first_offset);
+        sort_by_key(&mut found, |transaction| transaction.first_offset);
         found.dedup();
         Ok(found)
     }
@@ -118,7 +118,11 @@ impl<'a> RemoteLog<'a> {
     pub(crate) fn segment_for_timestamp(&self, timestamp_ms: i64) -> Option<&'a Arc<RemoteSegment>> {
         let mut valid = self.segments.finished().filter(|segment| segment.is_valid(self.log));
         let found = valid.find(|segment| segment.max_timestamp >= timestamp_ms)?;
-        self.log.is_remote(found.offsets.start.max(self.log.log_start_offset())).then_some(found)
+        if self.log.is_remote(found.offsets.start.max(self.log.log_start_offset())) {
+            Some(found)
+        } else {
+            None
+        }
     }
 
     /// Returns the timestamp and offset of a segment's first record that reaches a timestamp.

@@ -71,7 +71,10 @@ impl Connection {
         let Ok(socket) = Handle::new(|_, _, _| Ok::<_, Infallible>(Socket::default()));
         let to = Address::new(host, port);
         socket.call(|_, _, out| out.effects.push(Effect::Connect { connection: id(), to }));
-        match socket.wait(None, |one, _, _| (one.is_opened || one.is_closed).then_some(one.is_opened)).await {
+        match socket
+            .wait(None, |state, _, _| (state.is_opened || state.is_closed).then_some(state.is_opened))
+            .await
+        {
             Some(true) => Ok(Connection(socket)),
             _ => Err(io::Error::new(
                 ErrorKind::ConnectionRefused,
@@ -90,7 +93,11 @@ impl AsyncRead for Connection {
         let read = self.0.wait(None, |socket, _, _| {
             let count = socket.received.len().min(buffer.remaining());
             let is_ready = socket.is_closed || !socket.received.is_empty();
-            is_ready.then(|| buffer.put_slice(&socket.received.split_to(count)))
+            if !is_ready {
+                return None;
+            }
+            buffer.put_slice(&socket.received.split_to(count));
+            Some(())
         });
         pin!(read).poll(context).map(|_| Ok(()))
     }

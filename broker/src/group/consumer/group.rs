@@ -95,7 +95,9 @@ impl ConsumerGroup {
     }
 
     fn count_subscription(&mut self, subscription: &Subscription, increment: bool) {
-        subscription.topics.iter().for_each(|topic| count(&mut self.topic_subscribers, topic, increment));
+        for topic in &subscription.topics {
+            count(&mut self.topic_subscribers, topic, increment);
+        }
         if !subscription.regex.is_empty() {
             count(&mut self.patterns, &subscription.regex, increment);
         }
@@ -105,16 +107,21 @@ impl ConsumerGroup {
     /// between the member's assigned and revoking sets stays held (KAFKA-16147).
     fn update_held(&mut self, before: &CurrentAssignment, after: &CurrentAssignment, defects: &DefectSet) {
         // In a compacted log the new owner's record may precede the previous owner's release (KAFKA-19862).
-        let has = |current: &CurrentAssignment, one| {
-            current.assigned.contains(one) || current.revoking.contains(one)
+        let has = |current: &CurrentAssignment, partition| {
+            current.assigned.contains(partition) || current.revoking.contains(partition)
         };
-        let is_free =
-            |one: &_| !has(after, *one) && !self.members.values().any(|member| has(&member.current, *one));
-        before.held().filter(is_free).for_each(|one| _ = self.held.remove(one));
+        let is_free = |partition: &_| {
+            !has(after, *partition) && !self.members.values().any(|member| has(&member.current, *partition))
+        };
+        for partition in before.held().filter(is_free) {
+            self.held.remove(partition);
+        }
         self.held.extend(after.held().copied());
         if defects.has(Defect::RemoveEpochsAfterAdd) {
             let removed = before.revoking.difference(&after.revoking);
-            removed.for_each(|one| _ = self.held.remove(one));
+            for partition in removed {
+                self.held.remove(partition);
+            }
         }
     }
 
@@ -152,11 +159,14 @@ impl ConsumerGroup {
         let is_done = |member: &ConsumerMember| {
             member.current.state == MemberState::Stable && member.current.epoch == self.target_epoch
         };
-        match () {
-            () if self.members.is_empty() => "Empty",
-            () if self.epoch.epoch > self.target_epoch => "Assigning",
-            () if self.members.values().all(is_done) => "Stable",
-            () => "Reconciling",
+        if self.members.is_empty() {
+            "Empty"
+        } else if self.epoch.epoch > self.target_epoch {
+            "Assigning"
+        } else if self.members.values().all(is_done) {
+            "Stable"
+        } else {
+            "Reconciling"
         }
     }
 
@@ -184,8 +194,9 @@ impl ConsumerGroup {
         }
         let owned_since_epoch = self.members.get(id).is_some_and(|ConsumerMember { current, .. }| {
             epoch < current.epoch
-                && partitions
-                    .all(|one| current.assignment_epochs.get(&one).is_some_and(|since| *since <= epoch))
+                && partitions.all(|partition| {
+                    current.assignment_epochs.get(&partition).is_some_and(|since| *since <= epoch)
+                })
         });
         if owned_since_epoch { Ok(()) } else { self.check_epoch(id, epoch) }
     }

@@ -131,9 +131,9 @@ impl ConsumerGroup {
             heartbeat.request.instance_id.as_ref().and_then(|instance| self.static_member(instance));
         // A classic member never announces a temporary leave, so it can always be replaced (KAFKA-17317).
         // A member without an epoch has just been admitted by the upgrade that this heartbeat started.
-        let is_held = static_member.is_some_and(|(id, one)| {
-            let is_upgrading = *id == heartbeat.member && one.current.epoch == JOIN_EPOCH;
-            !one.is_classic() && !is_upgrading && one.current.epoch != LEAVE_STATIC_EPOCH
+        let is_held = static_member.is_some_and(|(id, holder)| {
+            let is_upgrading = *id == heartbeat.member && holder.current.epoch == JOIN_EPOCH;
+            !holder.is_classic() && !is_upgrading && holder.current.epoch != LEAVE_STATIC_EPOCH
         });
         if is_joining && is_held {
             return Err(ErrorCode::UnreleasedInstanceId);
@@ -280,7 +280,10 @@ impl ConsumerGroup {
         let mut has_changed = false;
         for pattern in self.patterns() {
             let known = self.regexes.get(pattern);
-            let Some(regex) = known.is_none_or(is_due).then(|| compile(pattern).ok()).flatten() else {
+            if !known.is_none_or(is_due) {
+                continue;
+            }
+            let Ok(regex) = compile(pattern) else {
                 continue;
             };
             let topics = image
@@ -348,7 +351,7 @@ impl ConsumerGroup {
         let changed =
             self.members.keys().zip(&candidates).zip(targets).filter_map(|((id, before), target)| {
                 let Cow::Owned(target) = target else { return None };
-                (target != *before.target).then_some((id, target))
+                if target != *before.target { Some((id, target)) } else { None }
             });
         let records =
             changed.map(|(id, target)| ConsumerRecord::Target { member: id.clone(), value: Some(target) });
@@ -383,7 +386,7 @@ fn check_epoch(current: &CurrentAssignment, heartbeat: &MemberHeartbeat<'_>) -> 
     let has_missed = epoch == current.previous_epoch
         && epoch < current.epoch
         && heartbeat.owned.as_ref().is_some_and(|owned| owned.is_subset(&current.assigned));
-    (epoch == current.epoch || has_missed).then_some(()).ok_or(ErrorCode::FencedMemberEpoch)
+    if epoch == current.epoch || has_missed { Ok(()) } else { Err(ErrorCode::FencedMemberEpoch) }
 }
 
 /// Hashes the names, ids and partition counts of those `topics` that exist. Returns 0 if none exists.

@@ -33,7 +33,10 @@ impl ConsumerGroup {
         match current.state {
             MemberState::Stable if current.epoch == self.target_epoch && is_all_subscribed => return None,
             MemberState::Unrevoked if owns_any(&current.revoking) => {
-                return (!is_all_subscribed).then(|| CurrentAssignment {
+                if is_all_subscribed {
+                    return None;
+                }
+                return Some(CurrentAssignment {
                     previous_epoch: current.epoch,
                     assigned: &current.assigned - unsubscribed,
                     revoking: &current.revoking | &(&current.assigned & unsubscribed),
@@ -55,7 +58,8 @@ impl ConsumerGroup {
                 ..Default::default()
             }
         } else {
-            let is_free = |one: &&(_, _)| !self.is_held(one) || current.revoking.contains(one);
+            let is_free =
+                |partition: &&(_, _)| !self.is_held(partition) || current.revoking.contains(partition);
             let free: Assignment = target.difference(&kept).filter(is_free).copied().collect();
             let is_complete = kept.len() + free.len() == target.len();
             CurrentAssignment {
@@ -67,7 +71,9 @@ impl ConsumerGroup {
             }
         };
         let mut before = current.assignment_epochs.clone();
-        current.revoking.iter().for_each(|revoked| _ = before.remove(revoked));
+        for revoked in &current.revoking {
+            before.remove(revoked);
+        }
         Some(next.with_assignment_epochs(&before, self.target_epoch)).filter(|next| next != current)
     }
 

@@ -23,11 +23,12 @@ pub(in crate::replica) fn describe(
     request: &DescribeLogDirsRequest,
     version: i16,
 ) -> DescribeLogDirsResponse {
-    let is_requested = |one: &TopicPartition| {
+    let is_requested = |partition: &TopicPartition| {
         let mut topics = request.topics.iter().flatten();
         request.topics.is_none()
             || topics.any(|requested| {
-                *requested.topic.as_str() == *one.topic && requested.partitions.contains(&one.partition)
+                *requested.topic.as_str() == *partition.topic
+                    && requested.partitions.contains(&partition.partition)
             })
     };
     let describe = |dir: &LogDirState| {
@@ -50,10 +51,9 @@ pub(in crate::replica) fn describe(
                 .with_partitions(partitions)
         };
         let is_cordoned = version >= CORDONED_VERSION && dir.is_cordoned(partitions.config());
+        let added_fields = if is_cordoned { Some((ADDED_FIELDS, vec![1].into())) } else { None };
         DescribeLogDirsResult::default()
-            .with_unknown_tagged_fields(
-                is_cordoned.then(|| (ADDED_FIELDS, vec![1].into())).into_iter().collect(),
-            )
+            .with_unknown_tagged_fields(added_fields.into_iter().collect())
             .with_error_code(if dir.is_online { NO_ERROR } else { ErrorCode::KafkaStorageError.code() })
             .with_log_dir(StrBytes::from_string(dir.path.clone()))
             .with_topics(topics.into_iter().map(topic).collect())

@@ -41,7 +41,11 @@ impl Destination {
             None => broker.dead_letter_auto_create,
         };
         let max_bytes = usize::try_from(configs.max_message_bytes).ok()?;
-        (accepts && topic.starts_with(&broker.dead_letter_prefix)).then_some(Destination { topic, max_bytes })
+        if accepts && topic.starts_with(&broker.dead_letter_prefix) {
+            Some(Destination { topic, max_bytes })
+        } else {
+            None
+        }
     }
 
     /// Builds the dead letters of some records. Returns batches that fit the topic, unless one record alone does not, each
@@ -83,8 +87,9 @@ impl Destination {
     /// topic's size limit when decompressed.
     fn contents(&self, batch: &Batch, span: Span) -> Vec<(Offset, Content)> {
         let copy = |bytes: Option<&[u8]>| bytes.map(<[u8]>::to_vec);
-        let mut all =
-            batch.map_records(|one| (one.offset, (copy(one.key), copy(one.value)))).unwrap_or_default();
+        let mut all = batch
+            .map_records(|record| (record.offset, (copy(record.key), copy(record.value))))
+            .unwrap_or_default();
         let bytes: usize =
             all.iter().flat_map(|(_, (key, value))| key.iter().chain(value)).map(Vec::len).sum();
         let is_copied =

@@ -27,7 +27,9 @@ impl Stored {
     /// Returns the records as an image, without the partitions that have no state.
     pub fn image(&self) -> MetadataImage {
         let mut image = MetadataImage::default();
-        self.records.iter().for_each(|record| image.apply(0, record, &mut MetadataDelta::default()));
+        for record in &self.records {
+            image.apply(0, record, &mut MetadataDelta::default());
+        }
         for (id, number) in &self.stateless {
             image.topics.get_mut(id).and_then(|topic| topic.partitions.remove(number));
         }
@@ -66,8 +68,9 @@ async fn try_read(zk: &Zk, defects: &DefectSet) -> ZkResult<Stored> {
     }
     let names: VecSet<&String> = topics.iter().map(|(name, _)| name).collect();
     let mut entities = all_entities(zk).await?;
-    entities
-        .retain(|one| !matches!(one, Entity::Resource(ResourceType::Topic, name) if !names.contains(&name)));
+    entities.retain(
+        |entity| !matches!(entity, Entity::Resource(ResourceType::Topic, name) if !names.contains(&name)),
+    );
     let configs = zk.all_data(entities.iter().filter_map(Entity::path).collect(), false).await?;
     for (entity, data) in entities.iter().zip(configs) {
         let config = data.and_then(|(data, _)| znodes::decode(&data)).unwrap_or_default();
@@ -138,5 +141,5 @@ fn producer_ids(last: &ProducerIdBlock, defects: &DefectSet) -> Option<MetadataR
         false => last.block_end.saturating_add(1),
     };
     let record = ProducerIdsRecord { broker_id: last.broker, broker_epoch: -1, next_producer_id };
-    (next_producer_id > 0).then(|| record.into())
+    if next_producer_id > 0 { Some(record.into()) } else { None }
 }

@@ -37,7 +37,7 @@ fn damage() -> impl Strategy<Value = Damage> {
     prop_oneof![
         4 => (file(), vec(mutation(), 1..3)).prop_map(|(file, changes)| Damage::Changed(file, changes)),
         2 => (file(), vec(any::<u8>(), 1..100)).prop_map(|(file, bytes)| Damage::Garbage(file, bytes)),
-        1 => (file(), file()).prop_map(|(one, other)| Damage::Swapped(one, other)),
+        1 => (file(), file()).prop_map(|(left, right)| Damage::Swapped(left, right)),
         1 => file().prop_map(Damage::Missing),
     ]
 }
@@ -83,7 +83,9 @@ impl Workload {
         let mut log = open(&mut disk, RecoveryHints::default()).expect("a new log");
         let at = |log: &PartitionLog, percent: i64| log.log_end_offset() * percent / 100;
         for n in 0..self.batches {
-            if let Some(percent) = self.truncate_at.filter(|_| n == self.batches / 2) {
+            if let Some(percent) = self.truncate_at
+                && n == self.batches / 2
+            {
                 let to = at(&log, percent);
                 log.truncate_to(to, TruncationReason::DivergingEpoch, &mut disk, &mut out).expect("a cut");
             }
@@ -120,10 +122,10 @@ fn corrupt(damage: &Damage, disk: &mut MemoryDisk) {
             let (path, content) = pick(file);
             write(path, [&content[..], &bytes[..]].concat().into());
         }
-        Damage::Swapped(one, other) => {
-            let ((one, first), (other, second)) = (pick(one), pick(other));
-            write(one, second.clone());
-            write(other, first.clone());
+        Damage::Swapped(left, right) => {
+            let ((left, first), (right, second)) = (pick(left), pick(right));
+            write(left, second.clone());
+            write(right, first.clone());
         }
         Damage::Missing(file) => disk.remove(&pick(file).0).expect("a disk that works"),
     }
@@ -134,7 +136,7 @@ fn first_damage(before: &[(String, Bytes)], disk: &MemoryDisk) -> Offset {
     let mut end = 0;
     for (path, content) in before.iter().filter(|(path, _)| path.ends_with(".log")) {
         let now = disk.read_file(path).expect("a disk that works").unwrap_or_default();
-        let same = content.iter().zip(&now).take_while(|(one, other)| one == other).count();
+        let same = content.iter().zip(&now).take_while(|(before, after)| before == after).count();
         end = batches(content.slice(..same)).flatten().last().map_or(end, |batch| batch.header.next_offset());
         if now != *content {
             break;
@@ -169,7 +171,7 @@ proptest! {
     ) {
         let mut disk = workload.run_workload();
         let before = files(&disk);
-        damages.iter().for_each(|damage| corrupt(damage, &mut disk));
+        for damage in &damages { corrupt(damage, &mut disk); }
         let is_intact = |name: &str| {
             let path = format!("{DIR}/{name}");
             let content = before.iter().find(|(found, _)| *found == path).map(|(_, content)| content);
@@ -212,13 +214,13 @@ proptest! {
         recovery_point: i64,
     ) {
         let mut disk = workload.run_workload();
-        damages.iter().for_each(|damage| corrupt(damage, &mut disk));
+        for damage in &damages { corrupt(damage, &mut disk); }
         let hints = RecoveryHints { clean_shutdown, recovery_point, ..RecoveryHints::default() };
         let Ok(log) = open(&mut disk, hints) else { return Ok(()) };
         for timestamp in [0, NOW.as_unix_ms(), i64::MAX] {
             let _ = log.offset_for_timestamp(timestamp, &disk);
         }
-        read(&log, &disk).into_iter().for_each(|batch| read_batches(batch.bytes));
+        for batch in read(&log, &disk) { read_batches(batch.bytes); }
     }
 }
 

@@ -92,8 +92,8 @@ impl Script {
                 call!(self.queue, FIRST, InitProducerId, request.clone())
             });
             self.producer = attempts
-                .find(|one| one.error_code == 0)
-                .map(|one| (one.producer_id.0, one.producer_epoch))
+                .find(|response| response.error_code == 0)
+                .map(|response| (response.producer_id.0, response.producer_epoch))
                 .unwrap();
             batch = batch.producer(self.producer.0, self.producer.1, 0).transactional();
         } else if step.starts_with('X') {
@@ -109,9 +109,12 @@ impl Script {
             self.queue.cluster.run_for(SECOND / 10);
             return format!("marker at {}", self.end_offset() - 1);
         }
-        match (step.contains("batches of").then(|| numbers(step)), numbers(expected)) {
+        let sizes = if step.contains("batches of") { Some(numbers(step)) } else { None };
+        match (sizes, numbers(expected)) {
             (Some(sizes), _) => {
-                (0..sizes[0]).for_each(|_| _ = self.queue.write(sizes[1], BatchBuilder::new()))
+                for _ in 0..sizes[0] {
+                    self.queue.write(sizes[1], BatchBuilder::new());
+                }
             }
             (None, offsets) => _ = self.queue.write(offsets[offsets.len() - 1] - offsets[0] + 1, batch),
         }
@@ -150,12 +153,16 @@ impl Script {
             queue.session(member).epoch = epoch.unwrap_or(queue.session(member).epoch);
             let max_records = number_after("MaxRecords", step).unwrap_or(500) as i32;
             let fetched = queue.fetch_up_to(member, max_records, step.contains("record-limit"));
-            for one in fetched.acquired_records.iter().filter(|_| step.ends_with("then accepts")) {
-                assert_eq!(
-                    queue
-                        .acknowledge(member, &format!("ACCEPT {}", range(one.first_offset, one.last_offset))),
-                    "NONE"
-                );
+            if step.ends_with("then accepts") {
+                for acquired in &fetched.acquired_records {
+                    assert_eq!(
+                        queue.acknowledge(
+                            member,
+                            &format!("ACCEPT {}", range(acquired.first_offset, acquired.last_offset))
+                        ),
+                        "NONE"
+                    );
+                }
             }
             result = describe_fetch(&fetched, expected.contains("sent"));
         }
@@ -182,24 +189,28 @@ fn describe_fetch(fetched: &FetchedPartition, with_batches: bool) -> String {
 
 fn describe_record(record: &ShareStateRecord) -> String {
     let (kind, leader_epoch, start, count, batches) = match record {
-        ShareStateRecord::Snapshot { value: Some(one), .. } => (
-            format!("snapshot, state epoch {}", one.state_epoch),
-            one.leader_epoch,
-            one.start_offset,
-            one.complete_count.0,
-            &one.batches,
+        ShareStateRecord::Snapshot { value: Some(snapshot), .. } => (
+            format!("snapshot, state epoch {}", snapshot.state_epoch),
+            snapshot.leader_epoch,
+            snapshot.start_offset,
+            snapshot.complete_count.0,
+            &snapshot.batches,
         ),
-        ShareStateRecord::Update { value: Some(one), .. } => {
-            ("update".to_owned(), one.leader_epoch, one.start_offset, one.complete_count.0, &one.batches)
-        }
+        ShareStateRecord::Update { value: Some(update), .. } => (
+            "update".to_owned(),
+            update.leader_epoch,
+            update.start_offset,
+            update.complete_count.0,
+            &update.batches,
+        ),
         tombstone => panic!("{tombstone:?}"),
     };
-    let each = |one: &StateBatch| {
+    let each = |batch: &StateBatch| {
         format!(
             "{} {} x{}",
-            range(one.first_offset, one.last_offset),
-            format!("{:?}", one.state).to_uppercase(),
-            one.delivery_count
+            range(batch.first_offset, batch.last_offset),
+            format!("{:?}", batch.state).to_uppercase(),
+            batch.delivery_count
         )
     };
     let batches =

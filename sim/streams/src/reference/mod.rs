@@ -94,9 +94,13 @@ pub fn compare(topology: &Topology, received: &Logs, written: &Logs, relation: u
     let retained = retained_rows(topology, (received, written), relation);
     if !retained.is_empty() {
         let others = compare_with(topology, (received, written), relation, &retained).differences;
-        let explained =
-            comparison.differences.iter_mut().filter(|one| others.iter().all(|other| other.key != one.key));
-        explained.for_each(|one| _ = one.cause.get_or_insert(DifferenceCause::Overtaken));
+        let explained = comparison
+            .differences
+            .iter_mut()
+            .filter(|difference| others.iter().all(|other| other.key != difference.key));
+        for difference in explained {
+            difference.cause.get_or_insert(DifferenceCause::Overtaken);
+        }
     }
     comparison
 }
@@ -106,10 +110,15 @@ fn retained_rows(topology: &Topology, (logs, written): (&Logs, &Logs), relation:
     let mut queries = topology.script.queries.iter().zip(&topology.table_stores);
     let Some((query, stores)) = queries.find(|(query, _)| query.into == relation) else { return Vec::new() };
     let is_inner = query.joins.first().is_some_and(|join| join.on[0].is_some() && !join.is_outer[0]);
-    let Some(store) = stores.first().filter(|_| is_inner) else { return Vec::new() };
+    if !is_inner {
+        return Vec::new();
+    }
+    let Some(store) = stores.first() else { return Vec::new() };
     let mut stored = table(records(&written[*store]));
     for choice in rows::joined_rows(&topology.script, query.from, &query.joins[..1], logs, &[]) {
-        choice.options.iter().for_each(|row| _ = stored.remove(&row.key));
+        for row in &choice.options {
+            stored.remove(&row.key);
+        }
     }
     stored.into_iter().map(|(key, row)| Record::new(key, row, 0)).collect()
 }
@@ -125,7 +134,7 @@ fn compare_with(
     let (script, mut events) = (&topology.script, Vec::new());
     let (mut scattered, mut keeps_keys) = (BTreeSet::new(), true);
     for (query, aggregation) in
-        script.queries.iter().zip(&topology.aggregations).filter(|(one, _)| one.into == relation)
+        script.queries.iter().zip(&topology.aggregations).filter(|(query, _)| query.into == relation)
     {
         scattered.extend(relies_on_keys(topology, query).flat_map(|topic| scattered_keys(&logs[topic])));
         keeps_keys &=
@@ -134,24 +143,24 @@ fn compare_with(
             Some(aggregation) => comparer.aggregation(query, *aggregation),
             None => events.extend(
                 rows::expected_rows(script, query, logs, retained)
-                    .map(|one| one.map(|row| comparer.result(query, row))),
+                    .map(|expected| expected.map(|row| comparer.result(query, row))),
             ),
         }
         if aggregation.is_none() && script.relations[relation].is_table {
-            comparer.table(query, table(events.drain(..).flat_map(|one| one.options)), |key, _| RowDetails {
-                lineage: Lineage::of_table(topology, query, key, logs),
-                surplus: 0,
-                cause: None,
+            comparer.table(query, table(events.drain(..).flat_map(|expected| expected.options)), |key, _| {
+                RowDetails { lineage: Lineage::of_table(topology, query, key, logs), surplus: 0, cause: None }
             });
         }
     }
     if !script.relations[relation].is_table {
         comparer.stream(relation, events);
     }
-    let is_affected = |key: &Option<Value>| {
-        key.as_ref().filter(|_| keeps_keys).map_or(!scattered.is_empty(), |key| scattered.contains(key))
+    let is_affected = |key: &Option<Value>| match key {
+        Some(key) if keeps_keys => scattered.contains(key),
+        _ => !scattered.is_empty(),
     };
-    for difference in comparer.found.differences.iter_mut().filter(|one| is_affected(&one.key)) {
+    for difference in comparer.found.differences.iter_mut().filter(|difference| is_affected(&difference.key))
+    {
         difference.cause.get_or_insert(DifferenceCause::Scattered);
     }
     // Such a result does not have the timestamp of its input.
@@ -182,7 +191,10 @@ fn relies_on_keys(topology: &Topology, query: &Query) -> impl Iterator<Item = To
 fn scattered_keys(log: &[Vec<Entry>]) -> impl Iterator<Item = &Value> {
     let mut first_partitions = BTreeMap::new();
     let keys = log.iter().enumerate().flat_map(|(n, entries)| {
-        entries.iter().filter(|one| !one.is_from_application).map(move |one| (n, &one.record.key.value))
+        entries
+            .iter()
+            .filter(|entry| !entry.is_from_application)
+            .map(move |entry| (n, &entry.record.key.value))
     });
     keys.filter(move |(n, key)| !key.is_null() && *first_partitions.entry(*key).or_insert(*n) != *n)
         .map(|(_, key)| key)
@@ -208,8 +220,10 @@ impl Occurrences {
     fn difference(&self, topic: TopicId, subject: impl FnOnce() -> String) -> Option<Difference> {
         let (found, due) = (self.found, self.found.clamp(self.should, self.may));
         let cause = (self.must..self.should).contains(&found).then_some(DifferenceCause::Late);
-        let what = (found != due)
-            .then(|| format!("{}: the output has {found}, the query gives {due}", subject()))?;
+        if found == due {
+            return None;
+        }
+        let what = format!("{}: the output has {found}, the query gives {due}", subject());
         Some(Difference {
             topic,
             surplus: found - due,
@@ -244,7 +258,8 @@ impl Comparer<'_> {
     /// decode it.
     fn result(&self, query: &Query, row: Record) -> Option<Record> {
         let codec = &self.topology.topics[query.into].codec;
-        let value = (!row.value.is_null()).then(|| Value::row(rows::evaluate(&query.select, &row)));
+        let value =
+            if row.value.is_null() { None } else { Some(Value::row(rows::evaluate(&query.select, &row))) };
         codec.decode(&codec.encode(&Record { value: value.into(), ..row }))
     }
 
@@ -262,12 +277,14 @@ impl Comparer<'_> {
         let (mut by_record, mut by_time) =
             (BTreeMap::<_, Occurrences>::new(), BTreeMap::<_, Occurrences>::new());
         for Choice { options, requirement: need } in expected {
-            let times: BTreeSet<_> = options.iter().map(|one| one.timestamp).collect();
+            let times: BTreeSet<_> = options.iter().map(|option| option.timestamp).collect();
             let of_each = |count: usize| if count == 1 { need } else { Requirement::May };
-            times.iter().for_each(|time| by_time.entry(*time).or_default().expect(of_each(times.len())));
-            options
-                .iter()
-                .for_each(|one| by_record.entry(one.clone()).or_default().expect(of_each(options.len())));
+            for time in &times {
+                by_time.entry(*time).or_default().expect(of_each(times.len()));
+            }
+            for option in &options {
+                by_record.entry(option.clone()).or_default().expect(of_each(options.len()));
+            }
         }
         for record in self.written(topic) {
             by_time.entry(record.timestamp).or_default().found += 1;
@@ -301,26 +318,28 @@ impl Comparer<'_> {
         if from.is_table {
             groups.add(
                 rows::expected_rows(script, query, logs, self.retained)
-                    .flat_map(|one| one.options)
+                    .flat_map(|expected| expected.options)
                     .map(|row| (false, Some(row))),
             );
             // A group remains in the table after all of its rows have left it.
-            table(self.written(query.into))
-                .into_keys()
-                .for_each(|key| _ = groups.rows.entry(key).or_default());
+            for key in table(self.written(query.into)).into_keys() {
+                groups.rows.entry(key).or_default();
+            }
         } else if query.new_key.is_some() {
             self.stream(input, rows::expected_rows(script, query, logs, &[]).collect());
-            logs[input].iter().for_each(|log| {
-                groups.add(log.iter().map(|one| (one.follows_task_start, Some(one.record.clone()))))
-            });
+            for log in &logs[input] {
+                groups.add(log.iter().map(|entry| (entry.follows_task_start, Some(entry.record.clone()))));
+            }
         } else {
-            let row = |one: &Entry| {
+            let row = |entry: &Entry| {
                 (
-                    one.follows_task_start,
-                    rows::filter_and_rekey(query, from.schema.widen(one.record.clone(), one.position)),
+                    entry.follows_task_start,
+                    rows::filter_and_rekey(query, from.schema.widen(entry.record.clone(), entry.position)),
                 )
             };
-            logs[input].iter().for_each(|log| groups.add(log.iter().map(row)));
+            for log in &logs[input] {
+                groups.add(log.iter().map(row));
+            }
         }
         self.found.in_open_windows += groups.in_open_windows;
         let stored = table(records(&self.written[store]));

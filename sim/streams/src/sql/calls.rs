@@ -23,13 +23,13 @@ enum Argument<'a> {
 
 impl Scope<'_, '_> {
     pub(super) fn function(&mut self, name: &Name, nodes: &[Node], span: Span) -> Option<Typed> {
-        if let Some(function) = AGGREGATES.iter().find(|one| one.header.name == name.text) {
+        if let Some(function) = AGGREGATES.iter().find(|function| function.header.name == name.text) {
             return self.aggregate(function, name, nodes, span);
         }
-        let Some(function) = Function::all().find(|one| one.header.name == name.text) else {
+        let Some(function) = Function::all().find(|function| function.header.name == name.text) else {
             let known = Function::all()
-                .map(|one| one.header.name)
-                .chain(AGGREGATES.iter().map(|one| one.header.name));
+                .map(|function| function.header.name)
+                .chain(AGGREGATES.iter().map(|function| function.header.name));
             let help = Some(suggest(&name.text, known)).filter(|help| help.ends_with('?'));
             let help =
                 help.unwrap_or_else(|| "docs/reference/sql-functions.md lists the functions".to_owned());
@@ -44,7 +44,8 @@ impl Scope<'_, '_> {
         if !is_exploding {
             return Some(call);
         }
-        let Some(arrays) = self.exploded.as_mut().filter(|_| self.variables.is_empty()) else {
+        let exploded = if self.variables.is_empty() { self.exploded.as_mut() } else { None };
+        let Some(arrays) = exploded else {
             let help = "use it in the SELECT of a stream without GROUP BY, and do not nest it";
             return self.error(name.span, format!("{} is not allowed here", name.text), help);
         };
@@ -55,16 +56,18 @@ impl Scope<'_, '_> {
     /// Returns the converted arguments and the result type of the overload that fits. An exact one is preferred.
     fn overload(&mut self, header: &Header, name: &Name, nodes: &[Node]) -> Option<(Vec<Typed>, Type)> {
         let signatures = Signature::of(header);
-        let takes_unit =
-            signatures[0].parameters(nodes.len()).is_some_and(|all| all.iter().any(|one| one.is("UNIT")));
+        let takes_unit = signatures[0]
+            .parameters(nodes.len())
+            .is_some_and(|all| all.iter().any(|parameter| parameter.is("UNIT")));
         let arguments = Vec::from_iter(
             nodes.iter().enumerate().map(|(n, node)| self.argument(node, takes_unit && n == 0)),
         );
         let (arguments, errors) =
             (arguments.into_iter().collect::<Option<Vec<_>>>()?, self.compiler.errors.len());
         for may_widen in [false, true] {
-            let mut found =
-                Vec::from_iter(signatures.iter().filter_map(|one| self.apply(one, &arguments, may_widen)));
+            let mut found = Vec::from_iter(
+                signatures.iter().filter_map(|signature| self.apply(signature, &arguments, may_widen)),
+            );
             if found.len() > 1 {
                 let message = format!("several signatures of `{}` accept these arguments", name.written);
                 return self.error(name.span, message, "use CAST to choose one");
@@ -73,8 +76,8 @@ impl Scope<'_, '_> {
                 return found.pop();
             }
         }
-        let kind = |one: &Argument<'_>| {
-            if let Argument::Value(typed) = one { typed.kind.to_string() } else { "lambda".to_owned() }
+        let kind = |argument: &Argument<'_>| {
+            if let Argument::Value(typed) = argument { typed.kind.to_string() } else { "lambda".to_owned() }
         };
         let given = Vec::from_iter(arguments.iter().map(kind)).join(", ");
         let help = format!("its signatures are {}; use CAST to convert an argument", header.signatures);
@@ -126,8 +129,10 @@ impl Scope<'_, '_> {
                 && variables.accept(&parameter.kind, &typed.kind, true);
             all.push(if is_widened {
                 typed.cast(&variables.resolve(&parameter.kind))
+            } else if is_exact {
+                typed
             } else {
-                is_exact.then_some(typed)?
+                return None;
             });
         }
         parameters
@@ -135,14 +140,14 @@ impl Scope<'_, '_> {
             .zip(&all)
             .try_for_each(|(parameter, typed)| self.check_pattern(parameter, typed))?;
         let result = variables.resolve(&signature.result);
-        (!result.contains(&|kind| *kind == Type::Null)).then_some((all, result))
+        if result.contains(&|kind| *kind == Type::Null) { None } else { Some((all, result)) }
     }
 
     fn lambda(&mut self, names: &[Name], kinds: impl Iterator<Item = Type>, body: &Node) -> Option<Typed> {
         let outer = self.variables.len();
         for (name, kind) in names.iter().zip(kinds) {
             let mut known = self.variables.iter().chain(self.fields.iter().map(|field| &field.column));
-            if known.any(|one| one.name == name.text) {
+            if known.any(|function| function.name == name.text) {
                 self.compiler.error(
                     name.span,
                     format!("`{}` is already a column or a parameter", name.written),
@@ -166,12 +171,12 @@ impl Scope<'_, '_> {
                 format!("use the letters {LETTERS}, and quote other ones"),
             );
         }
-        match parameter.is("REGEX").then(|| regex_lite::Regex::new(text)) {
-            Some(Err(error)) => {
-                self.error(argument.span, "this regular expression is not supported", error.to_string())
-            }
-            _ => Some(()),
+        if parameter.is("REGEX")
+            && let Err(error) = regex_lite::Regex::new(text)
+        {
+            return self.error(argument.span, "this regular expression is not supported", error.to_string());
         }
+        Some(())
     }
 
     fn aggregate(
@@ -212,7 +217,9 @@ impl Scope<'_, '_> {
         let result = self.bind(&node);
         self.definitions = outside;
         self.aggregate_calls.truncate(calls);
-        self.aggregates.as_mut()?[known..].iter_mut().for_each(|(_, own)| *own = span);
+        for (_, own) in &mut self.aggregates.as_mut()?[known..] {
+            *own = span;
+        }
         result
     }
 
@@ -229,8 +236,9 @@ impl Scope<'_, '_> {
         } else {
             arguments.len().min(1)
         });
-        let literal =
-            |one: &Typed| if let Expr::Literal(value) = &one.expr { Some(value.clone()) } else { None };
+        let literal = |argument: &Typed| {
+            if let Expr::Literal(value) = &argument.expr { Some(value.clone()) } else { None }
+        };
         let Some(aggregate) =
             options.iter().map(literal).collect::<Option<Vec<_>>>().and_then(|options| build(&options))
         else {
@@ -243,17 +251,24 @@ impl Scope<'_, '_> {
         if arguments.len() > 1 {
             let names = ["sort_col".to_owned()].into_iter().chain((0..).map(|n| format!("col{n}")));
             let element = Type::Struct(
-                names.zip(&arguments).map(|(name, one)| Column::new(name, one.kind.clone())).collect(),
+                names
+                    .zip(&arguments)
+                    .map(|(name, argument)| Column::new(name, argument.kind.clone()))
+                    .collect(),
             );
             (arguments, kind) = (
                 vec![Typed::call(Operator::Row, arguments, element.clone(), span)],
                 Type::Array(element.into()),
             );
         }
-        let (wanted, all) =
-            ((aggregate, arguments.pop().map_or(EVERY_ROW, |one| one.expr)), self.aggregates.as_mut()?);
+        let (wanted, all) = (
+            (aggregate, arguments.pop().map_or(EVERY_ROW, |argument| argument.expr)),
+            self.aggregates.as_mut()?,
+        );
         let n = all.iter().position(|(known, _)| *known == wanted).unwrap_or(all.len());
-        all.extend((n == all.len()).then_some((wanted, span)));
+        if n == all.len() {
+            all.push((wanted, span));
+        }
         let result = Typed { expr: Expr::Aggregate(n), kind: kind.clone(), span };
         // An empty sum is the integer 0, and that of INT values is kept with 64 bits.
         Some(if aggregate == Aggregate::Sum {

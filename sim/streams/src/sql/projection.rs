@@ -102,9 +102,13 @@ impl Scope<'_, '_> {
         let with_role = |role: Role| {
             Vec::from_iter(fields.iter().filter(|n| self.fields[**n].role == role).map(column)).into_iter()
         };
-        let synthetic = self.definitions.iter().filter(|_| of.is_none()).cloned();
-        let bounds = WINDOW_BOUNDS.into_iter().filter(|_| self.has_windows && self.aggregates.is_none());
-        let bounds = bounds.map(|(name, expr)| (name.to_owned(), Typed { expr, kind: Type::Bigint, span }));
+        let definitions = if of.is_none() { &self.definitions[..] } else { &[] };
+        let synthetic = definitions.iter().cloned();
+        let bounds =
+            if self.has_windows && self.aggregates.is_none() { Vec::from(WINDOW_BOUNDS) } else { Vec::new() };
+        let bounds = bounds
+            .into_iter()
+            .map(|(name, expr)| (name.to_owned(), Typed { expr, kind: Type::Bigint, span }));
         let Some(new_key) = new_key else {
             return Some(match self.is_join() {
                 true => synthetic
@@ -119,13 +123,13 @@ impl Scope<'_, '_> {
         });
         // The old key becomes the last value columns of its relation.
         let mut others = Vec::new();
-        for relation in fields.chunk_by(|one, next| self.fields[*one].alias == self.fields[*next].alias) {
+        for relation in fields.chunk_by(|field, next| self.fields[*field].alias == self.fields[*next].alias) {
             for role in [Role::Value, Role::Pseudo, Role::Key] {
                 others.extend(relation.iter().filter(|n| self.fields[**n].role == role).map(column));
             }
         }
-        let is_kept = |(name, one): &Selected| {
-            !is_reserved(name) && new_key.iter().all(|part| part.forms[0] != one.expr)
+        let is_kept = |(name, typed): &Selected| {
+            !is_reserved(name) && new_key.iter().all(|part| part.forms[0] != typed.expr)
         };
         Some(keys.chain(bounds).chain(others.into_iter().chain(synthetic).filter(is_kept)).collect())
     }

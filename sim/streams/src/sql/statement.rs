@@ -23,13 +23,15 @@ impl Compiler<'_> {
             Statement::Set(name, value) => return self.set(name, value),
             Statement::CreateType(name, kind) => {
                 let is_known = Type::NAMED.iter().any(|(known, _)| *known == name.text)
-                    || self.types.iter().any(|one| one.name == name.text);
+                    || self.types.iter().any(|declared| declared.name == name.text);
                 self.check(name.span, [(is_known, "this type already exists", "rename this one")]);
                 let kind = self.resolve_type(kind);
                 return self.types.extend(kind.map(|kind| Column::new(&name.text, kind)));
             }
         };
-        self.failed_relations.extend(created.is_none().then(|| head.name.text.clone()));
+        if created.is_none() {
+            self.failed_relations.push(head.name.text.clone());
+        }
     }
 
     pub(super) fn resolve_type(&mut self, written: &TypeName) -> Option<Type> {
@@ -64,12 +66,12 @@ impl Compiler<'_> {
                         .into_iter()
                         .chain(self.types.clone()),
                 );
-                let Some(found) = known.iter().find(|one| one.name == name.text) else {
+                let Some(found) = known.iter().find(|candidate| candidate.name == name.text) else {
                     let help = suggest(
                         &name.text,
                         known
                             .iter()
-                            .map(|one| one.name.as_str())
+                            .map(|candidate| candidate.name.as_str())
                             .chain(["DECIMAL", "ARRAY", "MAP", "STRUCT"]),
                     );
                     self.error(name.span, format!("unknown type `{}`", name.written), help);
@@ -97,19 +99,22 @@ impl Compiler<'_> {
 
     pub(super) fn relation(&mut self, name: &Name) -> Option<usize> {
         let relations = &mut self.script.relations;
-        let found = relations.iter().position(|one| one.identifier == name.text);
+        let found = relations.iter().position(|relation| relation.identifier == name.text);
         if found.is_some() || self.failed_relations.contains(&name.text) {
             return found;
         }
-        let is_free = |one: &&Relation| relations.iter().all(|other| other.topic != one.topic);
-        if let Some(implied) =
-            self.implied.iter().filter(is_free).find(|one| one.name.eq_ignore_ascii_case(&name.text))
+        let is_free = |relation: &&Relation| relations.iter().all(|other| other.topic != relation.topic);
+        if let Some(implied) = self
+            .implied
+            .iter()
+            .filter(is_free)
+            .find(|relation| relation.name.eq_ignore_ascii_case(&name.text))
         {
             relations.push(implied.clone());
             return Some(relations.len() - 1);
         }
         let known = relations.iter().chain(self.implied.iter().filter(is_free));
-        let help = suggest(&name.text, known.map(|one| one.name.as_str()));
+        let help = suggest(&name.text, known.map(|relation| relation.name.as_str()));
         self.error(name.span, format!("unknown stream or table `{}`", name.written), help);
         None
     }
@@ -124,7 +129,7 @@ impl Compiler<'_> {
             };
             let rules = [
                 (
-                    columns[..n].iter().any(|one| one.name.text == name.text),
+                    columns[..n].iter().any(|earlier| earlier.name.text == name.text),
                     format!("duplicate column `{}`", name.written),
                     "rename this one",
                 ),
@@ -140,7 +145,7 @@ impl Compiler<'_> {
             is_complete &= column.is_some();
             if key.is_some() { keys.extend(column) } else { values.extend(column) }
         }
-        let lacks_key = head.is_table && columns.iter().all(|one| one.key.is_none());
+        let lacks_key = head.is_table && columns.iter().all(|column| column.key.is_none());
         self.check(
             head.name.span,
             [(lacks_key, "a table needs a primary key", "write PRIMARY KEY after the type of a column")],
@@ -148,7 +153,11 @@ impl Compiler<'_> {
         let [key_encoding, value_encoding] =
             self.default_encodings.map(|encoding| encoding.unwrap_or(Encoding::Json { is_wrapped: true }));
         self.create(head, Schema { key_encoding, value_encoding, ..Schema::new(keys, values) }, true);
-        is_complete.then_some(()).or_else(|| self.script.relations.pop().and(None))
+        if !is_complete {
+            self.script.relations.pop();
+            return None;
+        }
+        Some(())
     }
 
     /// Adds a query and its result. That of a persistent query has the formats of its source, unless it names others.
@@ -202,7 +211,7 @@ impl Compiler<'_> {
         let (Some(into), Some(selected)) = (self.relation(name), self.select(select, true)) else { return };
         let target = &self.script.relations[into];
         let [has, gets] = [&target.schema, &selected.schema].map(|schema| {
-            let keys = schema.keys.iter().map(|one| format!("{one} KEY"));
+            let keys = schema.keys.iter().map(|column| format!("{column} KEY"));
             Vec::from_iter(keys.chain(schema.values.iter().map(Column::to_string))).join(", ")
         });
         let rules = [
@@ -239,7 +248,7 @@ impl Compiler<'_> {
         while let Some(next) = waiting.pop() {
             if seen.insert(next) {
                 waiting.extend(
-                    self.script.queries.iter().filter(|one| one.into == next).flat_map(Query::inputs),
+                    self.script.queries.iter().filter(|query| query.into == next).flat_map(Query::inputs),
                 );
             }
         }
@@ -263,7 +272,9 @@ impl Compiler<'_> {
         let others = &self.script.relations;
         let is_legal = |name: &str| {
             (1..=100).contains(&name.len())
-                && name.chars().all(|one| one.is_ascii_alphanumeric() || "._-".contains(one))
+                && name
+                    .chars()
+                    .all(|character| character.is_ascii_alphanumeric() || "._-".contains(character))
         };
         if others.iter().any(|other| other.identifier == relation.identifier) {
             self.error(
@@ -284,7 +295,9 @@ impl Compiler<'_> {
                 "use up to 100 of a-z, A-Z, 0-9, `.`, `_` and `-`",
             );
         }
-        self.read_only.extend(head.is_read_only.then_some(self.script.relations.len()));
+        if head.is_read_only {
+            self.read_only.push(self.script.relations.len());
+        }
         self.script.relations.push(relation);
     }
 }

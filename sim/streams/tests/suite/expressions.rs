@@ -232,7 +232,11 @@ fn rows(sql: &str) -> Vec<String> {
 fn expressions_have_their_values() {
     let wrong = OPERATORS.iter().chain(FUNCTIONS).filter_map(|(select, expected)| {
         let found = rows(&format!("SELECT {select} FROM s")).join(";");
-        (found != *expected).then(|| format!("{select}: expected {expected}, but it is {found}\n"))
+        if found != *expected {
+            Some(format!("{select}: expected {expected}, but it is {found}\n"))
+        } else {
+            None
+        }
     });
     assert_eq!(String::from_iter(wrong), "");
 }
@@ -248,10 +252,9 @@ fn aggregates_have_their_values() {
 
 #[test]
 fn every_function_has_an_example() {
-    let calls = FUNCTIONS
-        .iter()
-        .chain(AGGREGATES)
-        .flat_map(|(select, _)| select.split(|one: char| !one.is_alphanumeric() && one != '_'));
+    let calls = FUNCTIONS.iter().chain(AGGREGATES).flat_map(|(select, _)| {
+        select.split(|character: char| !character.is_alphanumeric() && character != '_')
+    });
     let (calls, all) = (Vec::from_iter(calls), sections().into_iter().flat_map(|(_, functions)| functions));
-    assert_eq!(Vec::from_iter(all.map(|one| one.name).filter(|name| !calls.contains(name))), [""; 0]);
+    assert_eq!(Vec::from_iter(all.map(|header| header.name).filter(|name| !calls.contains(name))), [""; 0]);
 }
