@@ -130,8 +130,8 @@ impl Store {
     }
 }
 
-/// Decrypts a PKCS8 key. OpenSSL's default is PBES2, but the Java client needs the older scheme
-/// (`findings/java-client-refuses-pbes2-key.sh`).
+/// Decrypts a PKCS8 key. OpenSSL's default is PBES2, but the Java client on OpenJDK 17 needs the older
+/// scheme.
 fn decrypt(der: &[u8], password: &str) -> Option<Vec<u8>> {
     match EncryptedPrivateKeyInfoRef::try_from(der) {
         Ok(key) => Some(key.decrypt(password).ok()?.as_bytes().to_vec()),

@@ -125,8 +125,8 @@ impl FaultGenerator<'_> {
         let base = self.base;
         let level = if base.has.safety { 1 } else { self.rng.pick(&[0, 1]) };
         // Enabling eligible leader replicas while a partition's last replica is down leaves it permanently
-        // without a leader (findings/elr-turned-on-while-down.sh), and the time at which a request takes
-        // effect cannot be controlled.
+        // without a leader (regression 151), and the time at which a request takes effect
+        // cannot be controlled.
         let features = ["eligible.leader.replicas.version", "transaction.version", "group.version"];
         let feature = self.rng.pick(&features[usize::from(base.has.safety)..]);
         // Lowering transaction.version to 0 is not simulated.

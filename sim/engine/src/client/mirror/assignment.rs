@@ -106,7 +106,7 @@ impl Assignment {
     /// Computes the assignment of a generation from the newest one that any member has.
     ///
     /// Only the leader that assigned jobs to a node knows that they are lost. Another leader assigns them without a
-    /// delay (`findings/mirror-leader-loss-has-no-delay.sh`).
+    /// delay, as MirrorMaker 4.3.2 does.
     pub fn next(
         leader: &NodeKey,
         members: &[Subscription],
