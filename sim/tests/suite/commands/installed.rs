@@ -8,13 +8,12 @@ use tempfile::TempDir;
 use crate::support::{CommandOutput, TINY, directory, kafkasim, read, root};
 
 /// The pages whose commands run here. The other guides have tests of their own.
-const PAGES: [&str; 9] = [
+const PAGES: [&str; 8] = [
     "README.md",
-    "docs/getting-started.md",
+    "docs/tutorial.md",
     "docs/concepts/determinism.md",
     "docs/concepts/guarantees.md",
     "docs/guides/debugging.md",
-    "docs/guides/scenarios.md",
     "docs/guides/searching.md",
     "docs/guides/serve.md",
     "docs/internals/known-bugs.md",

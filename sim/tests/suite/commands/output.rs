@@ -197,7 +197,7 @@ fn the_quickstart_prints_what_the_readme_shows() {
 
 #[test]
 fn the_replaced_disk_prints_what_the_guide_shows() {
-    insta::assert_snapshot!(first_screen("replaced-disk", "docs/getting-started.md"));
+    insta::assert_snapshot!(first_screen("replaced-disk", "docs/tutorial.md"));
 }
 
 #[test]
