@@ -22,6 +22,7 @@ jobs:
       - uses: actions/setup-java@v4
         with: { distribution: temurin, java-version: 17 }
       - run: rustup toolchain install
+      - run: cargo install --locked mdbook --version 0.5.2
       # Root lets the steps install Debian packages and create network namespaces. A skipped step fails the job.
       - run: sudo --preserve-env env "PATH=$PATH" .ci/nightly
       - if: failure()

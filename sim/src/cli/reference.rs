@@ -378,7 +378,7 @@ const DIFFERENCES: &str = "\
 # Differences from Kafka
 
 The known ways in which kafkasim behaves differently from the [releases](releases.md) of Apache Kafka that it simulates, and from its clients.
-`kafkasim list differences` prints the same list. See also [what is not modelled](../../README.md#what-is-modelled) and
+`kafkasim list differences` prints the same list. See also [what is not modelled](modelled.md) and
 [how clients react to errors](client-errors.md#differences).
 ";
 
