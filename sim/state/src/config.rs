@@ -497,7 +497,7 @@ impl CheckerConfig {
 
     /// Returns whether the scenario declares a consumer of a topic that is in no group.
     pub fn has_consumer_of(&self, topic: &str) -> bool {
-        self.consumers.iter().any(|one| !one.is_verifier && one.topic == topic)
+        self.consumers.iter().any(|consumer| !consumer.is_verifier && consumer.topic == topic)
     }
 
     /// Returns the rates, by name, that the operator ever sets for a client or as the default.
@@ -514,7 +514,7 @@ impl CheckerConfig {
 
     /// Returns the producers that have the `client.id` of this client, and so share a `producer_byte_rate`.
     pub fn producers_sharing_quota(&self, client: HostId) -> BTreeSet<HostId> {
-        let hosts = self.producers.iter().map(|one| one.host);
+        let hosts = self.producers.iter().map(|producer| producer.host);
         hosts.filter(|host| self.client_id(*host) == self.client_id(client)).collect()
     }
 
@@ -557,7 +557,7 @@ impl CheckerConfig {
     /// Returns whether this reader has `auto.offset.reset=earliest`.
     pub fn resets_to_earliest(&self, reader: HostId) -> bool {
         let mut groups = self.groups.values();
-        self.consumers.iter().any(|one| one.host == reader && !one.resets_to_latest)
+        self.consumers.iter().any(|consumer| consumer.host == reader && !consumer.resets_to_latest)
             || groups.any(|group| group.skipping_reset_policy.is_none() && group.members.contains(&reader))
     }
 
@@ -645,7 +645,7 @@ impl CheckerConfig {
 
     /// Returns the producers that have this `transactional.id`.
     pub fn producers_with_id<'a>(&'a self, id: &'a str) -> impl Iterator<Item = &'a ProducerSpec> + Clone {
-        self.producers.iter().filter(move |one| one.transactional_id.as_deref() == Some(id))
+        self.producers.iter().filter(move |producer| producer.transactional_id.as_deref() == Some(id))
     }
 
     /// Returns the `transactional.id` of a producer that is in no group, if another producer has it too.
@@ -666,7 +666,7 @@ impl CheckerConfig {
 
     /// Returns whether the producer on this host shares its `transactional.id`.
     pub fn has_shared_id(&self, host: HostId) -> bool {
-        self.producers.iter().any(|one| one.host == host && self.shared_id(one).is_some())
+        self.producers.iter().any(|producer| producer.host == host && self.shared_id(producer).is_some())
     }
 
     /// Returns whether some producer has a `transactional.id`.
@@ -699,7 +699,10 @@ impl CheckerConfig {
     pub(crate) fn is_transactional(&self, topic: &str) -> bool {
         self.plan.transactional_copies.iter().any(|copy| copy == topic)
             || self.groups.values().any(|group| group.output_topic.as_deref() == Some(topic))
-            || self.producers.iter().any(|one| one.transactional_id.is_some() && one.topic == topic)
+            || self
+                .producers
+                .iter()
+                .any(|producer| producer.transactional_id.is_some() && producer.topic == topic)
     }
 
     /// Returns whether this reader uses `read_committed`, or `None` if it does not and no application depends
@@ -708,7 +711,9 @@ impl CheckerConfig {
         let consumer = self.consumers.iter().find(|consumer| consumer.host == reader);
         let group = || self.groups.values().find(|group| group.members.contains(&reader));
         match consumer {
-            Some(one) => (one.is_read_committed || !one.is_verifier).then_some(one.is_read_committed),
+            Some(consumer) => {
+                (consumer.is_read_committed || !consumer.is_verifier).then_some(consumer.is_read_committed)
+            }
             None => Some(group()?.is_read_committed),
         }
     }

@@ -240,7 +240,7 @@ impl PullTracker {
         for (name, mut queries) in std::mem::take(&mut self.queries) {
             sort_by_key(&mut queries, |query| (query.index, query.sent_at));
             let mut measured = PullQueries::default();
-            for series in queries.chunk_by(|one, next| one.index == next.index) {
+            for series in queries.chunk_by(|query, next| query.index == next.index) {
                 // The startup is no outage. It ends with the first result or the first fault, if there is either.
                 let is_after_startup = |query: &Query| {
                     query.result.is_ok() || self.first_fault_at.is_some_and(|at| at <= query.sent_at)
@@ -260,12 +260,12 @@ impl PullTracker {
         let responses = || query.result.iter().flatten().filter_map(|id| self.responses.get(id));
         measured.sent += 1;
         measured.failed += u64::from(query.result.is_err());
-        measured.from_standby += u64::from(responses().any(|one| one.role != StoreRole::Active));
-        measured.uncommitted += u64::from(responses().any(|one| one.is_uncommitted));
-        measured.rolled_back += u64::from(responses().any(|one| one.is_rolled_back));
+        measured.from_standby += u64::from(responses().any(|response| response.role != StoreRole::Active));
+        measured.uncommitted += u64::from(responses().any(|response| response.is_uncommitted));
+        measured.rolled_back += u64::from(responses().any(|response| response.is_rolled_back));
         let is_read_committed = model.config().groups[name].is_read_committed;
         let staleness =
-            responses().map(|one| self.staleness(one, is_read_committed, model).as_micros() as u64);
+            responses().map(|response| self.staleness(response, is_read_committed, model).as_micros() as u64);
         measured.max_staleness_us = staleness.fold(measured.max_staleness_us, u64::max);
     }
 }
@@ -278,7 +278,7 @@ fn raise(offsets: &mut Offsets, partition: &TopicPartition, to: Offset) {
 /// Returns the periods in which every attempt of one query failed. `series` is in the order of sending. A period ends
 /// with the next successful query, or else with the last query.
 fn outages(series: &[Query], text: &str) -> Vec<PullQueryOutage> {
-    let runs = Vec::from_iter(series.chunk_by(|one, next| one.result.is_ok() == next.result.is_ok()));
+    let runs = Vec::from_iter(series.chunk_by(|query, next| query.result.is_ok() == next.result.is_ok()));
     let outages = runs.iter().enumerate().filter_map(|(n, run)| {
         let reasons = run.iter().filter_map(|query| query.result.as_ref().err());
         let mut reasons = Vec::from_iter(reasons.map(PullFailure::to_string));

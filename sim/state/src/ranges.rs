@@ -53,7 +53,7 @@ impl RangeSet {
 
     /// Adds the offsets of the records that one poll returned, which are in ascending order.
     pub fn insert_polled<T>(&mut self, records: &[(i64, T)]) {
-        for run in records.chunk_by(|one, next| one.0 + 1 == next.0) {
+        for run in records.chunk_by(|record, next| record.0 + 1 == next.0) {
             self.insert_range(run[0].0, run[run.len() - 1].0 + 1);
         }
     }

@@ -28,7 +28,7 @@ impl SlowRecordsSeen {
         events: &[HistoryEvent],
     ) -> Option<(u32, u64, Micros)> {
         let (producer, n, _) = work.slow_record?;
-        polled.iter().find_map(|one| offset_of((producer, n), one, events))?;
+        polled.iter().find_map(|records| offset_of((producer, n), records, events))?;
         work.slow_record.filter(|_| !work.is_slow_once || self.insert((group.clone(), producer, n)))
     }
 

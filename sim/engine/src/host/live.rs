@@ -225,7 +225,9 @@ impl<'a> Live<'a> {
             core.deliver(*broker, Input::ShutdownRequested);
         }
         let runs = |core: &Core, broker: &HostId| core.state(*broker) != HostState::Down;
-        self.run_until(true, |sim| sim.core.now >= until || !brokers.iter().any(|one| runs(&sim.core, one)));
+        self.run_until(true, |sim| {
+            sim.core.now >= until || !brokers.iter().any(|broker| runs(&sim.core, broker))
+        });
         for broker in brokers.iter().filter(|broker| runs(&self.sim.core, broker)) {
             let name = &self.sim.core.hosts[broker.0 as usize].name;
             tracing::warn!(

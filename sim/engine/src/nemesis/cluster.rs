@@ -52,7 +52,7 @@ fn build_task(injection: &mut Injection<'_>, operation: &Operation) -> Option<Ta
             let to = *brokers(injection, to).first()?;
             let selected = existing(injection, partition);
             let steps: Vec<AdminStep> =
-                selected.iter().flat_map(|one| move_leader(injection, one, to)).collect();
+                selected.iter().flat_map(|partition| move_leader(injection, partition, to)).collect();
             let (what, targets) =
                 (format!("move leadership of {partition} to broker {to}"), leaders(injection, &selected));
             (!steps.is_empty()).then_some(TaskSpec { what, steps, targets })
@@ -134,9 +134,9 @@ fn build_task(injection: &mut Injection<'_>, operation: &Operation) -> Option<Ta
         }
         Operation::DeleteRecords { partition, before } => {
             let selected = existing(injection, partition);
-            let below = |one: &TopicPartition| AdminStep::DeleteRecords {
-                topic: one.topic.to_string(),
-                partition: one.partition,
+            let below = |partition: &TopicPartition| AdminStep::DeleteRecords {
+                topic: partition.topic.to_string(),
+                partition: partition.partition,
                 before: *before,
             };
             let steps: Vec<AdminStep> = selected.iter().map(below).collect();
@@ -202,12 +202,12 @@ fn move_log(
 ) -> Option<TaskSpec> {
     let (mut steps, mut hosts) = (Vec::new(), Vec::new());
     for (host, broker) in nodes(injection, target, is_broker) {
-        for one in existing(injection, reference) {
-            if injection.view.partition(&one)?.replicas.iter().any(|id| id.0 == broker) {
+        for partition in existing(injection, reference) {
+            if injection.view.partition(&partition)?.replicas.iter().any(|id| id.0 == broker) {
                 steps.push(AdminStep::MoveLog {
                     broker,
-                    topic: one.topic.to_string(),
-                    partition: one.partition,
+                    topic: partition.topic.to_string(),
+                    partition: partition.partition,
                     dir: dir.to_owned(),
                 });
                 hosts.push(host);

@@ -370,7 +370,7 @@ impl Director {
                 .action
                 .targets()
                 .first()
-                .map(|one| resolve(one, &self.plan, view, &self.bindings, &mut rng));
+                .map(|target| resolve(target, &self.plan, view, &self.bindings, &mut rng));
             return self.suppress(index, intended_targets.unwrap_or_default(), now);
         }
         // A heal counts as fired even if there was nothing to heal: the cluster is healthy afterwards.
@@ -621,7 +621,7 @@ impl Director {
             interest = interest.union(watch.interest(fault));
             wakes.extend(watch.wake(fault, now));
         }
-        let awaits_readiness = self.rolling.iter().any(|one| one.awaited().is_some());
+        let awaits_readiness = self.rolling.iter().any(|rolling| rolling.awaited().is_some());
         if self.is_operator_busy() || self.awaits_producers_until.is_some() || awaits_readiness {
             interest = interest.union(Change::CLIENTS);
         }
@@ -668,7 +668,7 @@ fn max_processing_time(plan: &Plan) -> Duration {
 
 fn max_delivery_timeout(plan: &Plan) -> Duration {
     // An invalid config was already rejected when the producer's program was built.
-    let configs = plan.producers.iter().map(|one| one.config.typed());
+    let configs = plan.producers.iter().map(|producer| producer.config.typed());
     configs.map(|config| config.delivery_timeout).max().unwrap_or(Duration::ZERO)
 }
 

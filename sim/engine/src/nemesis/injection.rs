@@ -43,7 +43,7 @@ impl SuppressedFaults {
     pub(super) fn covers(self, index: usize, action: &FaultAction) -> bool {
         match self {
             SuppressedFaults::Nothing => false,
-            SuppressedFaults::Fault(one) => one == index,
+            SuppressedFaults::Fault(suppressed) => suppressed == index,
             SuppressedFaults::AllHarmful => {
                 !matches!(action, FaultAction::Heal { .. } | FaultAction::Restart { .. })
             }

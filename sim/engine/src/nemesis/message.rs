@@ -46,7 +46,8 @@ pub(super) fn intercept(
 /// them exit.
 fn without_verifiers(plan: &Plan, hosts: Option<Vec<HostId>>) -> Vec<HostId> {
     let mut hosts = hosts.unwrap_or_else(|| (0..plan.hosts.len() as u32).map(HostId).collect());
-    hosts.retain(|host| !plan.consumers.iter().any(|one| one.is_verifier && one.host == *host));
+    hosts
+        .retain(|host| !plan.consumers.iter().any(|consumer| consumer.is_verifier && consumer.host == *host));
     hosts
 }
 

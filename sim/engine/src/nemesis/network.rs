@@ -29,25 +29,25 @@ fn others(injection: &Injection<'_>, hosts: &[HostId]) -> Vec<HostId> {
 fn sides(injection: &mut Injection<'_>, shape: &PartitionShape) -> Option<(Vec<HostId>, Vec<HostId>)> {
     Some(match shape {
         PartitionShape::Isolate { isolate, from } => {
-            let one = injection.resolve(isolate);
-            let mut other = match from {
+            let isolated = injection.resolve(isolate);
+            let mut rest = match from {
                 Some(from) => injection.resolve(from),
-                None => others(injection, &one),
+                None => others(injection, &isolated),
             };
             // Isolating a set from itself cuts all links inside it.
-            if one != other {
-                other.retain(|host| !one.contains(host));
+            if isolated != rest {
+                rest.retain(|host| !isolated.contains(host));
             }
-            (one, other)
+            (isolated, rest)
         }
         PartitionShape::Halves(Halves::Drawn { of }) => {
             let members = injection.resolve(of);
             split(members, injection.rng)
         }
-        PartitionShape::Halves(Halves::Given { one, other }) => {
-            let one = injection.resolve(one);
-            let other = injection.resolve(other);
-            (one, other)
+        PartitionShape::Halves(Halves::Given { one: left, other: right }) => {
+            let left = injection.resolve(left);
+            let right = injection.resolve(right);
+            (left, right)
         }
         PartitionShape::Groups(_) | PartitionShape::Bridge { .. } | PartitionShape::Ring { .. } => {
             return None;
@@ -87,8 +87,8 @@ fn multiway_partition(injection: &mut Injection<'_>, shape: &PartitionShape) -> 
         PartitionShape::Groups(targets) => {
             let groups: Vec<Vec<HostId>> = targets.iter().map(|target| injection.resolve(target)).collect();
             let mut pairs = Vec::new();
-            for (place, one) in groups.iter().enumerate() {
-                pairs.extend(groups[place + 1..].iter().map(|other| (one.clone(), other.clone())));
+            for (place, group) in groups.iter().enumerate() {
+                pairs.extend(groups[place + 1..].iter().map(|other| (group.clone(), other.clone())));
             }
             let largest = groups.iter().max_by_key(|group| group.len())?.clone();
             let members: Vec<HostId> = groups.iter().flatten().copied().collect();
@@ -98,24 +98,24 @@ fn multiway_partition(injection: &mut Injection<'_>, shape: &PartitionShape) -> 
         }
         PartitionShape::Bridge { bridge } => {
             let bridge = injection.resolve(bridge);
-            let (one, other) = split(nodes_except(injection.plan, &bridge), injection.rng);
+            let (left, right) = split(nodes_except(injection.plan, &bridge), injection.rng);
             let description = format!(
                 "{} | {} over {}",
-                injection.names(&one),
-                injection.names(&other),
+                injection.names(&left),
+                injection.names(&right),
                 injection.names(&bridge)
             );
-            let has_sides = !bridge.is_empty() && !one.is_empty();
-            let pairs = if has_sides { vec![(one.clone(), other)] } else { Vec::new() };
-            Some(MultiwayPartition { members: bridge, pairs, isolated_hosts: one, description })
+            let has_sides = !bridge.is_empty() && !left.is_empty();
+            let pairs = if has_sides { vec![(left.clone(), right)] } else { Vec::new() };
+            Some(MultiwayPartition { members: bridge, pairs, isolated_hosts: left, description })
         }
         PartitionShape::Ring { ring } => {
             let members = injection.resolve(ring);
             let last = members.len().saturating_sub(1);
             let mut pairs = Vec::new();
-            for one in 0..members.len() {
-                let others = (one + 2..members.len()).filter(|other| (one, *other) != (0, last));
-                pairs.extend(others.map(|other| (vec![members[one]], vec![members[other]])));
+            for first in 0..members.len() {
+                let others = (first + 2..members.len()).filter(|second| (first, *second) != (0, last));
+                pairs.extend(others.map(|second| (vec![members[first]], vec![members[second]])));
             }
             let description = format!("ring of {}", injection.names(&members));
             Some(MultiwayPartition { members, pairs, isolated_hosts: Vec::new(), description })
@@ -132,15 +132,15 @@ pub(super) fn partition(
     links: Links,
 ) -> InjectionOutcome {
     let (classes, label) = classes(links);
-    if let Some((one, other)) = sides(injection, shape) {
-        return partition_sides(injection, (one, other), one_way, &classes, label);
+    if let Some((left, right)) = sides(injection, shape) {
+        return partition_sides(injection, (left, right), one_way, &classes, label);
     }
     let Some(MultiwayPartition { members, pairs, isolated_hosts, description }) =
         multiway_partition(injection, shape)
     else {
         return InjectionOutcome::NoTarget;
     };
-    if members.is_empty() || pairs.iter().any(|(one, other)| one.is_empty() || other.is_empty()) {
+    if members.is_empty() || pairs.iter().any(|(left, right)| left.is_empty() || right.is_empty()) {
         return InjectionOutcome::NoTarget;
     }
     if pairs.is_empty() {
@@ -151,8 +151,8 @@ pub(super) fn partition(
         return InjectionOutcome::Skipped;
     }
     let mut undo = Vec::new();
-    for (one, other) in &pairs {
-        for (from, to) in [(one, other), (other, one)] {
+    for (left, right) in &pairs {
+        for (from, to) in [(left, right), (right, left)] {
             let partition = NetworkPartition { from: from.clone(), to: to.clone(), classes: classes.clone() };
             undo.push(Undo::Heal(injection.control.partition(partition)));
         }
@@ -163,16 +163,16 @@ pub(super) fn partition(
 
 fn partition_sides(
     injection: &mut Injection<'_>,
-    (one, other): (Vec<HostId>, Vec<HostId>),
+    (left, right): (Vec<HostId>, Vec<HostId>),
     one_way: Option<Direction>,
     classes: &[TrafficClass],
     label: &str,
 ) -> InjectionOutcome {
-    if one.is_empty() || other.is_empty() || (one.len() == 1 && one == other) {
+    if left.is_empty() || right.is_empty() || (left.len() == 1 && left == right) {
         return InjectionOutcome::NoTarget;
     }
     // `split` puts the smaller half first, so that half counts as isolated.
-    let isolated_hosts = if classes.is_empty() { one.clone() } else { Vec::new() };
+    let isolated_hosts = if classes.is_empty() { left.clone() } else { Vec::new() };
     if !injection.is_allowed(&isolated_hosts) {
         return InjectionOutcome::Skipped;
     }
@@ -181,33 +181,33 @@ fn partition_sides(
         let partition = NetworkPartition { from: from.to_vec(), to: to.to_vec(), classes: classes.to_vec() };
         undo.push(Undo::Heal(injection.control.partition(partition)));
     };
-    if one_way != Some(Direction::Inbound) || one == other {
-        partition(&one, &other);
+    if one_way != Some(Direction::Inbound) || left == right {
+        partition(&left, &right);
     }
-    if one_way != Some(Direction::Outbound) && one != other {
-        partition(&other, &one);
+    if one_way != Some(Direction::Outbound) && left != right {
+        partition(&right, &left);
     }
     let arrow = match one_way {
         Some(Direction::Outbound) => "->",
         Some(Direction::Inbound) => "<-",
         None => "<->",
     };
-    let is_the_rest = one.len() + other.len() >= injection.plan.hosts.len() && one != other;
-    let has_clients = other.iter().any(|host| !injection.plan.is_server(*host));
-    let other =
-        if is_the_rest && has_clients { "all other hosts".to_owned() } else { injection.names(&other) };
-    let what = format!("{label} links cut: {} {arrow} {other}", injection.names(&one));
-    InjectionOutcome::Applied { targets: one, what, undo, isolated: isolated_hosts }
+    let is_the_rest = left.len() + right.len() >= injection.plan.hosts.len() && left != right;
+    let has_clients = right.iter().any(|host| !injection.plan.is_server(*host));
+    let right =
+        if is_the_rest && has_clients { "all other hosts".to_owned() } else { injection.names(&right) };
+    let what = format!("{label} links cut: {} {arrow} {right}", injection.names(&left));
+    InjectionOutcome::Applied { targets: left, what, undo, isolated: isolated_hosts }
 }
 
 /// Returns the two sets of hosts between which a link fault applies.
 fn ends(injection: &mut Injection<'_>, scope: &LinkScope) -> (Vec<HostId>, Vec<HostId>) {
     match scope {
-        LinkScope::Between { one, other } => (injection.resolve(one), injection.resolve(other)),
+        LinkScope::Between { one: left, other: right } => (injection.resolve(left), injection.resolve(right)),
         LinkScope::Node { target } => {
-            let one = injection.resolve(target);
-            let other = others(injection, &one);
-            (one, other)
+            let hosts = injection.resolve(target);
+            let rest = others(injection, &hosts);
+            (hosts, rest)
         }
     }
 }
@@ -220,8 +220,8 @@ pub(super) fn degrade(
     loss: Ppm,
     bandwidth: Option<u64>,
 ) -> InjectionOutcome {
-    let (one, other) = ends(injection, scope);
-    if one.is_empty() || other.is_empty() {
+    let (left, right) = ends(injection, scope);
+    if left.is_empty() || right.is_empty() {
         return InjectionOutcome::NoTarget;
     }
     let delay = delay.map(LatencyDist::of).filter(|delay| *delay != LatencyDist::Constant(0));
@@ -246,10 +246,10 @@ pub(super) fn degrade(
             LinkEffect { from, to, delay: delay.clone(), loss_ppm: loss.0, bandwidth_bps: bandwidth };
         Undo::Heal(injection.control.degrade(effect))
     };
-    let undo = vec![effect(&one, &other), effect(&other, &one)];
-    let (names, rest) = (injection.names(&one), injection.names(&other));
+    let undo = vec![effect(&left, &right), effect(&right, &left)];
+    let (names, rest) = (injection.names(&left), injection.names(&right));
     let what = format!("links {names} <-> {rest}: {}", description.join(", "));
-    InjectionOutcome::Applied { targets: one, what, undo, isolated: Vec::new() }
+    InjectionOutcome::Applied { targets: left, what, undo, isolated: Vec::new() }
 }
 
 /// Resets connections. With `notifies_peer` both ends notice at once; otherwise the second end notices when
@@ -259,16 +259,16 @@ pub(super) fn reset(
     scope: &LinkScope,
     notifies_peer: bool,
 ) -> InjectionOutcome {
-    let (one, other) = ends(injection, scope);
-    if one.is_empty() || other.is_empty() {
+    let (left, right) = ends(injection, scope);
+    if left.is_empty() || right.is_empty() {
         return InjectionOutcome::NoTarget;
     }
-    let count = injection.control.reset(&one, &other, notifies_peer);
+    let count = injection.control.reset(&left, &right, notifies_peer);
     if count == 0 {
         return InjectionOutcome::NoEffect;
     }
     let label = if notifies_peer { "reset" } else { "half-open (dropped by the first host)" };
     let what =
-        format!("{count} connections {label}: {} <-> {}", injection.names(&one), injection.names(&other));
-    InjectionOutcome::Applied { targets: one, what, undo: Vec::new(), isolated: Vec::new() }
+        format!("{count} connections {label}: {} <-> {}", injection.names(&left), injection.names(&right));
+    InjectionOutcome::Applied { targets: left, what, undo: Vec::new(), isolated: Vec::new() }
 }

@@ -214,7 +214,7 @@ pub fn point_of(
 
 /// Returns the scenario target that names a broker, controller or ZooKeeper server; `None` for a client.
 pub fn target_of(host: HostId, plan: &Plan) -> Option<Target> {
-    let index = |hosts: Vec<HostId>| Some(hosts.iter().position(|one| *one == host)? as u32);
+    let index = |hosts: Vec<HostId>| Some(hosts.iter().position(|other| *other == host)? as u32);
     let controller = || index(plan.controller_targets()).map(Target::Controller);
     let zookeeper = || index(plan.zookeepers()).map(Target::Zookeeper);
     plan.broker_id(host).map(Target::Broker).or_else(controller).or_else(zookeeper)

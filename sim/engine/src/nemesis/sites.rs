@@ -11,16 +11,16 @@ use crate::world::NetworkPartition;
 pub(super) fn inject(injection: &mut Injection<'_>, action: &SiteAction) -> InjectionOutcome {
     let Some(sites) = &injection.plan.sites else { return InjectionOutcome::NoTarget };
     let hosts = |name: &str| &sites.all[sites.index_of(name)].hosts;
-    let mut partition = |one: &[HostId], other: &[HostId]| {
-        [(one, other), (other, one)].map(|(from, to)| {
+    let mut partition = |left: &[HostId], right: &[HostId]| {
+        [(left, right), (right, left)].map(|(from, to)| {
             let partition = NetworkPartition { from: from.to_vec(), to: to.to_vec(), classes: Vec::new() };
             Undo::Heal(injection.control.partition(partition))
         })
     };
     let (what, undo) = match action {
-        SiteAction::Partition([one, other]) => (
-            format!("network partition between the sites {one} and {other}"),
-            partition(hosts(one), hosts(other)).to_vec(),
+        SiteAction::Partition([left, right]) => (
+            format!("network partition between the sites {left} and {right}"),
+            partition(hosts(left), hosts(right)).to_vec(),
         ),
         SiteAction::Lose(name) => {
             // Peers get no reset.

@@ -60,8 +60,9 @@ fn later(from: Instant, by: Micros) -> Instant {
 impl Supervisor {
     /// Returns a supervisor for each host that has a restart policy.
     pub fn all(plan: &Plan) -> VecMap<HostId, Supervisor> {
-        let is_verifier =
-            |host: &HostId| plan.consumers.iter().any(|one| one.host == *host && one.is_verifier);
+        let is_verifier = |host: &HostId| {
+            plan.consumers.iter().any(|consumer| consumer.host == *host && consumer.is_verifier)
+        };
         let mut all = VecMap::new();
         for policy in &plan.restart_policies {
             for host in plan.static_members(&policy.target).into_iter().filter(|host| !is_verifier(host)) {

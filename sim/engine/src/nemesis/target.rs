@@ -46,7 +46,9 @@ pub fn resolve(
             view.transaction_coordinator(id).and_then(|node| view.host_of(node)).into_iter().collect()
         }
         Target::ShareCoordinator(group, p) => {
-            let nodes = partitions(p, view).into_iter().filter_map(|one| view.share_coordinator(group, &one));
+            let nodes = partitions(p, view)
+                .into_iter()
+                .filter_map(|partition| view.share_coordinator(group, &partition));
             nodes.filter_map(|node| view.host_of(node)).collect()
         }
         Target::Bound(name) => bindings.get(name).cloned().unwrap_or_default(),
@@ -91,10 +93,10 @@ fn choose(count: usize, mut members: Vec<HostId>, rng: &mut ChaCha8Rng) -> Vec<H
 
 /// Splits the members at random into two sides whose sizes differ by at most one.
 pub(super) fn split(members: Vec<HostId>, rng: &mut ChaCha8Rng) -> (Vec<HostId>, Vec<HostId>) {
-    let mut one = choose(members.len() / 2, members.clone(), rng);
-    sort(&mut one);
-    let other = members.into_iter().filter(|host| !one.contains(host)).collect();
-    (one, other)
+    let mut half = choose(members.len() / 2, members.clone(), rng);
+    sort(&mut half);
+    let other = members.into_iter().filter(|host| !half.contains(host)).collect();
+    (half, other)
 }
 
 fn except(nodes: &[NodeId], leader: Option<NodeId>) -> Vec<NodeId> {

@@ -29,17 +29,17 @@ pub(super) fn throttled(
 ) -> Vec<AdminStep> {
     let Some(first) = partitions.first() else { return reassignment };
     let (mut leaders, mut followers, mut brokers) = (Vec::new(), Vec::new(), VecSet::new());
-    for one in partitions {
+    for partition in partitions {
         let present: Vec<i32> =
-            view.partition(one).iter().flat_map(|state| &state.replicas).map(|id| id.0).collect();
-        let pair = |broker: &i32| format!("{}:{broker}", one.partition);
+            view.partition(partition).iter().flat_map(|state| &state.replicas).map(|id| id.0).collect();
+        let pair = |broker: &i32| format!("{}:{broker}", partition.partition);
         leaders.extend(present.iter().map(pair));
         let added = replicas.iter().filter(|id| !present.contains(id));
         followers.extend(added.clone().map(pair));
         if let Some(AdminStep::AwaitReplicas { in_sync, .. }) = reassignment.last_mut()
             && present.iter().all(|id| replicas.contains(id))
         {
-            in_sync.extend(added.map(|broker| (one.partition, *broker)));
+            in_sync.extend(added.map(|broker| (partition.partition, *broker)));
         }
         brokers.extend(present.iter().chain(replicas).copied());
     }

@@ -236,9 +236,13 @@ impl Application {
             *waiting.entry(&work.records.partition).or_default() += work.records.count;
         }
         let is_too_much = |(_, count): &(&TopicPartition, usize)| *count >= limit as usize;
-        let paused: Vec<_> = waiting.into_iter().filter(is_too_much).map(|(one, _)| one.clone()).collect();
-        self.paused.iter().filter(|one| !paused.contains(one)).for_each(|one| consumer.pause(one, false));
-        paused.iter().for_each(|one| consumer.pause(one, true));
+        let paused: Vec<_> =
+            waiting.into_iter().filter(is_too_much).map(|(partition, _)| partition.clone()).collect();
+        self.paused
+            .iter()
+            .filter(|partition| !paused.contains(partition))
+            .for_each(|partition| consumer.pause(partition, false));
+        paused.iter().for_each(|partition| consumer.pause(partition, true));
         self.paused = paused;
     }
 

@@ -281,7 +281,7 @@ mod tests {
 
     #[test]
     fn only_slow_processing_and_a_missing_reset_policy_block_a_member() {
-        let reason = |member| unusable_timeout(&member, &BrokerConfig::default()).map(|one| one.reason);
+        let reason = |member| unusable_timeout(&member, &BrokerConfig::default()).map(|found| found.reason);
         assert_eq!(reason(member("earliest", 900_000, 420, false)), None);
         assert_eq!(reason(member("earliest", 300_000, 420, true)), None);
         assert_eq!(
@@ -297,7 +297,7 @@ mod tests {
         let member = member("earliest", 300_000, 1, false);
         let reason = |brokers| missing_coordinator(&member, &BrokerConfig::default(), brokers);
         assert_eq!(reason(3), None);
-        let actual = reason(1).map(|one| one.reason);
+        let actual = reason(1).map(|found| found.reason);
         assert_eq!(actual.as_deref(), Some("offsets.topic.replication.factor=3 with 1 broker"));
     }
 
@@ -306,7 +306,7 @@ mod tests {
         let mut copy = member("earliest", 300_000, 1, false);
         let reason = |copy: &PlannedMember| {
             let broker = BrokerConfig { transaction_max_timeout_ms: 10_000, ..BrokerConfig::default() };
-            unusable_timeout(copy, &broker).map(|one| one.reason)
+            unusable_timeout(copy, &broker).map(|found| found.reason)
         };
         assert_eq!(reason(&copy), None, "it has no transactions");
         let (to, transactional_id) = ("out".to_owned(), "copy-0".to_owned());
@@ -319,8 +319,9 @@ mod tests {
 
     #[test]
     fn processing_that_outlasts_the_transaction_blocks_only_transforms() {
-        let reason =
-            |member: &PlannedMember| unusable_timeout(member, &BrokerConfig::default()).map(|one| one.reason);
+        let reason = |member: &PlannedMember| {
+            unusable_timeout(member, &BrokerConfig::default()).map(|found| found.reason)
+        };
         let mut copy = member("earliest", 300_000, 90, false);
         assert_eq!(reason(&copy), None, "it has no transactions");
         let (to, transactional_id) = ("out".to_owned(), "copy-0".to_owned());
@@ -351,7 +352,7 @@ mod tests {
             let mut member = member("earliest", 300_000, 1, false);
             member.config = member.config.with("group.protocol", protocol).unwrap();
             member.config = member.config.with("session.timeout.ms", &session_ms.to_string()).unwrap();
-            let actual = unusable_timeout(&member, &BrokerConfig::default()).map(|one| one.reason);
+            let actual = unusable_timeout(&member, &BrokerConfig::default()).map(|found| found.reason);
             assert_eq!(actual.as_deref(), wanted, "{protocol} {session_ms}");
         }
     }

@@ -16,11 +16,13 @@ pub fn possible_refusals(plan: &Plan, member: &PlannedMember) -> Vec<ErrorCode> 
         let other = &other.config.typed().consumer;
         other.protocol != config.protocol || other.assignors != config.assignors
     };
-    let instance = |one: &PlannedMember| {
-        one.is_static.then(|| one.instance_id.clone().unwrap_or_else(|| plan.host_name(one.host).to_owned()))
+    let instance = |member: &PlannedMember| {
+        member
+            .is_static
+            .then(|| member.instance_id.clone().unwrap_or_else(|| plan.host_name(member.host).to_owned()))
     };
     let shares_instance =
-        member.is_static && group.clone().filter(|one| instance(one) == instance(member)).count() > 1;
+        member.is_static && group.clone().filter(|other| instance(other) == instance(member)).count() > 1;
     let is_unknown = |assignor: &String| !broker.group_consumer_assignors.contains(assignor);
     // A member that restarts has two sessions for a while.
     let may_be_full =

@@ -110,7 +110,7 @@ impl ShareMachine {
         let id_of = |(producer, n)| Value::new(producer * Value::INCARNATIONS, n);
         let is_poison = |value: Value| work.poison.is_some_and(|(id, _)| id_of(id) == value);
         let fails_all = matches!(work.poison, Some((_, OnPoison::ReleaseAll)))
-            && self.polled.iter().flat_map(|one| &one.records).any(|(_, value)| is_poison(*value));
+            && self.polled.iter().flat_map(|batch| &batch.records).any(|(_, value)| is_poison(*value));
         let mut done_at = now
             + Duration::from_micros(work.processing.as_ref().map_or(0, |time| sample(time, &mut self.rng)));
         let mut happens =
@@ -138,7 +138,7 @@ impl ShareMachine {
     /// Reports and acknowledges the records that are finished. Returns the exit at a poison record.
     fn finish_jobs(&mut self, now: Instant, out: &mut Outputs) -> Option<Effect> {
         let done = Vec::from_iter(std::iter::from_fn(|| self.jobs.pop_front_if(|job| job.done_at <= now)));
-        for jobs in done.chunk_by(|one, next| (one.partition, one.outcome) == (next.partition, next.outcome))
+        for jobs in done.chunk_by(|job, next| (job.partition, job.outcome) == (next.partition, next.outcome))
         {
             let (log, outcome) = (&self.polled[jobs[0].partition].log, jobs[0].outcome);
             let records = jobs.iter().map(|job| job.record).collect();

@@ -33,10 +33,14 @@ pub fn consumer_misconfiguration(
 /// out before the connection and round trip complete, or before the voter has persisted its vote.
 pub fn quorum_misconfiguration(plan: &Plan) -> Option<Misconfiguration> {
     let voters = plan.voters();
-    let others = |one: &HostId| voters.iter().copied().filter(|other| other != one).collect::<Vec<HostId>>();
+    let others =
+        |voter: &HostId| voters.iter().copied().filter(|other| other != voter).collect::<Vec<HostId>>();
     // A voter with nearby peers can be elected by them.
-    let farthest =
-        voters.iter().filter(|_| voters.len() > 1).map(|one| min_latency(plan, *one, &others(one))).min()?;
+    let farthest = voters
+        .iter()
+        .filter(|_| voters.len() > 1)
+        .map(|voter| min_latency(plan, *voter, &others(voter)))
+        .min()?;
     let timeout = plan.first_controller_config().quorum_request_timeout;
     let describe =
         |what: String| format!("controller.quorum.request.timeout.ms={} with {what}", timeout.as_millis());
@@ -67,7 +71,7 @@ const TRIPS: u32 = 4;
 fn min_latency(plan: &Plan, from: HostId, to: &[HostId]) -> Duration {
     let latency = |to: HostId| {
         let is_between = |link: &&PlannedLink| {
-            let joins = |one: &[HostId], other: &[HostId]| one.contains(&from) && other.contains(&to);
+            let joins = |left: &[HostId], right: &[HostId]| left.contains(&from) && right.contains(&to);
             joins(&link.one, &link.other) || joins(&link.other, &link.one)
         };
         let own = plan.network.links.iter().rev().filter(is_between).find_map(|link| link.latency.as_ref());
@@ -99,7 +103,7 @@ mod tests {
                 HostId(0),
                 &ConsumerConfig::from_map(&config).unwrap(),
             )
-            .map(|one| one.reason)
+            .map(|found| found.reason)
         };
         assert_eq!(describe(100, &[("request.timeout.ms", "201")]), None);
         let wanted = "request.timeout.ms=200 expires before a response can arrive (200 ms)";
@@ -118,7 +122,7 @@ mod tests {
         let with_disks = |ms: u64| {
             let mut plan = plan(1);
             plan.disk.fsync = Distribution::constant(Micros(ms * 1_000));
-            quorum_misconfiguration(&plan).map(|one| one.reason)
+            quorum_misconfiguration(&plan).map(|found| found.reason)
         };
         assert_eq!(with_disks(1_000), None);
         let wanted = "controller.quorum.request.timeout.ms=2000 with disks that sync in 1001 ms";

@@ -69,7 +69,7 @@ impl Control for ClusterControl<'_> {
 
     fn in_flight_messages(&self) -> Vec<InFlightMessage> {
         let mut all = self.world.in_flight_messages();
-        all.retain(|one| self.servers.contains(&one.from) || self.servers.contains(&one.to));
+        all.retain(|message| self.servers.contains(&message.from) || self.servers.contains(&message.to));
 
         all
     }

@@ -282,7 +282,7 @@ impl Core {
 
     fn record_with_threads(&mut self, host: u32, data: WorldEvent) {
         let all = [HostId(host)].into_iter().chain(self.hosts[host as usize].threads.iter().copied());
-        self.events.extend(all.map(|one| (Some(one), EventData::World(data.clone()))));
+        self.events.extend(all.map(|thread| (Some(thread), EventData::World(data.clone()))));
     }
 
     /// Records the stop of each thread of a machine, beginning with the one that caused it.
@@ -291,7 +291,7 @@ impl Core {
         let of_others = if has_failed { StopKind::OtherThreadFailed } else { kind.clone() };
         self.record(first.0, WorldEvent::Stopped { kind });
         let all = [HostId(host)].into_iter().chain(self.hosts[host as usize].threads.clone());
-        for other in all.filter(|one| *one != first) {
+        for other in all.filter(|thread| *thread != first) {
             self.record(other.0, WorldEvent::Stopped { kind: of_others.clone() });
         }
     }

@@ -194,7 +194,7 @@ impl Cluster {
             Observation::ZooKeeper(event) => self.ensemble.observe(host, event),
             _ if let Some(broker) = self.noticed_broker(host, event) => {
                 let incarnation = Some(self.incarnation(host));
-                self.zookeeper.change(broker, |one| one.incarnation = incarnation);
+                self.zookeeper.change(broker, |state| state.incarnation = incarnation);
             }
             Observation::BrokerState { state: "running" } => self.hosts[host.0 as usize].has_started = true,
             Observation::BrokerState { state: SHUTTING_DOWN } => {
@@ -308,20 +308,20 @@ impl Cluster {
             }
             MetadataEvent::BrokerUnregistered { broker } => {
                 self.plane_mut(quorum)
-                    .change(*broker, |one| (one.is_fenced, one.is_unregistered) = (true, true));
+                    .change(*broker, |state| (state.is_fenced, state.is_unregistered) = (true, true));
             }
             MetadataEvent::BrokerFenced { broker } => {
-                self.plane_mut(quorum).change(*broker, |one| one.is_fenced = true);
+                self.plane_mut(quorum).change(*broker, |state| state.is_fenced = true);
                 // `/controller` goes with the session, whether or not its owner learns of that.
                 if let Some(expired) = self.host_of(*broker).filter(|_| !is_kraft) {
                     self.zookeeper.depose(expired);
                 }
             }
             MetadataEvent::BrokerUnfenced { broker } => {
-                self.plane_mut(quorum).change(*broker, |one| one.is_fenced = false)
+                self.plane_mut(quorum).change(*broker, |state| state.is_fenced = false)
             }
             MetadataEvent::BrokerShuttingDown { broker } => {
-                self.plane_mut(quorum).change(*broker, |one| one.is_shutting_down = true);
+                self.plane_mut(quorum).change(*broker, |state| state.is_shutting_down = true);
             }
             _ => {}
         }
@@ -368,7 +368,8 @@ impl Cluster {
     pub fn has_stale_znode(&self, host: HostId) -> bool {
         let broker = self.node_of(host).and_then(|node| self.zookeeper.brokers.get(&node));
         self.is_zookeeper_broker(host)
-            && broker.is_some_and(|one| !one.is_fenced && one.incarnation != Some(self.incarnation(host)))
+            && broker
+                .is_some_and(|broker| !broker.is_fenced && broker.incarnation != Some(self.incarnation(host)))
     }
 
     /// Returns the state of the ZooKeeper ensemble.
@@ -383,7 +384,7 @@ impl Cluster {
         else {
             return None;
         };
-        let is_new = |one: &Broker| !one.is_fenced && one.incarnation.is_none();
+        let is_new = |broker: &Broker| !broker.is_fenced && broker.incarnation.is_none();
         self.node_of(host).filter(|node| self.zookeeper.brokers.get(node).is_some_and(is_new))
     }
 

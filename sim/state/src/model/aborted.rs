@@ -49,8 +49,10 @@ impl LogModel {
     pub fn inherited_transactions(&self, from: Offset, to: Offset) -> impl Iterator<Item = (Offset, Offset)> {
         let InheritedBatches { batches, transactional } = &self.inherited;
         let later = &batches[batches.partition_point(|(_, offsets)| offsets.end <= from)..];
-        let is_transactional =
-            |id| transactional.contains(id) || self.aborted.iter().any(|one| one.producer_id == *id);
+        let is_transactional = |id| {
+            transactional.contains(id)
+                || self.aborted.iter().any(|transaction| transaction.producer_id == *id)
+        };
         let own = later.iter().take_while(move |(_, offsets)| offsets.start < to);
         own.filter(move |(id, _)| is_transactional(id)).map(|(_, offsets)| (offsets.start, offsets.end))
     }
@@ -112,15 +114,17 @@ impl LogModel {
     /// Returns the first offset and the end of each committed batch of an aborted transaction that overlaps
     /// `[from, to)`, in order.
     pub fn aborted_ranges(&self, from: Offset, to: Offset) -> Vec<(Offset, Offset)> {
-        let is_in_log = |one: &&AbortedTransaction| {
-            one.from < to && one.marker >= from && self.committed.has_hash_at(one.marker + 1, one.hash)
+        let is_in_log = |transaction: &&AbortedTransaction| {
+            transaction.from < to
+                && transaction.marker >= from
+                && self.committed.has_hash_at(transaction.marker + 1, transaction.hash)
         };
         let mut ranges = Vec::new();
-        for one in self.aborted.iter().filter(is_in_log) {
+        for transaction in self.aborted.iter().filter(is_in_log) {
             for appends in self.appends_by_epoch.values() {
-                let first = appends.batches.partition_point(|batch| batch.base < one.from);
-                let own = appends.batches[first..].iter().take_while(|batch| batch.base < one.marker);
-                let own = own.filter(|batch| batch.producer_id == one.producer_id);
+                let first = appends.batches.partition_point(|batch| batch.base < transaction.from);
+                let own = appends.batches[first..].iter().take_while(|batch| batch.base < transaction.marker);
+                let own = own.filter(|batch| batch.producer_id == transaction.producer_id);
                 let own = own.map(|batch| (batch.base, batch.base + i64::from(batch.records), batch.hash));
                 let own = own.filter(|(_, end, hash)| *end > from && self.committed.has_hash_at(*end, *hash));
                 ranges.extend(own.map(|(base, end, _)| (base, end)));

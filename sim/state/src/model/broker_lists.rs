@@ -19,7 +19,7 @@ impl Model {
         let client = self.client(host);
         let listed = self.config.bootstrap_lists.get(&host).filter(|_| {
             let has_both = self.config.group_of(host).is_some()
-                && self.config.producers.iter().any(|one| one.host == host);
+                && self.config.producers.iter().any(|producer| producer.host == host);
             client.bootstrapped < 1 + i32::from(has_both)
         });
         let known = client.known_brokers.as_deref().map(|known| (BrokerList::Known, known));

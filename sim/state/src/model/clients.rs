@@ -362,7 +362,9 @@ impl Model {
                 let retries = client.retries.entry(partition.clone()).or_default();
                 step.retries = retries.iter().filter(|earlier| *earlier == records).count() as u32;
                 let writer = self.config.producer_of(records.0);
-                retries.extend(writer.is_none_or(|one| one.limits.counts_retry(*error)).then_some(*records));
+                retries.extend(
+                    writer.is_none_or(|writer| writer.limits.counts_retry(*error)).then_some(*records),
+                );
                 step.sent_at = client.sent_at(partition, records.0);
                 if let (Some(ErrorCode::MessageTooLarge), Some(at)) = (error.code(), step.sent_at) {
                     client.splits.entry(partition.clone()).or_default().push((records.1, at));
@@ -464,7 +466,9 @@ impl Model {
     }
 
     fn record_delivery(&mut self, log: usize, records: &[(Offset, Value)]) {
-        for producer in self.config.producers.iter().filter(|one| !one.is_idempotent() || one.resends) {
+        for producer in
+            self.config.producers.iter().filter(|producer| !producer.is_idempotent() || producer.resends)
+        {
             let own = records.iter().filter(|(_, value)| value.load() == producer.number);
             self.logs[log].delivered.extend(own.copied());
         }

@@ -49,13 +49,13 @@ pub(super) struct DataWork {
 
 impl Model {
     /// Returns the committed offsets that a follower lacks.
-    pub fn missing_offsets(&self, one: &ThrottledFollower) -> std::ops::Range<Offset> {
-        let log = self.log(one.log);
-        log.replica(one.follower).map_or(0, |replica| replica.chain.end())..log.committed.end()
+    pub fn missing_offsets(&self, throttled: &ThrottledFollower) -> std::ops::Range<Offset> {
+        let log = self.log(throttled.log);
+        log.replica(throttled.follower).map_or(0, |replica| replica.chain.end())..log.committed.end()
     }
 
-    fn lag(&self, one: &ThrottledFollower) -> Offset {
-        let missing = self.missing_offsets(one);
+    fn lag(&self, throttled: &ThrottledFollower) -> Offset {
+        let missing = self.missing_offsets(throttled);
         missing.end - missing.start
     }
 
@@ -68,11 +68,16 @@ impl Model {
         rate: i64,
     ) {
         let Some(follower) = self.host_of(follower) else { return };
-        let (one, now) = (ThrottledFollower { log: self.index(log), follower, by, side, rate }, self.now);
-        let current =
-            self.data_work.throttled.get(&one).copied().filter(|period| now - period.last <= THROTTLE_GAP);
-        let period = current.unwrap_or(Period { first: now, last: now, first_lag: self.lag(&one) });
-        self.data_work.throttled.insert(one, Period { last: now, ..period });
+        let (throttled, now) =
+            (ThrottledFollower { log: self.index(log), follower, by, side, rate }, self.now);
+        let current = self
+            .data_work
+            .throttled
+            .get(&throttled)
+            .copied()
+            .filter(|period| now - period.last <= THROTTLE_GAP);
+        let period = current.unwrap_or(Period { first: now, last: now, first_lag: self.lag(&throttled) });
+        self.data_work.throttled.insert(throttled, Period { last: now, ..period });
     }
 
     /// Returns when a follower was last throttled.
@@ -82,19 +87,19 @@ impl Model {
 
     /// Returns the running followers outside the ISR whose lag has not shrunk since they were first throttled.
     pub fn followers_not_catching_up(&self) -> Vec<ThrottledFollower> {
-        let is_outside_isr = |one: &ThrottledFollower| {
-            let state = self.log(one.log).partition.as_ref().zip(self.node_of(one.follower));
+        let is_outside_isr = |throttled: &ThrottledFollower| {
+            let state = self.log(throttled.log).partition.as_ref().zip(self.node_of(throttled.follower));
             state.is_some_and(|(state, node)| state.replicas.contains(&node) && !state.isr.contains(&node))
         };
-        let behind = self.data_work.throttled.iter().filter(|(one, period)| {
+        let behind = self.data_work.throttled.iter().filter(|(throttled, period)| {
             self.now - period.last <= THROTTLE_GAP
                 && self.now - period.first >= TREND_TIME
-                && self.lag(one) >= period.first_lag.max(1)
-                && self.is_running(one.follower)
-                && is_outside_isr(one)
+                && self.lag(throttled) >= period.first_lag.max(1)
+                && self.is_running(throttled.follower)
+                && is_outside_isr(throttled)
         });
-        let mut followers: Vec<_> = behind.map(|(one, _)| *one).collect();
-        followers.dedup_by_key(|one| (one.log, one.follower));
+        let mut followers: Vec<_> = behind.map(|(throttled, _)| *throttled).collect();
+        followers.dedup_by_key(|throttled| (throttled.log, throttled.follower));
         followers
     }
 
@@ -107,7 +112,7 @@ impl Model {
         });
         groups
             .flat_map(|(_, group)| group.members.iter().copied())
-            .chain(producers.map(|one| one.host))
+            .chain(producers.map(|producer| producer.host))
             .collect()
     }
 

@@ -25,14 +25,19 @@ impl Model {
 
     /// Returns the topics that a client or its group reads.
     pub fn topics_read_by(&self, host: HostId) -> Vec<&str> {
-        let own = self.config.consumers.iter().filter(|one| one.host == host).map(|one| &one.topic);
+        let own = self
+            .config
+            .consumers
+            .iter()
+            .filter(|consumer| consumer.host == host)
+            .map(|consumer| &consumer.topic);
         let subscribed = self.group_with(host).into_iter().flat_map(|(_, group)| &group.topics);
         own.chain(subscribed).map(String::as_str).collect()
     }
 
     fn producers_with(&self, host: HostId) -> impl Iterator<Item = &ProducerSpec> {
         let peers = self.peers_of(host);
-        self.config.producers.iter().filter(move |one| peers.contains(&one.host))
+        self.config.producers.iter().filter(move |producer| peers.contains(&producer.host))
     }
 
     /// Returns the nodes that have ever registered as brokers.
@@ -84,13 +89,15 @@ impl Model {
     pub fn needs_controller(&self, host: HostId) -> bool {
         let is_affected = |host: HostId| {
             // Brokers get their producer ids from the controller (KIP-730).
-            let lacks_id = |one: &ProducerSpec| one.is_idempotent() && self.client(one.host).acked.is_empty();
+            let lacks_id = |producer: &ProducerSpec| {
+                producer.is_idempotent() && self.client(producer.host).acked.is_empty()
+            };
             !self.has_intact_partitions(host) || self.producers_with(host).any(lacks_id)
         };
         let is_behind_transaction = |topic: &str| {
-            let mut writers = self.config.producers.iter().filter(|one| one.topic == topic);
+            let mut writers = self.config.producers.iter().filter(|producer| producer.topic == topic);
             self.logs_of(topic).any(|log| log.has_open_transaction())
-                && (self.config.has_streams() || writers.any(|one| is_affected(one.host)))
+                && (self.config.has_streams() || writers.any(|producer| is_affected(producer.host)))
         };
         !self.are_brokers_current()
             || is_affected(host)
@@ -146,7 +153,7 @@ impl Model {
         // A member that dies while it joins stays for a second session, and a cooperative handover has two rounds.
         let rounds = (group.session_timeout.1 + group.max_processing_time) * 2 + initial_delay;
         // The offsets of a dead member's transaction are unstable until it is aborted (KIP-447).
-        let transaction = self.producers_with(host).map(|one| one.transaction_timeout).max();
+        let transaction = self.producers_with(host).map(|producer| producer.transaction_timeout).max();
         let stops = group.members.iter().filter_map(|member| self.client(*member).stopped_at);
         let removed = stops.max().map_or(since, |at| at + rounds + transaction.unwrap_or_default());
         let others = group.members.iter().filter(|other| **other != host && self.is_running(**other));

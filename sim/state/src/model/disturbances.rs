@@ -51,7 +51,10 @@ impl Disturbances {
     }
 
     fn end(&mut self, until: &Until, now: Instant) {
-        self.all.iter_mut().filter(|one| one.until == *until).for_each(|one| one.until = Until::Time(now));
+        self.all
+            .iter_mut()
+            .filter(|disturbance| disturbance.until == *until)
+            .for_each(|disturbance| disturbance.until = Until::Time(now));
     }
 
     /// Forgets the pause of a host if it has lasted for at most `limit`. Returns whether it has.
@@ -86,10 +89,9 @@ impl Disturbances {
     fn of(&self, is_needed: impl Fn(HostId) -> bool) -> impl Iterator<Item = (Instant, Option<Instant>)> {
         let applies =
             move |own: &&Disturbance| own.reach.is_empty() || own.reach.iter().any(|host| is_needed(*host));
-        self.all
-            .iter()
-            .filter(applies)
-            .map(|one| (one.from, if let Until::Time(end) = one.until { Some(end) } else { None }))
+        self.all.iter().filter(applies).map(|disturbance| {
+            (disturbance.from, if let Until::Time(end) = disturbance.until { Some(end) } else { None })
+        })
     }
 }
 
@@ -171,7 +173,7 @@ impl Model {
         let write_behind = self.long_write_behind().map(|since| (since, None));
         self.disturbances
             .of(move |host| self.is_server(host) || clients.contains(&host))
-            .chain(dropped.map(|one| (one.from, one.to)))
+            .chain(dropped.map(|connection| (connection.from, connection.to)))
             .chain(write_behind)
     }
 

@@ -22,17 +22,18 @@ pub struct DroppedConnection {
 impl Model {
     pub(super) fn track_dropped_connections(&mut self, client: HostId, data: &WorldEvent) {
         let all = &mut self.dropped_connections;
-        let mut open = all.iter_mut().filter(|one| one.client == client && one.to.is_none());
+        let mut open = all.iter_mut().filter(|dropped| dropped.client == client && dropped.to.is_none());
         match *data {
             WorldEvent::DroppedConnectionUsed { connection: id, idle_timeout, .. }
-                if open.all(|one| one.id != id) =>
+                if open.all(|dropped| dropped.id != id) =>
             {
                 all.push(DroppedConnection { client, id, idle_timeout, from: self.now, to: None });
             }
             WorldEvent::DroppedConnectionClosed { connection } => {
-                open.filter(|one| one.id == connection).for_each(|one| one.to = Some(self.now));
+                open.filter(|dropped| dropped.id == connection)
+                    .for_each(|dropped| dropped.to = Some(self.now));
             }
-            WorldEvent::Stopped { .. } => open.for_each(|one| one.to = Some(self.now)),
+            WorldEvent::Stopped { .. } => open.for_each(|dropped| dropped.to = Some(self.now)),
             _ => {}
         }
     }
@@ -44,15 +45,17 @@ impl Model {
 
     /// Returns a dropped connection that one of these clients is using now.
     pub fn open_dropped_connection(&self, clients: &[HostId]) -> Option<&DroppedConnection> {
-        self.dropped_connections.iter().rfind(|one| one.to.is_none() && clients.contains(&one.client))
+        self.dropped_connections
+            .iter()
+            .rfind(|dropped| dropped.to.is_none() && clients.contains(&dropped.client))
     }
 
     /// Returns for how much of a period a client was using at least one dropped connection.
     pub fn time_on_dropped_connections(&self, client: HostId, (from, to): (Instant, Instant)) -> Duration {
         let (mut counted_to, mut time) = (from, Duration::ZERO);
-        for one in self.dropped_connections.iter().filter(|one| one.client == client) {
-            let end = one.to.unwrap_or(to).min(to);
-            time += end.saturating_since(one.from.max(counted_to));
+        for dropped in self.dropped_connections.iter().filter(|dropped| dropped.client == client) {
+            let end = dropped.to.unwrap_or(to).min(to);
+            time += end.saturating_since(dropped.from.max(counted_to));
             counted_to = counted_to.max(end);
         }
         time

@@ -62,7 +62,7 @@ impl Model {
     /// producer. The clients may be waiting for that node or producer.
     pub fn are_clients_impaired(&self, clients: &[HostId]) -> bool {
         let nodes = self.cluster.nodes().map(|(_, host)| host).chain(self.config.zookeepers());
-        let producers = self.config.producers.iter().map(|one| one.host);
+        let producers = self.config.producers.iter().map(|producer| producer.host);
         nodes.chain(producers).chain(clients.iter().copied()).any(|host| self.is_impaired(host))
     }
 }

@@ -198,7 +198,7 @@ impl Model {
         // A log that ends at an offset that was no batch boundary has been reset to start there (KIP-107).
         let is_merged = log
             .replica(host)
-            .is_some_and(|one| to < one.chain.merged_end() && one.chain.batch_boundary(to) < to);
+            .is_some_and(|replica| to < replica.chain.merged_end() && replica.chain.batch_boundary(to) < to);
         let is_at_boundary =
             is_merged || log.replica(host).is_none_or(|replica| replica.chain.batch_boundary(to) == to);
         let is_reset = matches!(
@@ -281,7 +281,7 @@ impl Model {
         let Some(Replica { chain, .. }) = replicas.get(&host) else { return };
         let shared = successor
             .and_then(|host| replicas.get(&host))
-            .map_or(0, |one| one.chain.divergence_offset(chain));
+            .map_or(0, |replica| replica.chain.divergence_offset(chain));
         if chain.contains(committed) && (is_last || shared >= to) {
             committed.extend_from(chain, to);
         }

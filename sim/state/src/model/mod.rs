@@ -275,7 +275,10 @@ impl Model {
     /// Returns the newest log of each partition of a topic.
     pub fn logs_of(&self, topic: &str) -> impl Iterator<Item = &LogModel> {
         let first = TopicPartition::new(topic, 0);
-        let all = self.newest.range(first.clone()..).take_while(move |(one, _)| one.topic == first.topic);
+        let all = self
+            .newest
+            .range(first.clone()..)
+            .take_while(move |(partition, _)| partition.topic == first.topic);
         all.map(|(_, log)| &self.logs[*log])
     }
 
@@ -455,8 +458,9 @@ impl Model {
     /// Returns whether a controller or ZooKeeper server lacks metadata that was on its replaced disk.
     pub fn has_lost_metadata(&self, host: HostId) -> bool {
         let replica = self.metadata_log().and_then(|(_, log)| log.replica(host));
-        replica.is_some_and(|one| one.is_disk_replaced && (one.lost.is_some() || one.power_loss.is_some()))
-            || self.cluster.ensemble().is_emptied(host)
+        replica.is_some_and(|replica| {
+            replica.is_disk_replaced && (replica.lost.is_some() || replica.power_loss.is_some())
+        }) || self.cluster.ensemble().is_emptied(host)
     }
 
     /// Returns whether a stopped controller was the only voter, because an operator had removed all others.

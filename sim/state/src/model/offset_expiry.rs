@@ -64,7 +64,7 @@ impl OffsetExpiryTracker {
 
     /// Returns whether this offset was committed too recently to have expired, regardless of membership.
     pub fn is_within_retention(&self, (group, partition): &GroupPartition, model: &Model) -> bool {
-        let committed_at = self.0.get(group).and_then(|one| one.committed_at.get(partition));
+        let committed_at = self.0.get(group).and_then(|offsets| offsets.committed_at.get(partition));
         committed_at.is_some_and(|at| !exceeds_retention(group, *at, model))
     }
 }

@@ -89,12 +89,18 @@ impl Model {
         partition: &TopicPartition,
     ) -> impl DoubleEndedIterator<Item = &'a OffsetMove> + use<'a> {
         let log = self.log_of(partition);
-        self.offset_moves().iter().filter(move |one| *one.request.group == *group && Some(one.log) == log)
+        self.offset_moves()
+            .iter()
+            .filter(move |moved| *moved.request.group == *group && Some(moved.log) == log)
     }
 
     /// Returns the operator's last request to delete this group.
     pub fn group_deletion(&self, group: &str) -> Option<&Arc<GroupRequest>> {
-        self.offset_resets.requests.iter().rev().find(|one| *one.group == *group && one.to.is_none())
+        self.offset_resets
+            .requests
+            .iter()
+            .rev()
+            .find(|request| *request.group == *group && request.to.is_none())
     }
 
     /// Processes one event, before its commit is recorded.
@@ -116,7 +122,9 @@ impl Model {
             }
             EventData::Client(HistoryEvent::ResetRequested { fault, n, offsets, .. }) => {
                 let firing = Some(format!("{fault}#{n}"));
-                for request in resets.requests.iter_mut().filter(|one| one.responsible.fault == firing) {
+                for request in
+                    resets.requests.iter_mut().filter(|request| request.responsible.fault == firing)
+                {
                     Arc::make_mut(request).offsets.clone_from(offsets);
                 }
             }
@@ -125,8 +133,9 @@ impl Model {
             }) if member.is_empty() => {
                 let wanted = (partition.clone(), *offset);
                 let mut requests = resets.requests.iter().rev();
-                let Some(request) =
-                    requests.find(|one| one.group == *group && one.offsets.contains(&wanted)).cloned()
+                let Some(request) = requests
+                    .find(|request| request.group == *group && request.offsets.contains(&wanted))
+                    .cloned()
                 else {
                     return;
                 };
@@ -158,8 +167,10 @@ impl Model {
         let acked = commits.iter().rposition(|commit| commit.acked_at.is_some());
         let previous = || commits[acked.unwrap_or(0)..].iter().map(|commit| commit.offset);
         let deleted = self.last_deletion(&key.1.topic).map(|(event, _)| event);
-        let removed =
-            self.offset_moves_of(&key.0, &key.1).rfind(|one| one.offset.is_none()).map(|one| one.event);
+        let removed = self
+            .offset_moves_of(&key.0, &key.1)
+            .rfind(|moved| moved.offset.is_none())
+            .map(|moved| moved.event);
         let is_stored = acked.is_some_and(|index| Some(commits[index].event) > deleted.max(removed));
         let (lowest, highest) =
             (previous().min().filter(|_| is_stored).unwrap_or(0), previous().max().unwrap_or(0));

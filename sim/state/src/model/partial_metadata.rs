@@ -65,8 +65,9 @@ impl Model {
     /// Notes a partition's first state, which the ZooKeeper controller has written.
     pub(super) fn on_first_state(&mut self, event: &TraceEvent, change: &PartitionStep) {
         let (id, cluster) = (self.logs[change.log].id.clone(), &self.cluster);
-        let is_live =
-            |node: &NodeId| cluster.broker(*node).is_some_and(|one| !one.is_fenced && !one.is_shutting_down);
+        let is_live = |node: &NodeId| {
+            cluster.broker(*node).is_some_and(|broker| !broker.is_fenced && !broker.is_shutting_down)
+        };
         let live = || cluster.nodes().map(|(node, _)| node).filter(is_live).collect();
         let live = self.partial_metadata.live_at_creation.entry(id.topic_id).or_insert_with(live);
         let mut replicas = self.logs[change.log].partition.iter().flat_map(|state| &state.replicas);

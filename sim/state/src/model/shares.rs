@@ -281,10 +281,12 @@ impl SharePartition {
         offsets: Range<Offset>,
     ) -> impl Iterator<Item = (&Acknowledgement, Range<Offset>)> {
         let is_any = !self.acknowledged.overlaps(offsets.start, offsets.end).is_empty();
-        self.acknowledgements.iter().take_while(move |_| is_any).filter_map(move |one| {
-            let mut common =
-                one.offsets.iter().map(|own| own.start.max(offsets.start)..own.end.min(offsets.end));
-            Some((one, common.find(|range| !range.is_empty())?))
+        self.acknowledgements.iter().take_while(move |_| is_any).filter_map(move |acknowledgement| {
+            let mut common = acknowledgement
+                .offsets
+                .iter()
+                .map(|own| own.start.max(offsets.start)..own.end.min(offsets.end));
+            Some((acknowledgement, common.find(|range| !range.is_empty())?))
         })
     }
 }
@@ -299,7 +301,7 @@ impl crate::CheckerConfig {
     pub fn share_group_of(&self, host: HostId) -> Option<(&Arc<str>, &PlannedShareMember)> {
         self.share_groups
             .iter()
-            .find_map(|(id, group)| Some((id, group.members.iter().find(|one| one.host == host)?)))
+            .find_map(|(id, group)| Some((id, group.members.iter().find(|member| member.host == host)?)))
     }
 }
 
@@ -400,7 +402,7 @@ impl Model {
                 }
                 insert(&mut partition.processed);
                 let values = self.shares.processed_values.entry(key.0).or_default();
-                for run in records.chunk_by(|one, next| one.1.0.wrapping_add(1) == next.1.0) {
+                for run in records.chunk_by(|record, next| record.1.0.wrapping_add(1) == next.1.0) {
                     values.insert_range(run[0].1.0 as i64, run[0].1.0 as i64 + run.len() as i64);
                 }
             }

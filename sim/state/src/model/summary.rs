@@ -92,10 +92,10 @@ impl Model {
         let replicated = log
             .replicas
             .values()
-            .map(|one| one.chain.divergence_offset(&log.committed).min(one.high_watermark));
-        let consumers = config.consumers.iter().filter(|one| one.reads(partition));
-        let consumed =
-            consumers.map(|one| self.client(one.host).reads.get(&index).map_or(0, |read| read.highest));
+            .map(|replica| replica.chain.divergence_offset(&log.committed).min(replica.high_watermark));
+        let consumers = config.consumers.iter().filter(|consumer| consumer.reads(partition));
+        let consumed = consumers
+            .map(|consumer| self.client(consumer.host).reads.get(&index).map_or(0, |read| read.highest));
         let groups = config.groups.iter().filter(|(_, group)| group.subscribes_to(&partition.topic));
         let read = consumed
             .chain(groups.map(|(name, _)| self.highest_read(name, index)))
@@ -108,29 +108,33 @@ impl Model {
         if log.id.is_metadata() {
             return Mergeable::Deleted;
         }
-        let writers = || config.producers.iter().filter(|one| one.topic == topic);
+        let writers = || config.producers.iter().filter(|producer| producer.topic == topic);
         let is_changed = |name: &str| config.altered_configs().any(|key| key.contains(name));
         let is_set =
             |predicate: &dyn Fn(&TopicConfig) -> bool| self.past_topic_configs(topic).iter().any(predicate);
-        let is_compacted = is_set(&|one| one.cleanup_policy.compacts) || is_changed("cleanup.policy");
+        let is_compacted =
+            is_set(&|settings| settings.cleanup_policy.compacts) || is_changed("cleanup.policy");
         if is_compacted || config.has_streams() || config.is_transactional(topic) {
             return Mergeable::None;
         }
-        let backdated = writers().map(|one| one.limits.timestamps_behind).max().unwrap_or_default();
+        let backdated = writers().map(|producer| producer.limits.timestamps_behind).max().unwrap_or_default();
         let oldest = config
             .time_limit()
             .saturating_add(plan::clock_errors(&config.plan).gain)
             .saturating_add(backdated)
             .as_millis();
-        let expires = |one: &TopicConfig| {
-            one.retention_bytes >= 0 || u128::try_from(one.retention_ms).is_ok_and(|ms| ms <= oldest)
+        let expires = |settings: &TopicConfig| {
+            settings.retention_bytes >= 0
+                || u128::try_from(settings.retention_ms).is_ok_and(|ms| ms <= oldest)
         };
         let is_requested = config.plan.operations().any(|operation| matches!(operation, Operation::DeleteRecords { partition, .. } if partition.topic == topic));
         match is_set(&expires) || is_changed("retention") || is_requested {
             false => Mergeable::All,
             // Without sequence numbers, duplicates are looked for at the end of the run, also among deleted
             // records.
-            true if writers().any(|one| !one.is_idempotent() || one.resends) => Mergeable::None,
+            true if writers().any(|producer| !producer.is_idempotent() || producer.resends) => {
+                Mergeable::None
+            }
             true => Mergeable::Deleted,
         }
     }

@@ -126,8 +126,9 @@ impl LogModel {
     /// Returns the parts of `offsets` above the log start offset whose records in `chain` no readable segment has.
     pub fn not_uploaded(&self, chain: &HashChain, offsets: Range<Offset>) -> Vec<Range<Offset>> {
         let readable = self.remote.segments.values().filter(|known| known.is_readable());
-        let mut covered =
-            Vec::from_iter(readable.map(|one| agreeing(&one.segment, chain)).filter(|own| !own.is_empty()));
+        let mut covered = Vec::from_iter(
+            readable.map(|known| agreeing(&known.segment, chain)).filter(|own| !own.is_empty()),
+        );
         sort_by_key(&mut covered, |own| own.start);
         let (mut gaps, mut next) = (Vec::new(), offsets.start.max(self.start).max(chain.start()));
         for own in covered.into_iter().chain(std::iter::once(offsets.end..offsets.end)) {

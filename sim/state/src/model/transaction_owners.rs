@@ -107,6 +107,6 @@ impl Model {
     /// one `transactional.id`, it returns the first.
     pub fn transaction_owner(&self, log: &LogModel, offset: Offset) -> Option<&ProducerSpec> {
         let id = self.transaction_owners.ids.get(&log.batch_at(&log.committed, offset)?.producer_id)?;
-        self.config.producers_with_id(id).find(|one| one.topic == *log.id.partition.topic)
+        self.config.producers_with_id(id).find(|producer| producer.topic == *log.id.partition.topic)
     }
 }

@@ -275,7 +275,8 @@ impl LogModel {
     /// Notes which batches the leader of an epoch no longer has when it begins to lead in it again.
     pub(super) fn resume_epoch(&mut self, host: HostId, epoch: LeaderEpoch) {
         let end = self.replica(host).map_or(0, |replica| replica.chain.end());
-        let Some(appends) = self.appends_by_epoch.get_mut(&epoch).filter(|one| one.leader == host) else {
+        let Some(appends) = self.appends_by_epoch.get_mut(&epoch).filter(|appends| appends.leader == host)
+        else {
             return;
         };
         if appends.batches.last().is_some_and(|batch| batch.end() > end) {

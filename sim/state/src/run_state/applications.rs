@@ -76,7 +76,8 @@ impl ClusterState {
 
     pub(super) fn observe_application(&mut self, host: HostId, data: &EventData) -> Change {
         self.learn_group(host, data);
-        let Some(instance) = self.applications.iter_mut().find(|one| one.planned.host == host) else {
+        let Some(instance) = self.applications.iter_mut().find(|instance| instance.planned.host == host)
+        else {
             return Change::NONE;
         };
         match data {
@@ -99,32 +100,33 @@ impl ClusterState {
 
     /// Returns whether a host's application has finished, so that healing does not start it again.
     pub fn has_finished(&self, host: HostId) -> bool {
-        self.applications.iter().any(|one| one.planned.host == host && one.has_finished)
+        self.applications.iter().any(|instance| instance.planned.host == host && instance.has_finished)
     }
 
     /// Returns what the applications have left to do, one line each.
     pub fn unfinished_applications(&self, blocked: &Blocked) -> impl Iterator<Item = String> {
-        let processes = self.applications.iter().filter_map(|one| {
-            let name = &self.names[one.planned.host.0 as usize];
-            let exit = one.error.as_ref().map(|error| format!("{name} has exited: {error}"));
+        let processes = self.applications.iter().filter_map(|instance| {
+            let name = &self.names[instance.planned.host.0 as usize];
+            let exit = instance.error.as_ref().map(|error| format!("{name} has exited: {error}"));
             exit.or_else(|| {
-                (one.planned.finishes && !one.has_finished).then(|| format!("{name} has not finished"))
+                (instance.planned.finishes && !instance.has_finished)
+                    .then(|| format!("{name} has not finished"))
             })
         });
-        let tables = self.applications.chunk_by(|one, next| one.planned.name == next.planned.name);
+        let tables = self.applications.chunk_by(|instance, next| instance.planned.name == next.planned.name);
         let reads = tables.map(|instances| &instances[0]).flat_map(
             move |Instance { planned, committing_group, .. }| {
                 let (group, reads) = (committing_group.as_deref().unwrap_or(&planned.group), &planned.reads);
                 let partitions =
-                    self.expected.keys().filter(|one| reads.iter().any(|topic| **topic == *one.topic));
-                partitions.filter(|one| !blocked.unreadable.contains(*one)).filter_map(move |one| {
-                    let lag = self.partition_lag(group, one).filter(|lag| *lag > 0)?;
+                    self.expected.keys().filter(|partition| reads.iter().any(|topic| **topic == *partition.topic));
+                partitions.filter(|partition| !blocked.unreadable.contains(*partition)).filter_map(move |partition| {
+                    let lag = self.partition_lag(group, partition).filter(|lag| *lag > 0)?;
                     Some(match committing_group.is_none() && planned.group == planned.name {
                         true => format!(
-                            "application {group} has committed no offset of {one}, which has {lag} to read"
+                            "application {group} has committed no offset of {partition}, which has {lag} to read"
                         ),
                         false => {
-                            format!("group {group} has not committed {one} to its end: its lag is {lag}")
+                            format!("group {group} has not committed {partition} to its end: its lag is {lag}")
                         }
                     })
                 })

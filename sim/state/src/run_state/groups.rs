@@ -113,10 +113,10 @@ impl GroupStates {
             Observation::GroupMembers { group, group_epoch, is_all, members } => {
                 let state = self.group(group);
                 state.epoch = *group_epoch;
-                state.members.retain(|id, _| !is_all && members.iter().all(|one| one.member != *id));
-                state.members.extend(members.iter().filter_map(|one| {
-                    let partitions = one.partitions.iter().map(|log| log.partition.clone()).collect();
-                    Some((one.member.clone(), (one.epoch?, partitions)))
+                state.members.retain(|id, _| !is_all && members.iter().all(|member| member.member != *id));
+                state.members.extend(members.iter().filter_map(|member| {
+                    let partitions = member.partitions.iter().map(|log| log.partition.clone()).collect();
+                    Some((member.member.clone(), (member.epoch?, partitions)))
                 }));
             }
             Observation::GroupEmpty { group } => self.group(group).members.clear(),

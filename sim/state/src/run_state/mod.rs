@@ -277,8 +277,8 @@ impl ClusterState {
             share_groups: plan
                 .share_groups
                 .iter()
-                .map(|(id, one)| {
-                    (id.clone(), shares::ShareProgress { planned: one.clone(), starts: VecMap::new() })
+                .map(|(id, group)| {
+                    (id.clone(), shares::ShareProgress { planned: group.clone(), starts: VecMap::new() })
                 })
                 .collect(),
             awaited_offsets: plan.initial_offsets().into_keys().collect(),
@@ -298,8 +298,8 @@ impl ClusterState {
             sent: plan
                 .producers
                 .iter()
-                .filter(|one| one.records.is_some())
-                .map(|one| (one.host, 0))
+                .filter(|producer| producer.records.is_some())
+                .map(|producer| (producer.host, 0))
                 .collect(),
             partitions: VecMap::new(),
             quorum_epoch: 0,
@@ -329,7 +329,12 @@ impl ClusterState {
                 .chain(plan.share_members().map(|(_, member)| member.host))
                 .map(|host| (host, false))
                 .collect(),
-            workers: plan.members.iter().filter(|one| one.work().is_some()).map(|one| one.host).collect(),
+            workers: plan
+                .members
+                .iter()
+                .filter(|member| member.work().is_some())
+                .map(|member| member.host)
+                .collect(),
             busy_workers: VecSet::new(),
             farthest: VecMap::new(),
             progress_count: 0,
@@ -506,7 +511,10 @@ impl ClusterState {
             }
             MetadataEvent::FeatureChanged { name, .. } if name == ELIGIBLE_LEADER_REPLICAS => {
                 let is_on = self.has_eligible_replicas();
-                let lost = self.partitions.iter().filter(|(_, one)| one.state.has_no_eligible_leader(is_on));
+                let lost = self
+                    .partitions
+                    .iter()
+                    .filter(|(_, partition)| partition.state.has_no_eligible_leader(is_on));
                 let lost: Vec<TopicPartition> = lost.map(|(partition, _)| partition.clone()).collect();
                 lost.iter().for_each(|partition| self.mark_no_eligible_leader(partition));
             }

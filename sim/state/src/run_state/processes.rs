@@ -33,8 +33,10 @@ impl ClusterState {
     /// Returns a partition that has a replica on this broker outside its ISR.
     fn partition_awaiting(&self, node: NodeId) -> Option<&TopicPartition> {
         let mut all = self.partitions.iter();
-        all.find(|(_, one)| !one.state.isr.contains(&node) && one.state.replicas.contains(&node))
-            .map(|(id, _)| id)
+        all.find(|(_, partition)| {
+            !partition.state.isr.contains(&node) && partition.state.replicas.contains(&node)
+        })
+        .map(|(id, _)| id)
     }
 
     /// Returns whether the settle phase does not bring this host back.

@@ -83,11 +83,11 @@ impl ClusterState {
             let awaited = self.expected.keys().filter(move |partition| {
                 group.planned.subscribes_to(&partition.topic)
                     && !blocked.unreadable.contains(*partition)
-                    && !blocked.reads.iter().any(|(name, one)| name == id && one == *partition)
+                    && !blocked.reads.iter().any(|(name, unread)| name == id && unread == *partition)
             });
             awaited
-                .filter(move |one| self.is_finished(group, one, blocked) != Some(true))
-                .map(move |one| (id, one))
+                .filter(move |partition| self.is_finished(group, partition, blocked) != Some(true))
+                .map(move |partition| (id, partition))
         })
     }
 

@@ -47,17 +47,17 @@ impl Writer {
 impl ClusterState {
     /// Returns whether the application on this host writes what it has read.
     pub(super) fn is_transforming(&self, host: HostId) -> bool {
-        self.writers.iter().any(|one| one.host == host)
+        self.writers.iter().any(|writer| writer.host == host)
     }
 
     /// Returns whether the application on this host is a streams application.
     pub(super) fn is_streaming(&self, host: HostId) -> bool {
-        self.writers.iter().any(|one| one.host == host && one.is_stream)
+        self.writers.iter().any(|writer| writer.host == host && writer.is_stream)
     }
 
     /// Returns whether a read-process-write application writes this topic.
     pub(super) fn is_application_output(&self, topic: &str) -> bool {
-        self.writers.iter().any(|one| one.topic == topic)
+        self.writers.iter().any(|writer| writer.topic == topic)
     }
 
     /// Returns whether this `transactional.id` has a transaction that is not complete.
@@ -68,9 +68,11 @@ impl ClusterState {
     /// Returns whether the transaction with this `transactional.id` cannot complete. A producer that stays down
     /// does not block its transaction, because the coordinator aborts the transaction.
     pub(super) fn is_transaction_blocked(&self, id: &str, blocked: &Blocked) -> bool {
-        let is_blocked =
-            |one: &Writer| one.transactional_id.as_deref() == Some(id) && blocked.clients.contains(&one.host);
-        let is_unwritable = |topic: &str| blocked.unwritable.iter().any(|one| *one.topic == *topic);
+        let is_blocked = |writer: &Writer| {
+            writer.transactional_id.as_deref() == Some(id) && blocked.clients.contains(&writer.host)
+        };
+        let is_unwritable =
+            |topic: &str| blocked.unwritable.iter().any(|partition| *partition.topic == *topic);
         let state = self.coordinator_partition(TRANSACTION_STATE_TOPIC, id);
         // The partitions to which the transaction's state and its markers must be written.
         let needed = || self.transactions.get(id).into_iter().flatten().chain(&state);
@@ -79,8 +81,9 @@ impl ClusterState {
             || MirrorConfig::task_of(id).is_some()
                 && needed().any(|partition| blocked.unwritable.contains(partition))
             || blocked.lost_transactions.contains(id)
-            || self.transactional_producers.iter().any(|one| {
-                is_blocked(one) && (is_unwritable(&one.topic) || is_unwritable(TRANSACTION_STATE_TOPIC))
+            || self.transactional_producers.iter().any(|producer| {
+                is_blocked(producer)
+                    && (is_unwritable(&producer.topic) || is_unwritable(TRANSACTION_STATE_TOPIC))
             })
     }
 }

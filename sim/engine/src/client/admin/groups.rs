@@ -96,9 +96,9 @@ impl GroupCall {
     /// to look up next. Returns `None` before OffsetFetch, and for a deletion.
     fn targets(&self) -> Option<Result<Offsets, (usize, i64)>> {
         let GroupAction::Reset { to, .. } = self.action else { return None };
-        let targets = self.partitions.as_ref()?.iter().enumerate().map(|(index, one)| {
-            let offset = one.target(to, self.started).map_err(|timestamp| (index, timestamp))?;
-            Ok((one.partition.clone(), offset))
+        let targets = self.partitions.as_ref()?.iter().enumerate().map(|(index, reset)| {
+            let offset = reset.target(to, self.started).map_err(|timestamp| (index, timestamp))?;
+            Ok((reset.partition.clone(), offset))
         });
         Some(targets.collect())
     }
@@ -174,10 +174,10 @@ impl GroupCall {
             }
             Response::OffsetCommit(body) => {
                 let mut partitions = body.topics.iter().flat_map(|topic| &topic.partitions);
-                partitions.try_for_each(|one| check(one.error_code)).map(|()| StepOutcome::Done)
+                partitions.try_for_each(|partition| check(partition.error_code)).map(|()| StepOutcome::Done)
             }
             Response::DeleteGroups(body) => {
-                match body.results.iter().try_for_each(|one| check(one.error_code)) {
+                match body.results.iter().try_for_each(|result| check(result.error_code)) {
                     Err(ErrorCode::GroupIdNotFound) if is_retry => Ok(StepOutcome::Done),
                     result => result.map(|()| StepOutcome::Done),
                 }
@@ -194,10 +194,10 @@ impl GroupCall {
         let GroupAction::Reset { partitions, to } = &self.action else { return StepOutcome::Retry };
         let mut committed: VecMap<TopicPartition, Offset> = VecMap::new();
         for topic in &fetched.topics {
-            for one in topic.partitions.iter().filter(|one| one.committed_offset >= 0) {
+            for partition in topic.partitions.iter().filter(|partition| partition.committed_offset >= 0) {
                 committed.insert(
-                    TopicPartition::new(topic.name.as_str(), one.partition_index),
-                    one.committed_offset,
+                    TopicPartition::new(topic.name.as_str(), partition.partition_index),
+                    partition.committed_offset,
                 );
             }
         }
@@ -211,10 +211,10 @@ impl GroupCall {
         if selected.is_empty() {
             return invalid("the group has no committed offsets: name a `topic`".to_owned());
         }
-        if let (ResetTo::ShiftBy(_), Some(one)) =
-            (to, selected.iter().find(|one| !committed.contains_key(*one)))
+        if let (ResetTo::ShiftBy(_), Some(missing)) =
+            (to, selected.iter().find(|partition| !committed.contains_key(*partition)))
         {
-            return invalid(format!("the group has no committed offset of {one} to shift"));
+            return invalid(format!("the group has no committed offset of {missing} to shift"));
         }
         let reset = |partition| PartitionReset {
             committed: committed.get(&partition).copied(),
@@ -232,9 +232,9 @@ pub(in crate::client) fn list_offsets(
     timestamp: i64,
     timeout_ms: i32,
 ) -> Request {
-    let one =
+    let request =
         ListOffsetsPartition::default().with_partition_index(partition.partition).with_timestamp(timestamp);
-    let topic = ListOffsetsTopic::default().with_name(name(&partition.topic)).with_partitions(vec![one]);
+    let topic = ListOffsetsTopic::default().with_name(name(&partition.topic)).with_partitions(vec![request]);
     ListOffsetsRequest::default()
         .with_replica_id(BrokerId(-1))
         .with_timeout_ms(timeout_ms)
@@ -244,10 +244,10 @@ pub(in crate::client) fn list_offsets(
 
 /// Builds an OffsetCommit request without a member id.
 pub fn commit(group: GroupId, offsets: &[(TopicPartition, Offset)]) -> Request {
-    let topics = offsets.chunk_by(|one, next| one.0.topic == next.0.topic).map(|offsets| {
-        let partitions = offsets.iter().map(|(one, offset)| {
+    let topics = offsets.chunk_by(|left, right| left.0.topic == right.0.topic).map(|offsets| {
+        let partitions = offsets.iter().map(|(partition, offset)| {
             OffsetCommitRequestPartition::default()
-                .with_partition_index(one.partition)
+                .with_partition_index(partition.partition)
                 .with_committed_offset(*offset)
         });
         OffsetCommitRequestTopic::default()

@@ -177,12 +177,12 @@ impl AdminStep {
                     .into()
             }
             AdminStep::Reassign { topic, partitions, replicas } => {
-                let one = |partition: &i32| {
+                let reassignable = |partition: &i32| {
                     ReassignablePartition::default()
                         .with_partition_index(*partition)
                         .with_replicas(Some(ids(replicas)))
                 };
-                let partitions = partitions.iter().map(one).collect();
+                let partitions = partitions.iter().map(reassignable).collect();
                 let topic = ReassignableTopic::default().with_name(name(topic)).with_partitions(partitions);
                 AlterPartitionReassignmentsRequest::default()
                     .with_timeout_ms(timeout_ms)
@@ -291,9 +291,10 @@ impl AdminStep {
             }
             (AdminStep::Reassign { .. }, Response::AlterPartitionReassignments(body)) => {
                 let partitions = body.responses.iter().flat_map(|topic| &topic.partitions);
-                outcome_of([error_of!(body)].into_iter().chain(partitions.map(|one| error_of!(one))), |_| {
-                    false
-                })
+                outcome_of(
+                    [error_of!(body)].into_iter().chain(partitions.map(|partition| error_of!(partition))),
+                    |_| false,
+                )
             }
             (AdminStep::Alter { .. }, Response::IncrementalAlterConfigs(body)) => {
                 outcome_of(body.responses.iter().map(|resource| error_of!(resource)), |_| false)
@@ -341,9 +342,10 @@ impl AdminStep {
 fn election_outcome(response: &ElectLeadersResponse, is_needed: bool) -> StepOutcome {
     let partitions = || response.replica_election_results.iter().flat_map(|topic| &topic.partition_result);
     let not_needed = ErrorCode::ElectionNotNeeded;
-    let is_none_needed =
-        partitions().next().is_some() && partitions().all(|one| one.error_code == not_needed.code());
-    let errors = [(response.error_code, None)].into_iter().chain(partitions().map(|one| error_of!(one)));
+    let is_none_needed = partitions().next().is_some()
+        && partitions().all(|partition| partition.error_code == not_needed.code());
+    let errors =
+        [(response.error_code, None)].into_iter().chain(partitions().map(|partition| error_of!(partition)));
     outcome_of(errors, |error| error == not_needed && !(is_none_needed && is_needed))
 }
 
@@ -361,12 +363,16 @@ fn reassignment_outcome(
         let mut known = response.topics.iter().flat_map(|topic| &topic.partitions);
         known.find(|known| known.partition_index == *index)
     };
-    let have_joined = in_sync
-        .iter()
-        .all(|(index, broker)| known(index).is_some_and(|one| one.isr_nodes.contains(&BrokerId(*broker))));
+    let have_joined = in_sync.iter().all(|(index, broker)| {
+        known(index).is_some_and(|partition| partition.isr_nodes.contains(&BrokerId(*broker)))
+    });
     match partitions.iter().map(known).collect::<Option<Vec<_>>>() {
-        Some(all) if have_joined && all.iter().all(|one| one.replica_nodes == wanted) => StepOutcome::Done,
-        Some(all) if all.iter().all(|one| one.replica_nodes.starts_with(&wanted)) => StepOutcome::Retry,
+        Some(all) if have_joined && all.iter().all(|partition| partition.replica_nodes == wanted) => {
+            StepOutcome::Done
+        }
+        Some(all) if all.iter().all(|partition| partition.replica_nodes.starts_with(&wanted)) => {
+            StepOutcome::Retry
+        }
         _ => StepOutcome::Overridden,
     }
 }

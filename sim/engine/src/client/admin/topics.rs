@@ -291,7 +291,8 @@ impl Admin {
                 self.cluster.request_update();
             }
             Ok(Response::IncrementalAlterConfigs(response)) => {
-                let Some(failed) = response.responses.iter().find(|one| one.error_code != NO_ERROR) else {
+                let Some(failed) = response.responses.iter().find(|resource| resource.error_code != NO_ERROR)
+                else {
                     return self.group_configs.clear();
                 };
                 self.last_error =

@@ -31,10 +31,11 @@ pub struct Polled {
 
 /// Adds records to the result of a poll, which has one entry for each partition.
 fn add(polled: &mut Vec<Polled>, more: Polled) {
-    match polled.iter_mut().find(|one| one.partition == more.partition) {
-        Some(one) => {
-            (one.next, one.leader_epoch, one.count) = (more.next, more.leader_epoch, one.count + more.count);
-            one.later_batches.push(more.batches);
+    match polled.iter_mut().find(|earlier| earlier.partition == more.partition) {
+        Some(earlier) => {
+            (earlier.next, earlier.leader_epoch, earlier.count) =
+                (more.next, more.leader_epoch, earlier.count + more.count);
+            earlier.later_batches.push(more.batches);
         }
         None => polled.push(more),
     }
@@ -61,9 +62,9 @@ impl Consumer {
             let waiting = self.waiting_fetches(number);
             let is_paused = self.positions.get(&number).is_some_and(|position| position.is_paused);
             if !is_paused {
-                let one = self.deliver(number, left, now, out);
-                left -= one.as_ref().map_or(0, |one| one.count);
-                one.into_iter().for_each(|one| add(&mut polled, one));
+                let delivered = self.deliver(number, left, now, out);
+                left -= delivered.as_ref().map_or(0, |delivered| delivered.count);
+                delivered.into_iter().for_each(|delivered| add(&mut polled, delivered));
             }
             if is_paused || self.waiting_fetches(number) < waiting.max(1) {
                 self.fetched.pop_front();

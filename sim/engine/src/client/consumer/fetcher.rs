@@ -300,8 +300,8 @@ impl Consumer {
     }
 
     fn mark_in_flight(&mut self, requested: &[RequestedPosition]) {
-        for one in requested {
-            if let Some(position) = self.positions.get_mut(&one.partition) {
+        for asked in requested {
+            if let Some(position) = self.positions.get_mut(&asked.partition) {
                 position.is_in_flight = true;
             }
         }
@@ -322,19 +322,19 @@ impl Consumer {
         if requested.is_empty() {
             return;
         }
-        let timestamp = |one: &RequestedPosition| match self.config.auto_offset_reset {
-            _ if self.keeps_position(one.partition) => EARLIEST,
-            OffsetReset::ByDuration(age) if !self.positions[&one.partition].is_all_too_old => {
+        let timestamp = |asked: &RequestedPosition| match self.config.auto_offset_reset {
+            _ if self.keeps_position(asked.partition) => EARLIEST,
+            OffsetReset::ByDuration(age) if !self.positions[&asked.partition].is_all_too_old => {
                 (now.as_unix_ms() - age.as_millis() as i64).max(0)
             }
             OffsetReset::ByDuration(_) | OffsetReset::Latest => LATEST,
             OffsetReset::Earliest | OffsetReset::None => EARLIEST,
         };
-        let partitions = requested.iter().map(|one| {
+        let partitions = requested.iter().map(|asked| {
             ListOffsetsPartition::default()
-                .with_partition_index(one.partition)
-                .with_current_leader_epoch(one.leader.1)
-                .with_timestamp(timestamp(one))
+                .with_partition_index(asked.partition)
+                .with_current_leader_epoch(asked.leader.1)
+                .with_timestamp(timestamp(asked))
         });
         let topic =
             ListOffsetsTopic::default().with_name(self.topic_name()).with_partitions(partitions.collect());
@@ -358,11 +358,11 @@ impl Consumer {
         if requested.is_empty() {
             return;
         }
-        let partitions = requested.iter().map(|one| {
+        let partitions = requested.iter().map(|asked| {
             OffsetForLeaderPartition::default()
-                .with_partition(one.partition)
-                .with_current_leader_epoch(one.leader.1)
-                .with_leader_epoch(self.positions.get(&one.partition).map_or(-1, |p| p.offset_epoch))
+                .with_partition(asked.partition)
+                .with_current_leader_epoch(asked.leader.1)
+                .with_leader_epoch(self.positions.get(&asked.partition).map_or(-1, |p| p.offset_epoch))
         });
         let topic = OffsetForLeaderTopic::default()
             .with_topic(self.topic_name())

@@ -33,19 +33,19 @@ impl Consumer {
             by_partition
                 .extend(response.topics.iter().flat_map(|t| &t.partitions).map(|p| (p.partition_index, p)));
         }
-        for one in requested {
-            let keeps_position = self.keeps_position(one.partition);
-            let Some(position) = self.complete_request(one.partition) else { continue };
+        for asked in requested {
+            let keeps_position = self.keeps_position(asked.partition);
+            let Some(position) = self.complete_request(asked.partition) else { continue };
             let Stage::Reset(reason) = position.stage else { continue };
-            match by_partition.get(&one.partition) {
+            match by_partition.get(&asked.partition) {
                 Some(entry)
                     if entry.error_code == NO_ERROR && keeps_position && entry.offset <= position.offset =>
                 {
                     position.transition_to(Stage::Fetch);
-                    self.back_off(one.partition, now);
+                    self.back_off(asked.partition, now);
                 }
                 Some(entry) if entry.error_code == NO_ERROR && position.is_all_too_old => {
-                    self.wait_for_recent_record(one.partition, entry.offset, reason, now, out);
+                    self.wait_for_recent_record(asked.partition, entry.offset, reason, now, out);
                 }
                 Some(entry) if entry.error_code == NO_ERROR && entry.offset < 0 && is_by_duration => {
                     position.is_all_too_old = true
@@ -53,22 +53,22 @@ impl Consumer {
                 Some(entry) if entry.error_code == NO_ERROR && entry.offset >= 0 => {
                     position.failures = 0;
                     // No epoch: nothing has been read, so there is nothing to validate (KIP-320).
-                    position.move_to(entry.offset, NO_EPOCH, Some(one.leader));
+                    position.move_to(entry.offset, NO_EPOCH, Some(asked.leader));
                     if self.config.auto_offset_reset == OffsetReset::Latest && !keeps_position {
-                        let partition = self.topic_partition(one.partition);
+                        let partition = self.topic_partition(asked.partition);
                         out.history.push(HistoryEvent::EndOffset { partition, offset: entry.offset });
                     }
-                    self.record_position(one.partition, reason, out);
+                    self.record_position(asked.partition, reason, out);
                 }
                 entry => self.on_offset_error(
-                    one.partition,
+                    asked.partition,
                     ApiKey::ListOffsets,
                     entry.map(|a| a.error_code),
                     now,
                     out,
                 ),
             }
-            self.recheck_leader(one.partition);
+            self.recheck_leader(asked.partition);
         }
     }
 
@@ -114,34 +114,34 @@ impl Consumer {
         if let Ok(Response::OffsetForLeaderEpoch(response)) = &result {
             by_partition.extend(response.topics.iter().flat_map(|t| &t.partitions).map(|p| (p.partition, p)));
         }
-        for one in requested {
-            let Some(position) = self.complete_request(one.partition) else { continue };
+        for asked in requested {
+            let Some(position) = self.complete_request(asked.partition) else { continue };
             // Ignore a response about an earlier position.
-            if position.stage != Stage::Validate || position.offset != one.offset {
+            if position.stage != Stage::Validate || position.offset != asked.offset {
                 continue;
             }
-            match by_partition.get(&one.partition) {
+            match by_partition.get(&asked.partition) {
                 Some(entry) if entry.error_code == NO_ERROR => {
                     position.failures = 0;
                     if entry.end_offset < 0 || entry.leader_epoch < 0 {
                         // The leader has no epoch as old as the position's.
-                        self.reset(one.partition);
+                        self.reset(asked.partition);
                     } else if entry.end_offset < position.offset {
-                        self.handle_truncation(one, entry.leader_epoch, entry.end_offset, out);
+                        self.handle_truncation(asked, entry.leader_epoch, entry.end_offset, out);
                     } else {
-                        position.leader = Some(one.leader);
+                        position.leader = Some(asked.leader);
                         position.stage = Stage::Fetch;
                     }
                 }
                 entry => self.on_offset_error(
-                    one.partition,
+                    asked.partition,
                     ApiKey::OffsetForLeaderEpoch,
                     entry.map(|a| a.error_code),
                     now,
                     out,
                 ),
             }
-            self.recheck_leader(one.partition);
+            self.recheck_leader(asked.partition);
         }
     }
 
@@ -253,10 +253,10 @@ impl Consumer {
         redirected
     }
 
-    fn on_data(&mut self, one: &RequestedPosition, data: &PartitionData, now: Instant, out: &mut Outputs) {
+    fn on_data(&mut self, asked: &RequestedPosition, data: &PartitionData, now: Instant, out: &mut Outputs) {
         if data.diverging_epoch.end_offset >= 0 {
             return self.handle_truncation(
-                one,
+                asked,
                 data.diverging_epoch.epoch,
                 data.diverging_epoch.end_offset,
                 out,
@@ -264,26 +264,26 @@ impl Consumer {
         }
         let preferred = NodeId(data.preferred_read_replica.0);
         let until = now + self.config.fixed_replica_lease().unwrap_or(self.config.metadata_max_age);
-        let (partition, topic_id) = (self.topic_partition(one.partition), self.topic_id());
-        let Some(position) = self.positions.get_mut(&one.partition) else { return };
+        let (partition, topic_id) = (self.topic_partition(asked.partition), self.topic_id());
+        let Some(position) = self.positions.get_mut(&asked.partition) else { return };
         let records = data.records.clone().unwrap_or_default();
         if preferred.0 >= 0 {
             position.preferred = Some((preferred, until));
-            self.retries.insert((until, one.partition));
+            self.retries.insert((until, asked.partition));
             out.history.push(HistoryEvent::Referred { partition: partition.clone(), replica: preferred });
         }
         position.failures = 0;
         position.end =
             if self.config.is_read_committed { data.last_stable_offset } else { data.high_watermark };
         if records.is_empty() {
-            return self.record_caught_up(one.partition, out);
+            return self.record_caught_up(asked.partition, out);
         }
         let end = if self.library.is_librdkafka() { position.queue_end_with(&records) } else { None };
         let aborted =
             if self.library.behaviour().drops_aborted { aborted_in(data) } else { Default::default() };
         position.fetched.push_back(CompletedFetch { records, aborted, topic_id, end });
-        self.update_prefetching(one.partition);
-        self.fetched.push_back(one.partition);
+        self.update_prefetching(asked.partition);
+        self.fetched.push_back(asked.partition);
         let limit = self.config.max_poll_records as usize;
         while !self.is_polled && !self.poll(limit, now, out).is_empty() {}
     }
@@ -308,26 +308,27 @@ impl Consumer {
     /// offset.
     fn handle_truncation(
         &mut self,
-        one: &RequestedPosition,
+        asked: &RequestedPosition,
         epoch: LeaderEpoch,
         end: Offset,
         out: &mut Outputs,
     ) {
-        if let Some(position) = self.positions.get_mut(&one.partition).filter(|own| !own.fetched.is_empty()) {
+        if let Some(position) = self.positions.get_mut(&asked.partition).filter(|own| !own.fetched.is_empty())
+        {
             // Only prefetched records may have been truncated. The next fetch tells.
             return position.fetched.clear();
         }
         if self.defects.has(Defect::ResetOnTruncation) {
-            return self.reset(one.partition);
+            return self.reset(asked.partition);
         }
-        let Some(position) = self.positions.get_mut(&one.partition) else { return };
+        let Some(position) = self.positions.get_mut(&asked.partition) else { return };
         let is_moved = end < position.offset;
-        position.move_to(end.min(position.offset), epoch, Some(one.leader));
+        position.move_to(end.min(position.offset), epoch, Some(asked.leader));
         if is_moved && self.defects.has(Defect::NoFetchAfterTruncation) {
             position.transition_to(Stage::Stopped);
         }
         if is_moved {
-            self.record_position(one.partition, PositionReason::TruncationDetected, out);
+            self.record_position(asked.partition, PositionReason::TruncationDetected, out);
         }
     }
 

@@ -552,7 +552,7 @@ fn a_paused_partition_delivers_nothing_until_resumed() {
     let mut poll = |is_paused| {
         cluster.act(|consumer, now, out| {
             consumer.pause(0, is_paused);
-            consumer.poll(3, now, out).iter().map(|one| one.count).sum::<usize>()
+            consumer.poll(3, now, out).iter().map(|records| records.count).sum::<usize>()
         })
     };
     assert_eq!([poll(true), poll(false), poll(true), poll(false)], [0, 3, 0, 1]);

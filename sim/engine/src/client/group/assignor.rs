@@ -22,7 +22,7 @@ pub fn assign(
     accepts_stale_claims: bool,
 ) -> MemberAssignments {
     let mut members = members.to_vec();
-    sort_by(&mut members, |one, other| (&one.order, &one.id).cmp(&(&other.order, &other.id)));
+    sort_by(&mut members, |member, other| (&member.order, &member.id).cmp(&(&other.order, &other.id)));
     let assignments = match assignor {
         Assignor::Range | Assignor::RoundRobin => assign_stateless(assignor, &members, partitions),
         Assignor::Sticky => sticky::assign(&Claims::of(&members, accepts_stale_claims), partitions),
@@ -198,7 +198,7 @@ mod tests {
                     prop_assert!(!is_last || given == wanted, "{assignor:?}: {given:?} of {wanted:?}");
                     for member in &members {
                         let topics = &member.topics;
-                        prop_assert!(assignments[&member.id].iter().all(|one| topics.contains(&one.topic)));
+                        prop_assert!(assignments[&member.id].iter().all(|partition| topics.contains(&partition.topic)));
                     }
                 }
             }
@@ -210,8 +210,8 @@ mod tests {
             for member in &members {
                 let new = assignments[&member.id].difference(&member.claim.partitions);
                 let others = || members.iter().filter(|other| other.id != member.id);
-                for one in new {
-                    prop_assert!(others().all(|other| !other.claim.partitions.contains(one)), "{one}");
+                for partition in new {
+                    prop_assert!(others().all(|other| !other.claim.partitions.contains(partition)), "{partition}");
                 }
             }
         }

@@ -152,7 +152,7 @@ impl GroupConsumer {
                 reader.update_metadata(&response, now, out);
                 if reader.topic_id() != before {
                     self.offsets.forget_committed(|other| other == &**topic);
-                    self.stored.retain(|one, _| one.topic != *topic);
+                    self.stored.retain(|partition, _| partition.topic != *topic);
                 }
             }
         }
@@ -241,9 +241,9 @@ impl GroupConsumer {
                     _ => None,
                 });
                 match self.offsets.on_fetch_response(&self.group, (completed.node, at), response, out) {
-                    Ok(found) => {
-                        found.into_iter().for_each(|(one, position)| self.start(&one, position, out))
-                    }
+                    Ok(found) => found
+                        .into_iter()
+                        .for_each(|(partition, position)| self.start(&partition, position, out)),
                     Err(error) => {
                         self.membership.on_error_code(ApiKey::OffsetFetch, error, &mut self.coordinator, now)
                     }
@@ -285,11 +285,11 @@ impl GroupConsumer {
         if self.final_commit_deadline.is_none() || reads_on {
             for reader in self.readers.values_mut() {
                 let some = reader.poll(left, now, out);
-                left -= some.iter().map(|one| one.count).sum::<usize>();
+                left -= some.iter().map(|records| records.count).sum::<usize>();
                 polled.extend(some);
             }
         }
-        polled.iter().for_each(|one| _ = self.unconsumed.remove(&one.partition));
+        polled.iter().for_each(|records| _ = self.unconsumed.remove(&records.partition));
         self.busy_since = (!polled.is_empty()).then_some(now);
         if !polled.is_empty() && commit_point == CommitPoint::BeforeProcessing {
             self.commit_at = now;
@@ -371,43 +371,45 @@ impl GroupConsumer {
 
     /// Resets all positions to the group's committed offsets, so that records read since then are read again.
     pub fn seek_to_committed(&mut self, now: Instant, out: &mut Outputs) {
-        for one in &self.owned {
-            self.offsets.drop(one);
-            if let Some(reader) = self.readers.get_mut(&one.topic) {
-                reader.unassign(one.partition);
+        for partition in &self.owned {
+            self.offsets.drop(partition);
+            if let Some(reader) = self.readers.get_mut(&partition.topic) {
+                reader.unassign(partition.partition);
             }
-            self.offsets.look_up(one.clone());
+            self.offsets.look_up(partition.clone());
         }
         self.pump(now, out);
     }
 
     /// Moves a partition's position, if the member still owns it (`seek`).
-    pub fn seek(&mut self, one: &TopicPartition, position: (Offset, LeaderEpoch), out: &mut Outputs) {
-        if let Some(reader) = self.readers.get_mut(&one.topic) {
-            reader.seek(one.partition, position, out);
+    pub fn seek(&mut self, partition: &TopicPartition, position: (Offset, LeaderEpoch), out: &mut Outputs) {
+        if let Some(reader) = self.readers.get_mut(&partition.topic) {
+            reader.seek(partition.partition, position, out);
         }
     }
 
     /// Pauses or resumes a partition (`pause`, `resume`); applications do so only for partitions that they
     /// own. With the Java client, a partition that is revoked and reassigned is no longer paused.
-    pub fn pause(&mut self, one: &TopicPartition, is_paused: bool) {
+    pub fn pause(&mut self, partition: &TopicPartition, is_paused: bool) {
         if self.membership.member.library.is_librdkafka() {
-            match (self.owned.contains(one), is_paused) {
-                (true, true) => _ = self.paused.insert(one.clone(), false),
-                (true, false) => _ = self.paused.remove(one),
-                (false, _) => {
-                    self.paused.get_mut(one).into_iter().for_each(|is_forgotten| *is_forgotten = !is_paused)
-                }
+            match (self.owned.contains(partition), is_paused) {
+                (true, true) => _ = self.paused.insert(partition.clone(), false),
+                (true, false) => _ = self.paused.remove(partition),
+                (false, _) => self
+                    .paused
+                    .get_mut(partition)
+                    .into_iter()
+                    .for_each(|is_forgotten| *is_forgotten = !is_paused),
             }
         }
-        if let Some(reader) = self.readers.get_mut(&one.topic) {
-            reader.pause(one.partition, is_paused);
+        if let Some(reader) = self.readers.get_mut(&partition.topic) {
+            reader.pause(partition.partition, is_paused);
         }
     }
 
     /// Returns whether the member is waiting for the committed offset of a partition (`committed`).
-    pub fn awaits_offset(&self, one: &TopicPartition) -> bool {
-        self.membership.stage == Stage::Stable && self.offsets.is_unknown(one)
+    pub fn awaits_offset(&self, partition: &TopicPartition) -> bool {
+        self.membership.stage == Stage::Stable && self.offsets.is_unknown(partition)
     }
 
     /// Returns whether a commit is pending.
@@ -499,10 +501,13 @@ impl GroupConsumer {
             partitions,
         });
         let revoked: Vec<TopicPartition> = self.owned.difference(&assignment.partitions).cloned().collect();
-        revoked.iter().for_each(|one| self.stop(one));
+        revoked.iter().for_each(|partition| self.stop(partition));
         // Revoked partitions can go to other members once this one has acknowledged the revocation (KIP-429).
         self.membership.on_assignment_applied(!revoked.is_empty(), now);
-        assignment.partitions.difference(&self.owned).for_each(|one| self.offsets.look_up(one.clone()));
+        assignment
+            .partitions
+            .difference(&self.owned)
+            .for_each(|partition| self.offsets.look_up(partition.clone()));
         (self.owned, self.has_assignment) = (assignment.partitions, true);
         self.remember_metadata();
         // A timer runs regardless of rebalances.
@@ -514,8 +519,8 @@ impl GroupConsumer {
     /// Revokes all owned partitions.
     fn revoke_all(&mut self, is_lost: bool, out: &mut Outputs) {
         let is_saved = !self.offsets.is_committing();
-        for one in std::mem::take(&mut self.owned) {
-            self.stop(&one);
+        for partition in std::mem::take(&mut self.owned) {
+            self.stop(&partition);
         }
         self.final_commit_deadline = None;
         if std::mem::take(&mut self.has_assignment) {
@@ -524,26 +529,31 @@ impl GroupConsumer {
         }
     }
 
-    fn start(&mut self, one: &TopicPartition, position: Option<(Offset, LeaderEpoch)>, out: &mut Outputs) {
+    fn start(
+        &mut self,
+        partition: &TopicPartition,
+        position: Option<(Offset, LeaderEpoch)>,
+        out: &mut Outputs,
+    ) {
         if position.is_none() && self.behaviour().commit_point != CommitPoint::NextPoll {
-            self.unconsumed.insert(one.clone());
+            self.unconsumed.insert(partition.clone());
         }
-        if let Some(reader) = self.readers.get_mut(&one.topic) {
-            reader.assign(one.partition, position, out);
-            reader.pause(one.partition, self.paused.contains_key(one));
-            if self.paused.get(one) == Some(&true) {
-                out.history.push(HistoryEvent::LeftPaused { partition: one.clone() });
+        if let Some(reader) = self.readers.get_mut(&partition.topic) {
+            reader.assign(partition.partition, position, out);
+            reader.pause(partition.partition, self.paused.contains_key(partition));
+            if self.paused.get(partition) == Some(&true) {
+                out.history.push(HistoryEvent::LeftPaused { partition: partition.clone() });
             }
         }
     }
 
-    fn stop(&mut self, one: &TopicPartition) {
-        self.offsets.drop(one);
-        self.released.remove(one);
-        self.stored.remove(one);
-        self.unconsumed.remove(one);
-        if let Some(reader) = self.readers.get_mut(&one.topic) {
-            reader.unassign(one.partition);
+    fn stop(&mut self, partition: &TopicPartition) {
+        self.offsets.drop(partition);
+        self.released.remove(partition);
+        self.stored.remove(partition);
+        self.unconsumed.remove(partition);
+        if let Some(reader) = self.readers.get_mut(&partition.topic) {
+            reader.unassign(partition.partition);
         }
     }
 
@@ -569,8 +579,11 @@ impl GroupConsumer {
     /// Returns the positions of an automatic commit, or the stored ones without `enable.auto.offset.store`.
     fn positions_to_commit(&self) -> impl Iterator<Item = (TopicPartition, (Offset, LeaderEpoch))> {
         let is_automatic = self.config.auto_offset_store;
-        let stored =
-            self.stored.iter().filter(move |_| !is_automatic).map(|(one, position)| (one.clone(), *position));
+        let stored = self
+            .stored
+            .iter()
+            .filter(move |_| !is_automatic)
+            .map(|(partition, position)| (partition.clone(), *position));
         let positions = self.readers.values().filter(move |_| is_automatic).flat_map(Consumer::positions);
         let positions = positions.filter(|(partition, ..)| !self.unconsumed.contains(partition));
         stored.chain(positions.map(|(partition, offset, epoch)| (partition, (offset, epoch))))
@@ -616,7 +629,7 @@ impl GroupConsumer {
         idle.task(&mut commit_at, self.config.auto_commit_interval, || {
             !self.renews_offsets
                 && self.busy_since.is_none()
-                && !self.positions_to_commit().any(|one| self.offsets.is_new(&one))
+                && !self.positions_to_commit().any(|position| self.offsets.is_new(&position))
         });
         self.commit_at = commit_at;
         self.coordinator.idle_timers(idle);

@@ -224,11 +224,11 @@ impl Membership {
         let Some(remote) = &mut self.remote else { return };
         let acknowledged = remote.in_flight.take();
         let (error_code, epoch, interval_ms) = match &result {
-            Ok(Response::ConsumerGroupHeartbeat(one)) => {
-                (one.error_code, one.member_epoch, one.heartbeat_interval_ms)
+            Ok(Response::ConsumerGroupHeartbeat(body)) => {
+                (body.error_code, body.member_epoch, body.heartbeat_interval_ms)
             }
-            Ok(Response::StreamsGroupHeartbeat(one)) => {
-                (one.error_code, one.member_epoch, one.heartbeat_interval_ms)
+            Ok(Response::StreamsGroupHeartbeat(body)) => {
+                (body.error_code, body.member_epoch, body.heartbeat_interval_ms)
             }
             _ => {
                 remote.acknowledged = None;

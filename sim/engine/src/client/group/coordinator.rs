@@ -99,7 +99,9 @@ impl Coordinator {
                 self.node = None;
             }
         }
-        if let Some(found) = responses.iter().find(|one| matches!(one.tag, RequestTag::FindCoordinator)) {
+        if let Some(found) =
+            responses.iter().find(|response| matches!(response.tag, RequestTag::FindCoordinator))
+        {
             self.on_find_response(&found.result, now);
         }
         responses

@@ -201,7 +201,7 @@ impl GroupConsumer {
 
     /// Returns whether all records up to a partition's known end offset have been delivered (`currentLag`,
     /// KIP-695).
-    pub fn is_at_end(&self, one: &TopicPartition) -> bool {
-        self.readers.get(&one.topic).is_some_and(|reader| reader.is_at_end(one.partition))
+    pub fn is_at_end(&self, partition: &TopicPartition) -> bool {
+        self.readers.get(&partition.topic).is_some_and(|reader| reader.is_at_end(partition.partition))
     }
 }

@@ -202,12 +202,13 @@ impl Offsets {
         if !found.is_empty() {
             let offsets = found
                 .iter()
-                .map(|(one, position)| (one.clone(), position.map(|position| position.0)))
+                .map(|(partition, position)| (partition.clone(), position.map(|position| position.0)))
                 .collect();
             let (group, (by, sent_at)) = (group.clone(), sent);
             out.history.push(HistoryEvent::OffsetsFetched { group, by, sent_at, offsets });
         }
-        let committed = found.iter().filter_map(|(one, position)| Some((one.clone(), (*position)?)));
+        let committed =
+            found.iter().filter_map(|(partition, position)| Some((partition.clone(), (*position)?)));
         self.committed.extend(committed);
         Ok(found)
     }
@@ -219,12 +220,12 @@ fn commit_request(
 ) -> OffsetCommitRequest {
     let mut topics: VecMap<&Arc<str>, Vec<OffsetCommitRequestPartition>> = VecMap::new();
     for (partition, (offset, leader_epoch)) in pending {
-        let one = OffsetCommitRequestPartition::default()
+        let commit = OffsetCommitRequestPartition::default()
             .with_partition_index(partition.partition)
             .with_committed_offset(*offset)
             .with_committed_leader_epoch(*leader_epoch)
             .with_committed_metadata(Some(text("")));
-        topics.entry(&partition.topic).or_default().push(one);
+        topics.entry(&partition.topic).or_default().push(commit);
     }
     let topics = topics.into_iter().map(|(topic, partitions)| {
         OffsetCommitRequestTopic::default().with_name(TopicName(text(topic))).with_partitions(partitions)
@@ -239,7 +240,9 @@ fn commit_request(
 
 fn fetch_request(member: &Membership, pending: &VecSet<TopicPartition>) -> OffsetFetchRequest {
     let mut topics: VecMap<&Arc<str>, Vec<i32>> = VecMap::new();
-    pending.iter().for_each(|one| topics.entry(&one.topic).or_default().push(one.partition));
+    pending
+        .iter()
+        .for_each(|partition| topics.entry(&partition.topic).or_default().push(partition.partition));
     let topics = topics.into_iter().map(|(topic, partitions)| {
         OffsetFetchRequestTopics::default()
             .with_name(TopicName(text(topic)))

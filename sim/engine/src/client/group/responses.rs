@@ -62,8 +62,10 @@ impl Membership {
                 self.on_heartbeat_response(result, coordinator, now, out);
             }
             (RequestTag::FindCoordinator, Ok(Response::FindCoordinator(response))) => {
-                let error =
-                    response.coordinators.first().and_then(|one| ErrorCode::try_from_code(one.error_code));
+                let error = response
+                    .coordinators
+                    .first()
+                    .and_then(|coordinator| ErrorCode::try_from_code(coordinator.error_code));
                 if let Some(error) =
                     error.filter(|error| self.reaction(ApiKey::FindCoordinator, *error).is_fatal)
                 {

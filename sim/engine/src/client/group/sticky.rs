@@ -51,7 +51,8 @@ impl<'a> Claims<'a> {
     /// for one round, until the owner has revoked them (`CooperativeStickyAssignor`).
     pub fn withhold(&self, assignments: &mut [Vec<TopicPartition>]) {
         for (member, assignment) in assignments.iter_mut().enumerate() {
-            assignment.retain(|one| self.has(member, one) || !self.latest.contains_key(one));
+            assignment
+                .retain(|partition| self.has(member, partition) || !self.latest.contains_key(partition));
         }
     }
 }
@@ -60,23 +61,25 @@ impl<'a> Claims<'a> {
 /// balances. In the result no partition's owner has two more partitions than another subscriber of its topic.
 pub(super) fn assign(claims: &Claims<'_>, counts: &VecMap<Arc<str>, i32>) -> Vec<Vec<TopicPartition>> {
     let members = claims.members;
-    let wants = |member: usize, one: &TopicPartition| members[member].topics.contains(&one.topic);
+    let wants = |member: usize, partition: &TopicPartition| members[member].topics.contains(&partition.topic);
     let mut assignments: Vec<Vec<TopicPartition>> = vec![Vec::new(); members.len()];
     let mut free = Vec::new();
-    for one in counts.iter().flat_map(|(topic, n)| (0..*n).map(|n| TopicPartition::new(topic.clone(), n))) {
+    for partition in
+        counts.iter().flat_map(|(topic, n)| (0..*n).map(|n| TopicPartition::new(topic.clone(), n)))
+    {
         let owners: Vec<usize> =
-            (0..members.len()).filter(|m| claims.has(*m, &one) && wants(*m, &one)).collect();
-        owners.iter().for_each(|owner| assignments[*owner].push(one.clone()));
+            (0..members.len()).filter(|m| claims.has(*m, &partition) && wants(*m, &partition)).collect();
+        owners.iter().for_each(|owner| assignments[*owner].push(partition.clone()));
         if owners.is_empty() {
-            free.push(one);
+            free.push(partition);
         }
     }
     // Assign the partitions with the fewest subscribers first.
-    sort_by_key(&mut free, |one| (0..members.len()).filter(|member| wants(*member, one)).count());
-    for one in free {
-        let readers = (0..members.len()).filter(|member| wants(*member, &one));
+    sort_by_key(&mut free, |partition| (0..members.len()).filter(|member| wants(*member, partition)).count());
+    for partition in free {
+        let readers = (0..members.len()).filter(|member| wants(*member, &partition));
         if let Some(least) = readers.min_by_key(|member| assignments[*member].len()) {
-            assignments[least].push(one);
+            assignments[least].push(partition);
         }
     }
     while let Some((from, index, to)) = find_imbalance(members, &assignments) {
@@ -99,7 +102,8 @@ fn find_imbalance(
         order.iter().take_while(is_smaller).map(move |to| (*from, *to))
     });
     pairs.into_iter().find_map(|(from, to)| {
-        let index = assignments[from].iter().rposition(|one| members[to].topics.contains(&one.topic))?;
+        let index =
+            assignments[from].iter().rposition(|partition| members[to].topics.contains(&partition.topic))?;
         Some((from, index, to))
     })
 }
@@ -124,7 +128,7 @@ mod tests {
 
     fn numbers(assignments: &[Vec<TopicPartition>]) -> Vec<Vec<i32>> {
         let of = |assignment: &Vec<TopicPartition>| {
-            let mut numbers: Vec<i32> = assignment.iter().map(|one| one.partition).collect();
+            let mut numbers: Vec<i32> = assignment.iter().map(|partition| partition.partition).collect();
             numbers.sort_unstable();
             numbers
         };

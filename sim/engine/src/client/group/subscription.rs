@@ -116,7 +116,9 @@ fn named<'a>(topic: &str, numbers: &'a [i32]) -> impl Iterator<Item = TopicParti
 
 fn by_topic(partitions: &VecSet<TopicPartition>) -> VecMap<Arc<str>, Vec<i32>> {
     let mut topics: VecMap<Arc<str>, Vec<i32>> = VecMap::new();
-    partitions.iter().for_each(|one| topics.entry(one.topic.clone()).or_default().push(one.partition));
+    partitions
+        .iter()
+        .for_each(|partition| topics.entry(partition.topic.clone()).or_default().push(partition.partition));
     topics
 }
 

@@ -237,10 +237,10 @@ impl AdminClient {
             let (group, mut offsets) = (only(&body.groups)?, VecMap::new());
             check(group.error_code)?;
             for topic in &group.topics {
-                for one in topic.partitions.iter().filter(|one| one.committed_offset >= 0) {
+                for partition in topic.partitions.iter().filter(|partition| partition.committed_offset >= 0) {
                     offsets.insert(
-                        TopicPartition::new(topic.name.as_str(), one.partition_index),
-                        one.committed_offset,
+                        TopicPartition::new(topic.name.as_str(), partition.partition_index),
+                        partition.committed_offset,
                     );
                 }
             }
@@ -257,7 +257,10 @@ impl AdminClient {
     ) -> AdminResult<()> {
         let read = |response| {
             let body = body!(OffsetCommit, response);
-            body.topics.iter().flat_map(|topic| &topic.partitions).try_for_each(|one| check(one.error_code))
+            body.topics
+                .iter()
+                .flat_map(|topic| &topic.partitions)
+                .try_for_each(|partition| check(partition.error_code))
         };
         self.call(To::Coordinator(group), commit(GroupId(text(group)), offsets), read).await
     }

@@ -116,10 +116,10 @@ pub(super) async fn describe_configs(
         let body = body!(DescribeConfigs, response);
         let result = only(&body.results)?;
         check(result.error_code)?;
-        let configs = result.configs.iter().filter(|one| !one.read_only && !one.is_sensitive);
+        let configs = result.configs.iter().filter(|config| !config.read_only && !config.is_sensitive);
         Ok(configs
-            .filter_map(|one| {
-                Some((one.name.to_string(), one.value.as_ref()?.to_string(), one.config_source))
+            .filter_map(|config| {
+                Some((config.name.to_string(), config.value.as_ref()?.to_string(), config.config_source))
             })
             .collect())
     };

@@ -164,9 +164,13 @@ impl<'a> SourceTask<'a> {
             uncommitted_positions: Vec::new(),
             error: None,
         };
-        let mut partitions: Vec<_> =
-            partitions.iter().map(|one| (one.clone(), stored.get(&key_of(one)).copied())).collect();
-        partitions.chunk_by(|one, next| one.0.topic == next.0.topic).for_each(|topic| own.add_topic(topic));
+        let mut partitions: Vec<_> = partitions
+            .iter()
+            .map(|partition| (partition.clone(), stored.get(&key_of(partition)).copied()))
+            .collect();
+        partitions
+            .chunk_by(|left, right| left.0.topic == right.0.topic)
+            .for_each(|topic| own.add_topic(topic));
         partitions.retain(|(partition, _)| !config.is_heartbeats_topic(&partition.topic));
         context.report(MirrorEvent::TaskStarted { task: task as u32, partitions });
         Ok(own)
@@ -200,7 +204,8 @@ impl<'a> SourceTask<'a> {
         loop {
             let polled = self.poll()?;
             if polled.is_empty() {
-                let deadline = self.consumers.iter().filter_map(|(one, _)| one.inner.next_deadline()).min();
+                let deadline =
+                    self.consumers.iter().filter_map(|(consumer, _)| consumer.inner.next_deadline()).min();
                 self.wait(deadline).await?;
                 continue;
             }
@@ -227,11 +232,13 @@ impl<'a> SourceTask<'a> {
             let polled = consumer.call(|consumer, now, out| consumer.poll(limit, now, out));
             consumer.call(Consumer::fetch);
             consumer.fatal_error.take().map_or(Ok(()), Err)?;
-            *has_more = polled.iter().map(|one| one.count).sum::<usize>() == limit;
+            *has_more = polled.iter().map(|records| records.count).sum::<usize>() == limit;
             // Each fetch of a partition has its own event.
             let mut fetches: VecMap<_, _> = polled
                 .into_iter()
-                .map(|one| (one.partition, [one.batches].into_iter().chain(one.later_batches)))
+                .map(|records| {
+                    (records.partition, [records.batches].into_iter().chain(records.later_batches))
+                })
                 .collect();
             for event in consumer.out.history.drain(..) {
                 match event {

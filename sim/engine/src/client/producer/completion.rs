@@ -71,17 +71,19 @@ impl Producer {
                     })
                     .collect();
                 self.apply_leader_hints(&response);
-                for one in sent {
-                    match by_partition.get(&(one.topic_id, one.partition)) {
-                        Some(entry) => self.complete_batch(one, entry, now, out),
-                        None => self.on_request_failed(one.batch, RequestFailure::Malformed, now, out),
+                for sent_batch in sent {
+                    match by_partition.get(&(sent_batch.topic_id, sent_batch.partition)) {
+                        Some(entry) => self.complete_batch(sent_batch, entry, now, out),
+                        None => self.on_request_failed(sent_batch.batch, RequestFailure::Malformed, now, out),
                     }
                 }
             }
-            Ok(_) => sent
-                .iter()
-                .for_each(|one| self.on_request_failed(one.batch, RequestFailure::Malformed, now, out)),
-            Err(reason) => sent.iter().for_each(|one| self.on_request_failed(one.batch, reason, now, out)),
+            Ok(_) => sent.iter().for_each(|sent_batch| {
+                self.on_request_failed(sent_batch.batch, RequestFailure::Malformed, now, out)
+            }),
+            Err(reason) => {
+                sent.iter().for_each(|sent_batch| self.on_request_failed(sent_batch.batch, reason, now, out))
+            }
         }
     }
 
@@ -283,7 +285,7 @@ impl Producer {
         if let Some(transactions) = &mut self.transactions {
             transactions.fail_batch();
             transactions.config_error =
-                transactions.config_error.or(Some(error).filter(|one| is_config_error(*one)));
+                transactions.config_error.or(Some(error).filter(|error| is_config_error(*error)));
         }
         if let Some(sequences) = &mut self.sequences {
             // If the retries ran out, the sequence may or may not have been used, so it must not be reused.

@@ -49,8 +49,9 @@ impl Producer {
             }
             *fail_at = now + self.config.metadata_propagation_max;
         }
-        let is_deleted = |one: &TopicPartition| {
-            one.topic == *topic && known.is_none_or(|known| !known.partitions.contains_key(&one.partition))
+        let is_deleted = |partition: &TopicPartition| {
+            partition.topic == *topic
+                && known.is_none_or(|known| !known.partitions.contains_key(&partition.partition))
         };
         for id in self.accumulator.queued_for(is_deleted) {
             self.fail_batch_with(id, ErrorCode::UnknownTopicOrPartition, None, false, out);

@@ -554,8 +554,8 @@ impl Producer {
                 self.written_at.remove(&node);
             }
             self.cluster.send_without_response(node, request, out);
-            for one in sent {
-                self.acknowledge(one.batch, None, out);
+            for sent_batch in sent {
+                self.acknowledge(sent_batch.batch, None, out);
             }
         } else {
             let timeout = self.produce_timeout(&sent, now);
@@ -568,7 +568,7 @@ impl Producer {
     /// `delivery.timeout.ms` of its oldest record. Source: `rd_kafka_ProduceRequest`.
     fn produce_timeout(&self, sent: &[InFlightBatch], now: Instant) -> Duration {
         let Some(timeout) = self.config.socket_timeout else { return self.config.request_timeout };
-        let batches = sent.iter().filter_map(|one| self.accumulator.get(one.batch));
+        let batches = sent.iter().filter_map(|sent_batch| self.accumulator.get(sent_batch.batch));
         let left =
             batches.map(|batch| (batch.created_at + self.config.delivery_timeout).saturating_since(now));
         // The records expire first, because librdkafka reports them as timed out.

@@ -92,7 +92,7 @@ impl Reaction {
     }
 
     fn parse(words: &str) -> Reaction {
-        let has = |word| words.split('+').any(|one| one == word);
+        let has = |word| words.split('+').any(|part| part == word);
         Reaction {
             is_fatal: has("fatal"),
             fails: has("fail") || has("abort") || has("fatal"),
@@ -118,7 +118,7 @@ mod tests {
     fn every_cell_has_a_known_error_and_documented_words() {
         let errors: Vec<String> = error_codes().map(error_name).collect();
         for (key @ [.., request, error], words) in CELLS.iter() {
-            assert!(*request == "unreachable" || errors.iter().any(|one| one == error), "{key:?}");
+            assert!(*request == "unreachable" || errors.iter().any(|known| known == error), "{key:?}");
             let is_documented = |word| include_str!("README.md").contains(&format!("\n| `{word}` |"));
             assert!(words.split('+').all(is_documented), "{key:?}: {words}");
         }

@@ -137,8 +137,8 @@ impl Fetcher {
         {
             count += batch.records.len();
             self.polled_from.insert(batch.log.clone(), node);
-            match polled.iter_mut().find(|one| one.log == batch.log) {
-                Some(one) => one.records.extend(batch.records),
+            match polled.iter_mut().find(|earlier| earlier.log == batch.log) {
+                Some(earlier) => earlier.records.extend(batch.records),
                 None => polled.push(batch),
             }
         }
@@ -177,7 +177,7 @@ impl Fetcher {
 
     pub fn is_committing(&self) -> bool {
         self.commit_deadline.is_some()
-            && self.sessions.values().any(|one| one.is_urgent || one.is_commit_in_flight)
+            && self.sessions.values().any(|session| session.is_urgent || session.is_commit_in_flight)
     }
 
     /// Begins to close the sessions. In implicit mode the records of the last poll are not accepted, and so are released.
@@ -191,7 +191,8 @@ impl Fetcher {
 
     /// Returns whether [`Fetcher::close`] was called, and all sessions have ended.
     pub fn is_closed(&self) -> bool {
-        self.is_closing && self.sessions.values().all(|one| one.epoch == INITIAL_EPOCH && !one.is_in_flight)
+        self.is_closing
+            && self.sessions.values().all(|session| session.epoch == INITIAL_EPOCH && !session.is_in_flight)
     }
 
     fn leader(&self, log: &LogId) -> Option<NodeId> {
@@ -433,7 +434,8 @@ impl Fetcher {
         (leader, epoch): (i32, LeaderEpoch),
         nodes: &[NodeEndpoint],
     ) -> bool {
-        let endpoint = nodes.iter().find(|one| one.node_id.0 == leader).map(|one| (&*one.host, one.port));
+        let endpoint =
+            nodes.iter().find(|node| node.node_id.0 == leader).map(|node| (&*node.host, node.port));
         let hint = LeaderHint::from_response(leader, epoch, endpoint);
         self.cluster.request_update();
         hint.is_some_and(|hint| self.cluster.apply_leader_hint(&log.partition, log.topic_id, &hint))

@@ -148,9 +148,9 @@ fn assign(
     members: &[MemberPayload],
 ) -> (Vec<InstanceTasks>, bool) {
     let subscriptions: Vec<Subscription> = members.iter().map(decode_user_data).collect();
-    let instances = Vec::from_iter(
-        subscriptions.chunk_by(|one, next| one.thread.is_some() && one.instance == next.instance),
-    );
+    let instances = Vec::from_iter(subscriptions.chunk_by(|subscription, next| {
+        subscription.thread.is_some() && subscription.instance == next.instance
+    }));
     let progress = Vec::from_iter(instances.iter().map(|threads| {
         let mut sums = TaskOffsetSums::new();
         for (task, sum) in threads.iter().flat_map(|thread| &thread.progress) {
@@ -167,7 +167,7 @@ fn assign(
             &Vec::from_iter(instances.iter().map(|threads| threads.len())),
         );
     let of_threads = instances.iter().zip(assignments).flat_map(|(threads, tasks)| {
-        let held = threads.iter().map(|one| one.thread.clone().unwrap_or_default().1);
+        let held = threads.iter().map(|subscription| subscription.thread.clone().unwrap_or_default().1);
         tasks.divide(&Vec::from_iter(held))
     });
     (of_threads.collect(), is_warming)
@@ -180,8 +180,9 @@ fn payload(
     counts: &[u32],
 ) -> MemberPayload {
     let sources = assignment.active.iter().flat_map(|task| application.sources(*task));
-    let partitions =
-        sources.filter(|(topic, one)| (one.partition as u32) < counts[*topic]).map(|(_, one)| one);
+    let partitions = sources
+        .filter(|(topic, source)| (source.partition as u32) < counts[*topic])
+        .map(|(_, source)| source);
     MemberPayload {
         member: to.member.clone(),
         partitions: partitions.collect(),

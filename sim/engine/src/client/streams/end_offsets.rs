@@ -111,9 +111,9 @@ impl EndOffsets {
 }
 
 fn request(partition: &TopicPartition) -> ListOffsetsRequest {
-    let one =
+    let request =
         ListOffsetsPartition::default().with_partition_index(partition.partition).with_timestamp(LATEST);
     let name = TopicName(StrBytes::from_string(partition.topic.to_string()));
-    let topic = ListOffsetsTopic::default().with_name(name).with_partitions(vec![one]);
+    let topic = ListOffsetsTopic::default().with_name(name).with_partitions(vec![request]);
     ListOffsetsRequest::default().with_replica_id(BrokerId(-1)).with_topics(vec![topic])
 }

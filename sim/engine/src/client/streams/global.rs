@@ -66,18 +66,18 @@ impl GlobalThread {
 
     /// Returns whether the stores have all records that their topics had when the instance started.
     pub fn is_restored(&self) -> bool {
-        self.partitions.values().all(|one| one.reported.is_some())
+        self.partitions.values().all(|global| global.reported.is_some())
     }
 
     pub fn step(&mut self, now: Instant, input: &Input, stores: &mut GlobalStores, out: &mut Outputs) {
         let (mut read, moved) = self.reader.step(now, input, out);
         for partition in moved {
-            let Some(one) = self.partitions.get_mut(&partition).filter(|one| one.applied > 0) else {
+            let Some(global) = self.partitions.get_mut(&partition).filter(|global| global.applied > 0) else {
                 continue;
             };
-            (one.applied, *store_of(stores, one.topic, &partition)) = Default::default();
-            self.reader.follow(one.topic, partition.partition, None);
-            self.reader.follow(one.topic, partition.partition, Some(0));
+            (global.applied, *store_of(stores, global.topic, &partition)) = Default::default();
+            self.reader.follow(global.topic, partition.partition, None);
+            self.reader.follow(global.topic, partition.partition, Some(0));
             read.retain(|(other, _)| *other != partition);
         }
         for delivery in read {
@@ -96,29 +96,29 @@ impl GlobalThread {
         row: &RawRecord,
         stores: &mut GlobalStores,
     ) {
-        let Some(one) = self.partitions.get_mut(partition) else { return };
-        one.applied = next;
+        let Some(global) = self.partitions.get_mut(partition) else { return };
+        global.applied = next;
         let topology = &self.application.topology;
         if let Some(record) =
-            topology.topics[one.topic].codec.decode(row).filter(|one| !one.key.value.is_null())
+            topology.topics[global.topic].codec.decode(row).filter(|record| !record.key.value.is_null())
         {
             let position = Position { partition: partition.partition, offset: next - 1 };
-            store_of(stores, one.topic, partition)
-                .put(&topology.script.relations[one.topic].schema.widen(record, position));
+            store_of(stores, global.topic, partition)
+                .put(&topology.script.relations[global.topic].schema.widen(record, position));
         }
     }
 
     /// Reports the end of each restoration, and after it the changes of the position and of the contents.
     fn report(&mut self, now: Instant, stores: &mut GlobalStores, out: &mut Outputs) {
         let is_due = self.report_at <= now;
-        for (partition, one) in &mut self.partitions {
-            let position = self.reader.position(one.topic, partition.partition);
+        for (partition, global) in &mut self.partitions {
+            let position = self.reader.position(global.topic, partition.partition);
             let Some((offset, (end, by))) = position.zip(self.reader.ends.get(partition)) else { continue };
-            let is_restoring = one.reported.is_none();
-            if one.reported == Some(offset) || is_restoring && offset < end {
+            let is_restoring = global.reported.is_none();
+            if global.reported == Some(offset) || is_restoring && offset < end {
                 continue;
             }
-            one.reported = Some(offset);
+            global.reported = Some(offset);
             out.history.push(HistoryEvent::CaughtUp { partition: partition.clone(), offset });
             if is_restoring {
                 record_event(StreamEvent::RestoredTo { changelog: partition.clone(), end, by }, out);
@@ -126,9 +126,9 @@ impl GlobalThread {
             if is_restoring || is_due {
                 self.report_at = now + REPORT_INTERVAL;
                 let (changelog, digest) =
-                    (partition.clone(), store_of(stores, one.topic, partition).digest());
+                    (partition.clone(), store_of(stores, global.topic, partition).digest());
                 record_event(
-                    StreamEvent::Holds { changelog, offset: one.applied, digest, is_standby: false },
+                    StreamEvent::Holds { changelog, offset: global.applied, digest, is_standby: false },
                     out,
                 );
             }

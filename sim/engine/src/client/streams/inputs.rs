@@ -28,11 +28,13 @@ pub(crate) fn decode_polled(polled: Vec<Polled>, events: &[HistoryEvent]) -> Vec
         let mut records = Vec::with_capacity(delivered.len());
         let all = batches(polled.batches)
             .map_while(Result::ok)
-            .skip_while(|one| one.header.next_offset() <= polled.first);
-        for batch in all.take_while(|one| one.header.base_offset < polled.next) {
-            let own =
-                batch.records().map_while(Result::ok).filter(|one| offsets.next_if_eq(&one.offset).is_some());
-            records.extend(own.map(|one| ((one.offset + 1, batch.header.leader_epoch), raw(&one))));
+            .skip_while(|batch| batch.header.next_offset() <= polled.first);
+        for batch in all.take_while(|batch| batch.header.base_offset < polled.next) {
+            let own = batch
+                .records()
+                .map_while(Result::ok)
+                .filter(|record| offsets.next_if_eq(&record.offset).is_some());
+            records.extend(own.map(|record| ((record.offset + 1, batch.header.leader_epoch), raw(&record))));
         }
         (polled.partition, records)
     };

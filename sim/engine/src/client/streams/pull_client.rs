@@ -161,8 +161,13 @@ impl PullClient {
         let is_active = |partition| pending.stores.get(partition).is_some_and(|(is_active, ..)| *is_active);
         let is_complete = self.config.partitions[pending.query].iter().all(is_active);
         if !is_complete && pending.awaited.is_empty() {
-            let others =
-                self.config.instances.keys().filter(|one| !pending.asked.contains(one)).copied().collect();
+            let others = self
+                .config
+                .instances
+                .keys()
+                .filter(|instance| !pending.asked.contains(instance))
+                .copied()
+                .collect();
             self.send(id, &mut pending, others, now, out);
         }
         if !is_complete && !pending.awaited.is_empty() {
@@ -213,7 +218,7 @@ impl Machine for PullClient {
                 return out.effects.push(Effect::Halt { reason: ExitReason::ControlledShutdown });
             }
             Input::ConnectionClosed { connection } => {
-                _ = self.instance_of(connection).map(|one| self.disconnect(one))
+                _ = self.instance_of(connection).map(|instance| self.disconnect(instance))
             }
             Input::FrameReceived { connection, frame } => {
                 if let Some((instance, response)) = self.instance_of(connection).zip(decode(&frame)) {

@@ -103,8 +103,9 @@ impl TaskManager {
 
     /// Returns the sum of changelog offsets of each task that no other thread has; `RUNNING` for a running task.
     pub fn progress(&self, directory: &StateDirectory) -> Vec<(TaskId, i64)> {
-        let sum = |one: &LocalTask| if one.role == Role::Running { RUNNING } else { one.state.offset_sum() };
-        let own = self.all.values().filter(|one| one.has_lock).map(|one| (one.id, sum(one)));
+        let sum =
+            |task: &LocalTask| if task.role == Role::Running { RUNNING } else { task.state.offset_sum() };
+        let own = self.all.values().filter(|task| task.has_lock).map(|task| (task.id, sum(task)));
         VecMap::from_iter(directory.offset_sums().chain(own)).into_iter().collect()
     }
 
@@ -120,12 +121,12 @@ impl TaskManager {
 
     /// Returns whether no active task is waiting or restoring.
     pub fn are_all_running(&self) -> bool {
-        !self.all.values().any(|one| matches!(one.role, Role::Restoring { .. }))
+        !self.all.values().any(|task| matches!(task.role, Role::Restoring { .. }))
     }
 
     /// Returns the active tasks.
     pub fn active(&self) -> impl Iterator<Item = TaskId> {
-        self.all.values().filter(|one| one.is_active()).map(|one| one.id)
+        self.all.values().filter(|task| task.is_active()).map(|task| task.id)
     }
 
     /// Returns whether an assignment revokes an active task.
@@ -149,10 +150,10 @@ impl TaskManager {
         }
         self.place_declared_state(assignment);
         let application = &*self.application;
-        for (&task, one) in &mut self.all {
+        for (&task, local) in &mut self.all {
             if !assignment.active.contains(&task) {
-                if one.is_active() {
-                    one.close(application);
+                if local.is_active() {
+                    local.close(application);
                     record_event(StreamEvent::Closed { task, is_clean: true }, out);
                 }
                 let role = if assignment.standby.contains(&task) {
@@ -160,21 +161,21 @@ impl TaskManager {
                 } else {
                     Role::Unassigned
                 };
-                one.set_role(role, application, &mut self.changelogs);
+                local.set_role(role, application, &mut self.changelogs);
                 continue;
             }
-            if !one.is_active() {
-                one.begin(Role::Restoring { restored: 0 }, application, &mut self.changelogs);
+            if !local.is_active() {
+                local.begin(Role::Restoring { restored: 0 }, application, &mut self.changelogs);
                 record_event(StreamEvent::Opened { task }, out);
-                if !one.has_lock {
+                if !local.has_lock {
                     record_event(StreamEvent::Locked { task }, out);
                 }
             }
             for (topic, partition) in
                 application.sources(task).filter(|(_, source)| partitions.contains(source))
             {
-                if one.queues.iter().all(|queue| queue.topic != topic) {
-                    one.queues.push(RecordQueue {
+                if local.queues.iter().all(|queue| queue.topic != topic) {
+                    local.queues.push(RecordQueue {
                         topic,
                         partition,
                         waiting: VecDeque::new(),
@@ -194,9 +195,9 @@ impl TaskManager {
         }
         for id in assignment.active.iter().chain(&assignment.standby) {
             self.is_initial = false;
-            if let Some(one) = self.all.get_mut(id).filter(|one| one.state.missing_bytes > 0) {
-                one.state.missing_bytes = 0;
-                one.state.checkpoint(true);
+            if let Some(task) = self.all.get_mut(id).filter(|task| task.state.missing_bytes > 0) {
+                task.state.missing_bytes = 0;
+                task.state.checkpoint(true);
             }
         }
     }
@@ -204,9 +205,11 @@ impl TaskManager {
     /// Restores declared state once a second. The tasks share the rate, and standbys wait until the active
     /// tasks are restored (`StoreChangelogReader`).
     pub fn restore_declared_state(&mut self, now: Instant, out: &mut Outputs) {
-        let lacking =
-            self.all.values_mut().filter(|one| one.role != Role::Unassigned && one.state.missing_bytes > 0);
-        let (active, standby): (Vec<_>, Vec<_>) = lacking.partition(|one| one.is_active());
+        let lacking = self
+            .all
+            .values_mut()
+            .filter(|task| task.role != Role::Unassigned && task.state.missing_bytes > 0);
+        let (active, standby): (Vec<_>, Vec<_>) = lacking.partition(|task| task.is_active());
         let tasks = if active.is_empty() { standby } else { active };
         let is_due = self.restore_at.take_if(|at| *at <= now).is_some();
         if tasks.is_empty() {
@@ -214,64 +217,64 @@ impl TaskManager {
         }
         self.restore_at.get_or_insert(now + Duration::from_secs(1));
         let share = self.application.data.restore_rate.div_ceil(tasks.len() as u64);
-        for one in tasks.into_iter().filter(|_| is_due) {
-            if one.is_active() {
-                record_event(StreamEvent::Restoring { task: one.id, bytes: one.state.missing_bytes }, out);
+        for task in tasks.into_iter().filter(|_| is_due) {
+            if task.is_active() {
+                record_event(StreamEvent::Restoring { task: task.id, bytes: task.state.missing_bytes }, out);
             }
-            one.state.missing_bytes = one.state.missing_bytes.saturating_sub(share);
-            one.state.checkpoint(true);
+            task.state.missing_bytes = task.state.missing_bytes.saturating_sub(share);
+            task.state.checkpoint(true);
         }
     }
 
     /// Closes all active tasks without committing (`handleLostAll`).
     pub fn handle_lost_all(&mut self, shared: &mut Shared<'_>, out: &mut Outputs) {
         let application = &*self.application;
-        for one in self.all.values_mut().filter(|one| one.is_active()) {
-            one.set_role(Role::Unassigned, application, &mut self.changelogs);
-            if one.has_lock {
+        for task in self.all.values_mut().filter(|task| task.is_active()) {
+            task.set_role(Role::Unassigned, application, &mut self.changelogs);
+            if task.has_lock {
                 if application.defects.has(Defect::MigratedStoreKept) {
-                    one.state.checkpoint(true);
+                    task.state.checkpoint(true);
                 }
-                one.state.save(shared.disk);
-                one.state = TaskState::load(application, one.id, shared.disk);
+                task.state.save(shared.disk);
+                task.state = TaskState::load(application, task.id, shared.disk);
             }
-            record_event(StreamEvent::Closed { task: one.id, is_clean: false }, out);
+            record_event(StreamEvent::Closed { task: task.id, is_clean: false }, out);
         }
         self.release_unassigned(shared);
     }
 
     /// Removes the tasks that are no longer assigned, and unlocks their state.
     fn release_unassigned(&mut self, shared: &mut Shared<'_>) {
-        self.all.retain(|id, one| {
-            if one.role == Role::Unassigned && one.has_lock {
-                shared.directory.unlock(*id, std::mem::take(&mut one.state), shared.disk);
+        self.all.retain(|id, task| {
+            if task.role == Role::Unassigned && task.has_lock {
+                shared.directory.unlock(*id, std::mem::take(&mut task.state), shared.disk);
             }
-            one.role != Role::Unassigned
+            task.role != Role::Unassigned
         });
     }
 
     /// Tries again to lock the state of the tasks that another thread had, once the backoff has passed.
     pub fn retry_locks(&mut self, now: Instant, shared: &mut Shared<'_>) {
         let (application, is_due) = (&*self.application, self.lock_at.take_if(|at| *at <= now).is_some());
-        for one in self.all.values_mut().filter(|one| !one.has_lock) {
+        for task in self.all.values_mut().filter(|task| !task.has_lock) {
             let Some(state) =
-                is_due.then(|| shared.directory.lock(application, one.id, shared.disk)).flatten()
+                is_due.then(|| shared.directory.lock(application, task.id, shared.disk)).flatten()
             else {
                 self.lock_at.get_or_insert(now + LOCK_BACKOFF);
                 continue;
             };
-            let role = std::mem::replace(&mut one.role, Role::Unassigned);
-            (one.state, one.has_lock) = (state, true);
-            one.begin(role, application, &mut self.changelogs);
+            let role = std::mem::replace(&mut task.role, Role::Unassigned);
+            (task.state, task.has_lock) = (state, true);
+            task.begin(role, application, &mut self.changelogs);
         }
     }
 
     /// Closes all active tasks without committing, and opens them again (`closeDirtyAndRevive`).
     pub fn revive_all(&mut self, shared: &mut Shared<'_>, out: &mut Outputs) {
-        let standbys = self.all.values().filter(|one| matches!(one.role, Role::Standby { .. }));
-        let standby = standbys.map(|one| one.id).collect();
+        let standbys = self.all.values().filter(|task| matches!(task.role, Role::Standby { .. }));
+        let standby = standbys.map(|task| task.id).collect();
         let same = Assignment { active: self.active().collect(), standby, ..Assignment::default() };
-        let queues = self.all.values().flat_map(|one| &one.queues);
+        let queues = self.all.values().flat_map(|task| &task.queues);
         let partitions = queues.map(|queue| queue.partition.clone()).collect();
         self.handle_lost_all(shared, out);
         self.assign(&same, &partitions, shared, out);
@@ -288,33 +291,34 @@ impl TaskManager {
     ) -> Option<(TaskId, BlockingCall)> {
         let (application, ends) = (&*self.application, &self.changelogs.ends);
         let api_timeout = application.config.api_timeout;
-        self.all.values_mut().find_map(|one| {
-            let call = match one.role {
-                _ if !one.is_active() => None,
+        self.all.values_mut().find_map(|task| {
+            let call = match task.role {
+                _ if !task.is_active() => None,
                 _ if let Some(timeout) = init_timeout => Some((BlockingCall::InitTransactions, timeout)),
                 Role::Running => {
-                    one.awaits_offsets(consumer).then_some((BlockingCall::CommittedOffsets, api_timeout))
+                    task.awaits_offsets(consumer).then_some((BlockingCall::CommittedOffsets, api_timeout))
                 }
-                _ => (application.changelogs(one.id).any(|(_, changelog)| ends.get(&changelog).is_none()))
+                _ => (application.changelogs(task.id).any(|(_, changelog)| ends.get(&changelog).is_none()))
                     .then_some((BlockingCall::EndOffsets, api_timeout)),
             };
-            let call = one.timer.wait_for(call, now)?;
-            one.time_out(call, application, now, out).then_some((one.id, call))
+            let call = task.timer.wait_for(call, now)?;
+            task.time_out(call, application, now, out).then_some((task.id, call))
         })
     }
 
     /// Records that an offset commit has timed out. Returns a task that has been timing out for
     /// `task.timeout.ms`.
     pub fn time_out_commit(&mut self, now: Instant, out: &mut Outputs) -> Option<TaskId> {
-        let has_work = |one: &&mut LocalTask| one.queues.iter().any(|queue| queue.uncommitted.is_some());
+        let has_work = |task: &&mut LocalTask| task.queues.iter().any(|queue| queue.uncommitted.is_some());
         let mut committing = self.all.values_mut().filter(has_work);
-        committing
-            .find_map(|one| one.time_out(BlockingCall::Commit, &self.application, now, out).then_some(one.id))
+        committing.find_map(|task| {
+            task.time_out(BlockingCall::Commit, &self.application, now, out).then_some(task.id)
+        })
     }
 
     /// Returns when the next call that a task needs in order to start times out.
     pub fn next_timeout(&self) -> Option<Instant> {
-        self.all.values().filter_map(|one| Some(one.timer.awaited?.1)).min()
+        self.all.values().filter_map(|task| Some(task.timer.awaited?.1)).min()
     }
 
     /// Handles one input for the restore consumer, which runs even while the thread is blocked
@@ -323,22 +327,22 @@ impl TaskManager {
         let application = &*self.application;
         let (mut read, moved) = self.changelogs.step(now, input, out);
         for (task, store) in moved.iter().filter_map(|changelog| application.task_of(changelog)) {
-            if let Some(one) = self.all.get_mut(&task).filter(|one| one.state.offset(store) > 0) {
-                one.revive(application, &mut self.changelogs, disk);
+            if let Some(local) = self.all.get_mut(&task).filter(|local| local.state.offset(store) > 0) {
+                local.revive(application, &mut self.changelogs, disk);
                 read.retain(|(changelog, _)| application.task_of(changelog).is_none_or(|(id, _)| id != task));
             }
         }
         for (changelog, rows) in read {
             let Some((task, store)) = application.task_of(&changelog) else { continue };
-            let Some(one) = self.all.get_mut(&task) else { continue };
-            rows.iter().for_each(|(_, row)| one.state.restore(application, store, row));
-            one.state.offsets.extend(rows.last().map(|((next, _), _)| (store, *next)));
-            one.state.checkpoint(true);
-            match &mut one.role {
+            let Some(local) = self.all.get_mut(&task) else { continue };
+            rows.iter().for_each(|(_, row)| local.state.restore(application, store, row));
+            local.state.offsets.extend(rows.last().map(|((next, _), _)| (store, *next)));
+            local.state.checkpoint(true);
+            match &mut local.role {
                 Role::Restoring { restored } => *restored += rows.len() as u64,
                 Role::Standby { report_at } if *report_at <= now => {
                     *report_at = now + REPORT_INTERVAL;
-                    one.record_store_digests(application, out);
+                    local.record_store_digests(application, out);
                 }
                 _ => {}
             }
@@ -349,30 +353,30 @@ impl TaskManager {
     /// buffer is full.
     pub fn resume(&mut self, consumer: &mut GroupConsumer, out: &mut Outputs) {
         let application = &*self.application;
-        for one in self.all.values_mut() {
+        for task in self.all.values_mut() {
             let reached = |(store, changelog): (_, TopicPartition)| {
                 let (end, by) = self.changelogs.ends.get(&changelog)?;
                 let is_read = self.changelogs.position(store, changelog.partition)? >= end;
                 is_read.then_some(StreamEvent::RestoredTo { changelog, end, by })
             };
-            if let Role::Restoring { restored } = one.role
-                && one.state.missing_bytes == 0
-                && let Some(ends) = application.changelogs(one.id).map(reached).collect::<Option<Vec<_>>>()
+            if let Role::Restoring { restored } = task.role
+                && task.state.missing_bytes == 0
+                && let Some(ends) = application.changelogs(task.id).map(reached).collect::<Option<Vec<_>>>()
             {
                 ends.into_iter().for_each(|end| record_event(end, out));
-                one.set_role(Role::Running, application, &mut self.changelogs);
-                record_event(StreamEvent::Running { task: one.id, restored }, out);
-                one.record_store_digests(application, out);
-                one.state.is_restored_only = false;
-                one.note_commit(application);
-                one.state.checkpoint(
+                task.set_role(Role::Running, application, &mut self.changelogs);
+                record_event(StreamEvent::Running { task: task.id, restored }, out);
+                task.record_store_digests(application, out);
+                task.state.is_restored_only = false;
+                task.note_commit(application);
+                task.state.checkpoint(
                     !application.config.is_exactly_once
                         || application.defects.has(Defect::CheckpointWhileRunning),
                 );
             }
-            for queue in &one.queues {
+            for queue in &task.queues {
                 let is_full = queue.waiting.len() > application.config.buffered_records;
-                consumer.pause(&queue.partition, one.role != Role::Running || is_full);
+                consumer.pause(&queue.partition, task.role != Role::Running || is_full);
             }
         }
     }
@@ -380,7 +384,7 @@ impl TaskManager {
     /// Buffers polled records for their task.
     pub fn add(&mut self, (partition, records): Delivery) {
         if let Some(queue) =
-            self.all.values_mut().flat_map(|one| &mut one.queues).find(|queue| queue.partition == partition)
+            self.all.values_mut().flat_map(|task| &mut task.queues).find(|queue| queue.partition == partition)
         {
             let codec = &self.application.topology.topics[queue.topic].codec;
             queue.waiting.extend(records.iter().map(|(position, raw)| (*position, codec.decode(raw))));
@@ -396,11 +400,11 @@ impl TaskManager {
         now: Instant,
     ) -> bool {
         let mut has_worked = false;
-        for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
-            while one.process_next(&self.application, consumer, global_stores, now).is_some() {
+        for task in self.all.values_mut().filter(|task| task.role == Role::Running) {
+            while task.process_next(&self.application, consumer, global_stores, now).is_some() {
                 has_worked = true;
             }
-            one.emit(&self.application, collector);
+            task.emit(&self.application, collector);
         }
         has_worked
     }
@@ -414,20 +418,20 @@ impl TaskManager {
         global_stores: &GlobalStores,
         now: Instant,
     ) -> Option<(TopicId, Position)> {
-        let one = self.all.get_mut(&task).filter(|one| one.role == Role::Running)?;
-        one.process_next(&self.application, consumer, global_stores, now)
+        let local = self.all.get_mut(&task).filter(|local| local.role == Role::Running)?;
+        local.process_next(&self.application, consumer, global_stores, now)
     }
 
     /// Passes the output of all tasks to the collector.
     pub fn emit(&mut self, collector: &mut RecordCollector) {
-        self.all.values_mut().for_each(|one| one.emit(&self.application, collector));
+        self.all.values_mut().for_each(|task| task.emit(&self.application, collector));
     }
 
     /// Flushes the store caches.
     pub fn flush(&mut self, collector: &mut RecordCollector, now: Instant) {
-        for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
-            one.state.task.flush(&self.application.topology, now.as_unix_ms());
-            one.emit(&self.application, collector);
+        for task in self.all.values_mut().filter(|task| task.role == Role::Running) {
+            task.state.task.flush(&self.application.topology, now.as_unix_ms());
+            task.emit(&self.application, collector);
         }
     }
 
@@ -435,28 +439,28 @@ impl TaskManager {
     pub fn acknowledged(&mut self, partition: &TopicPartition, end: Offset) {
         if let Some((task, store)) = self.application.task_of(partition)
             && self.application.topology.topics[store].codec == Codec::Changelog
-            && let Some(one) = self.all.get_mut(&task).filter(|one| one.role == Role::Running)
+            && let Some(local) = self.all.get_mut(&task).filter(|local| local.role == Role::Running)
         {
-            one.state.offsets.insert(store, end.max(one.state.offset(store)));
+            local.state.offsets.insert(store, end.max(local.state.offset(store)));
         }
     }
 
     /// Returns the offsets for the next commit.
     pub fn uncommitted(&self) -> impl Iterator<Item = (TopicPartition, OffsetAndEpoch)> {
-        let queues = self.all.values().flat_map(|one| &one.queues);
+        let queues = self.all.values().flat_map(|task| &task.queues);
         queues.filter_map(|queue| queue.uncommitted.map(|position| (queue.partition.clone(), position)))
     }
 
     /// Completes a commit (`postCommit`).
     pub fn committed(&mut self) {
-        for one in self.all.values_mut().filter(|one| one.role == Role::Running) {
-            one.queues.iter_mut().for_each(|queue| queue.uncommitted = None);
-            one.note_commit(&self.application);
-            if one.timer.awaited.is_none() {
-                one.timer.reset();
+        for task in self.all.values_mut().filter(|task| task.role == Role::Running) {
+            task.queues.iter_mut().for_each(|queue| queue.uncommitted = None);
+            task.note_commit(&self.application);
+            if task.timer.awaited.is_none() {
+                task.timer.reset();
             }
             if !self.application.config.is_exactly_once {
-                one.state.checkpoint(true);
+                task.state.checkpoint(true);
             }
         }
     }
@@ -464,12 +468,12 @@ impl TaskManager {
     /// Returns whether anything is left to restore, process or commit.
     pub fn is_busy(&self) -> bool {
         let has_work = |queue: &RecordQueue| queue.uncommitted.is_some() || !queue.waiting.is_empty();
-        !self.are_all_running() || self.all.values().any(|one| one.queues.iter().any(has_work))
+        !self.are_all_running() || self.all.values().any(|task| task.queues.iter().any(has_work))
     }
 
     /// Writes the stores to disk.
     pub fn save(&mut self, disk: &mut dyn Disk) {
-        self.all.values_mut().for_each(|one| one.state.save(disk));
+        self.all.values_mut().for_each(|task| task.state.save(disk));
     }
 }
 

@@ -439,7 +439,7 @@ impl StreamThread {
             if let Stage::Processing(until) = self.stage { Some(until) } else { None },
             self.tasks.next_timeout(),
             self.blocked_until(),
-            self.pending_assignment.as_ref().map(|one| one.until),
+            self.pending_assignment.as_ref().map(|pending| pending.until),
         ];
         let own = own.into_iter().flatten().filter(|at| *at > self.now).min();
         let clients = [

@@ -129,7 +129,7 @@ impl ClientTimers {
                 }),
                 _,
             ) if !throttle_time.is_zero()
-                && plan.producers.iter().any(|one| one.config.typed().acks == Acks::None) =>
+                && plan.producers.iter().any(|producer| producer.config.typed().acks == Acks::None) =>
             {
                 self.unmuted_at = self.unmuted_at.max(now + *throttle_time + UNMUTE_TIME)
             }

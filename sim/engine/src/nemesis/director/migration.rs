@@ -68,8 +68,8 @@ impl Director {
         let Some(name) = milestone(data) else { return };
         let milestones = &mut self.operations.migration;
         // Every new leader repeats the driver's stages, and every controller reports each record.
-        let mut attempt = milestones.iter().rev().take_while(|one| one.name != "provision");
-        if matches!(data, EventData::World(_)) || attempt.all(|one| one.name != name) {
+        let mut attempt = milestones.iter().rev().take_while(|milestone| milestone.name != "provision");
+        if matches!(data, EventData::World(_)) || attempt.all(|milestone| milestone.name != name) {
             milestones.push(MigrationMilestone { name: name.to_owned(), at_us: now.0 });
         }
     }

@@ -80,7 +80,7 @@ impl Director {
             return;
         };
         if phase.kind == PhaseKind::Settle {
-            self.is_delivering = self.plan.producers.iter().any(|one| view.is_delivering(one.host));
+            self.is_delivering = self.plan.producers.iter().any(|producer| view.is_delivering(producer.host));
             self.wait_for_other_clusters(now);
             self.extend_settle(view, record.start, now);
         }

@@ -45,7 +45,7 @@ impl Director {
                 self.on_failure(host, now);
             }
             EventData::World(WorldEvent::Stopped { .. }) => {
-                self.supervisors.get_mut(&host).into_iter().for_each(|one| one.on_stop())
+                self.supervisors.get_mut(&host).into_iter().for_each(|supervisor| supervisor.on_stop())
             }
             EventData::Client(
                 HistoryEvent::Polled { .. }
@@ -54,7 +54,7 @@ impl Director {
                 | HistoryEvent::Stream(StreamEvent::RoundEnded { .. })
                 | HistoryEvent::Share(ShareMemberEvent::Polled { .. } | ShareMemberEvent::Processed { .. })
                 | HistoryEvent::Acked { .. },
-            ) => self.supervisors.get_mut(&host).into_iter().for_each(|one| one.on_progress()),
+            ) => self.supervisors.get_mut(&host).into_iter().for_each(|supervisor| supervisor.on_progress()),
             _ => {}
         }
     }
@@ -109,7 +109,11 @@ impl Director {
         for host in hosts {
             self.note_start(host, now, control);
             let state = control.state(host);
-            match self.supervisors.get_mut(&host).and_then(|one| one.step(host, state, view, now)) {
+            match self
+                .supervisors
+                .get_mut(&host)
+                .and_then(|supervisor| supervisor.step(host, state, view, now))
+            {
                 Some(Action::Restart) if !self.active_faults.is_standby(host) => {
                     control.start(host);
                     self.note_start(host, now, control);
@@ -133,7 +137,7 @@ impl Director {
         self.exits.started(host, false);
         self.active_faults.started(host);
         self.record_healed(now);
-        if self.settle_start().is_some() && self.plan.producers.iter().any(|one| one.host == host) {
+        if self.settle_start().is_some() && self.plan.producers.iter().any(|producer| producer.host == host) {
             control.deliver(host, Input::ShutdownRequested);
         }
     }
@@ -150,7 +154,7 @@ impl Director {
             what: format!("the liveness probe kills {name}"),
             targets: vec![host],
         });
-        self.supervisors.get_mut(&host).into_iter().for_each(|one| one.kill = Some(n));
+        self.supervisors.get_mut(&host).into_iter().for_each(|supervisor| supervisor.kill = Some(n));
         self.on_failure(host, now);
     }
 }

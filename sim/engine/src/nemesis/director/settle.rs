@@ -54,7 +54,7 @@ impl Director {
 
     /// Returns the ids of the scripted faults that are in effect and that no restart policy is about to undo.
     fn active_scripted_faults(&self, control: &dyn Control) -> Vec<String> {
-        let is_producer = |host| self.plan.producers.iter().any(|one| one.host == host);
+        let is_producer = |host| self.plan.producers.iter().any(|producer| producer.host == host);
         let active = self.plan.faults.iter().filter(|fault| match &fault.action {
             // The settle phase stops the producers anyway.
             FaultAction::Crash { .. } | FaultAction::Shutdown { .. } => self
@@ -83,9 +83,9 @@ impl Director {
 
     /// Reports each host that will not return to service, once.
     pub(super) fn report_out_of_service(&mut self, view: &ClusterView, control: &dyn Control) {
-        let given_up = self.supervisors.iter().filter(|(_, one)| one.has_given_up());
+        let given_up = self.supervisors.iter().filter(|(_, supervisor)| supervisor.has_given_up());
         let mut hosts: Vec<_> = given_up.map(|(host, _)| *host).collect();
-        let has_probe = |host| self.supervisors.get(&host).is_some_and(|one| one.has_probe());
+        let has_probe = |host| self.supervisors.get(&host).is_some_and(|supervisor| supervisor.has_probe());
         hosts.extend(self.active_faults.permanently_impaired(has_probe, control));
         broker::collections::sort(&mut hosts);
         hosts.dedup();
@@ -94,7 +94,7 @@ impl Director {
                 true => HostFailure::CrashLoop { error: exit.error.clone() },
                 false => HostFailure::Exit { error: exit.error.clone() },
             });
-            let is_given_up = self.supervisors.get(&host).is_some_and(|one| one.has_given_up());
+            let is_given_up = self.supervisors.get(&host).is_some_and(|supervisor| supervisor.has_given_up());
             let failure = failure.or(is_given_up.then_some(HostFailure::Crash));
             self.pending_events.push(WorldEvent::OutOfService { host, failure });
         }
@@ -113,7 +113,7 @@ impl Director {
 
     /// Returns the earliest time at which the settle phase that began at `start` may end.
     pub(super) fn earliest_settle_end(&self, start: Instant) -> Instant {
-        let restarts = self.supervisors.values().filter_map(|one| one.restart_time());
+        let restarts = self.supervisors.values().filter_map(|supervisor| supervisor.restart_time());
         let end =
             restarts.chain([self.last_shutdown_at, self.migration.last_progress()]).fold(start, Instant::max)
                 + MIN_SETTLE_TIME;
@@ -146,8 +146,10 @@ impl Director {
     pub(super) fn ordinary_deadline(&self, start: Instant) -> Instant {
         let start = start.max(self.last_shutdown_at.min(start + CONTROLLED_SHUTDOWN_TIMEOUT));
         let start = start.max(self.migration.last_progress());
-        let probed =
-            self.supervisors.values().map(|one| one.restart_time().unwrap_or(start) + one.startup_limit());
+        let probed = self
+            .supervisors
+            .values()
+            .map(|supervisor| supervisor.restart_time().unwrap_or(start) + supervisor.startup_limit());
         let start = probed.fold(start.max(self.processing_end()), Instant::max);
         (start + self.settle_timeout()).max(self.progress_deadline())
     }
@@ -163,7 +165,7 @@ impl Director {
     /// applications, which finish their records only at their next commit.
     pub(super) fn progress_deadline(&self) -> Instant {
         let is_prompt = self.max_processing_time.is_zero()
-            && self.plan.members.iter().all(|one| one.stream.is_none())
+            && self.plan.members.iter().all(|member| member.stream.is_none())
             && self.plan.share_groups.is_empty()
             && self.plan.applications.is_empty();
         let window = if is_prompt { PROGRESS_WINDOW } else { self.settle_timeout() };

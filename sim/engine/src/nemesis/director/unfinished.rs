@@ -18,14 +18,15 @@ const SENDING_MARGIN_US: u64 = 60_000_000;
 impl Director {
     /// Returns the running producers that have not sent their `records` yet, each with that number.
     fn unfinished_producers(&self, view: &ClusterView) -> impl Iterator<Item = (&PlannedProducer, u64)> {
-        let limited = self.plan.producers.iter().filter_map(|one| Some((one, one.records?)));
-        limited.filter(|(one, records)| view.sent(one.host).is_some_and(|sent| sent < *records))
+        let limited = self.plan.producers.iter().filter_map(|producer| Some((producer, producer.records?)));
+        limited.filter(|(producer, records)| view.sent(producer.host).is_some_and(|sent| sent < *records))
     }
 
     /// Returns until when the default run phase waits for producers to send their `records`.
     pub(super) fn sending_deadline(&self, view: &ClusterView) -> Option<Instant> {
-        let times =
-            self.unfinished_producers(view).map(|(one, records)| one.interval_us.saturating_mul(records));
+        let times = self
+            .unfinished_producers(view)
+            .map(|(producer, records)| producer.interval_us.saturating_mul(records));
         Some(Instant(times.max()?.saturating_mul(2).saturating_add(self.first_run?.0 + SENDING_MARGIN_US)))
     }
 
@@ -87,14 +88,14 @@ impl Director {
         let is_refused = view.refusals.get(&host) == Some(&ERROR)
             || self.exits.all.iter().any(|exit| exit.host == name && exit.error == ERROR.to_string());
         let assignors = |host: HostId| {
-            let config = &self.plan.members.iter().find(|one| one.host == host)?.config.typed().consumer;
+            let config =
+                &self.plan.members.iter().find(|member| member.host == host)?.config.typed().consumer;
             (!config.is_assigned_by_broker()).then_some(&config.assignors)
         };
         let own = assignors(host).filter(|_| is_refused)?;
-        let old = rolling
-            .unfinished()
-            .filter(|old| view.is_ready(*old) && view.is_in_service(*old))
-            .find(|old| assignors(*old).is_some_and(|others| !others.iter().any(|one| own.contains(one))))?;
+        let old = rolling.unfinished().filter(|old| view.is_ready(*old) && view.is_in_service(*old)).find(
+            |old| assignors(*old).is_some_and(|others| !others.iter().any(|assignor| own.contains(assignor))),
+        )?;
         Some(StuckOperation {
             description: format!(
                 "the rolling update cannot complete: {name} is refused with {ERROR}, because its \
@@ -112,7 +113,7 @@ impl Director {
     fn unsent_slow_record(&self, now: Instant) -> Option<&str> {
         self.plan.members.iter().find_map(|member| {
             let (number, n, _) = member.work()?.slow_record?;
-            let producer = self.plan.producers.iter().find(|one| one.number == number)?;
+            let producer = self.plan.producers.iter().find(|producer| producer.number == number)?;
             (producer.interval_us.saturating_mul(n) > now.0 - self.first_run?.0)
                 .then_some(member.group.as_str())
         })

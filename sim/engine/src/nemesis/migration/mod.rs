@@ -144,7 +144,7 @@ impl Migration {
         } else if self.begun == Some(MigrationStep::Finalize) {
             return Request::TooLate;
         } else {
-            while let Some(procedure) = self.procedures.pop_back_if(|one| !one.is_rollback()) {
+            while let Some(procedure) = self.procedures.pop_back_if(|procedure| !procedure.is_rollback()) {
                 cancelled.push(procedure.cancel(cx));
             }
             let begun = self.begun.take();

@@ -54,16 +54,16 @@ fn groups_bridges_and_rings_block_the_expected_links() {
         let pairs = fixture.world.cuts.iter().map(|(_, cut)| (cut.from.clone(), cut.to.clone()));
         (pairs.collect::<Vec<_>>(), fixture.director.unfired(&fixture.view).len())
     };
-    let one = |id| vec![HostId(id)];
+    let only = |id| vec![HostId(id)];
     let groups = vec![Target::Broker(0), Target::Broker(1), Target::Broker(2)];
     let (pairs, _) = cuts(PartitionShape::Groups(groups));
     assert_eq!(pairs.len(), 6, "each pair, both ways");
     let (pairs, _) = cuts(PartitionShape::Bridge { bridge: Target::Broker(1) });
-    assert!(pairs.contains(&(one(0), one(2))) && pairs.contains(&(one(2), one(0))), "{pairs:?}");
+    assert!(pairs.contains(&(only(0), only(2))) && pairs.contains(&(only(2), only(0))), "{pairs:?}");
     assert!(pairs.iter().all(|(from, to)| !from.contains(&HostId(1)) && !to.contains(&HostId(1))));
     let all_hosts = Target::Union(Box::new(Target::Brokers), Box::new(Target::Clients));
     let (pairs, _) = cuts(PartitionShape::Ring { ring: all_hosts });
-    assert!(!pairs.contains(&(one(0), one(1))) && pairs.contains(&(one(0), one(2))), "{pairs:?}");
+    assert!(!pairs.contains(&(only(0), only(1))) && pairs.contains(&(only(0), only(2))), "{pairs:?}");
     assert_eq!(
         cuts(PartitionShape::Ring { ring: Target::Brokers }),
         (Vec::new(), 1),

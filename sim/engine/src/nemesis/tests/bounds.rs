@@ -11,8 +11,8 @@ fn random_faults_respect_the_limits() {
         injection.is_chaos = true;
         injection
     };
-    let (one, two) = (injection("c-1", Target::Broker(0)), injection("c-2", Target::Broker(1)));
-    let mut fixture = Fixture::new(vec![one, two]);
+    let (first, second) = (injection("c-1", Target::Broker(0)), injection("c-2", Target::Broker(1)));
+    let mut fixture = Fixture::new(vec![first, second]);
     fixture.wait(11);
     assert_eq!(fixture.fired().len(), 1, "max_down is one of three");
     assert_eq!(fixture.director.skipped(), 1);
@@ -207,8 +207,8 @@ fn only_an_unwritable_partition_of_its_own_keeps_the_transaction_of_a_mirror_fro
     assert!(!is_awaited(TransactionState::PrepareAbort, "a.orders", 0));
     assert!(is_awaited(TransactionState::PrepareAbort, "a.orders", 1));
     assert!(is_awaited(TransactionState::Ongoing, "a.orders", 0), "the coordinator can still time it out");
-    let [one, other] = [0, 1].map(|n| is_awaited(TransactionState::Ongoing, TRANSACTION_STATE_TOPIC, n));
-    assert_ne!(one, other, "only one partition has the transaction's state");
+    let [first, second] = [0, 1].map(|n| is_awaited(TransactionState::Ongoing, TRANSACTION_STATE_TOPIC, n));
+    assert_ne!(first, second, "only one partition has the transaction's state");
 }
 
 /// Returns whether a blocked client explains a run that is healthy only this many seconds before its end.

@@ -72,7 +72,7 @@ fn a_refusal_leaves_the_fault_without_effect_unless_it_was_expected() {
     report(&mut fixture, "other", Some("NOT_CONTROLLER"));
     let unfired = fixture.director.unfired(&fixture.view);
     let message: Vec<(&str, UnfiredReason)> =
-        unfired.iter().map(|one| (one.id.as_str(), one.reason)).collect();
+        unfired.iter().map(|fault| (fault.id.as_str(), fault.reason)).collect();
     let refused = UnfiredReason::Rejected;
     let wanted =
         [("plain", refused), ("accepted", refused), ("other", refused), ("slow", UnfiredReason::Unfinished)];

@@ -44,12 +44,13 @@ impl ClusterView {
 /// Returns the minimum number of replica state changes until a partition loses committed records: one replica
 /// must lack records, be electable and be in service, and every complete electable replica must fail.
 fn distance(replica_statuses: &[ReplicaStatus]) -> Option<u32> {
-    let guards = |one: &ReplicaStatus| u32::from(one.has_all && one.may_lead && one.is_in_service);
+    let guards =
+        |replica: &ReplicaStatus| u32::from(replica.has_all && replica.may_lead && replica.is_in_service);
     let all: u32 = replica_statuses.iter().map(guards).sum();
-    let own = |one: &ReplicaStatus| {
-        u32::from(one.has_all) + u32::from(!one.may_lead) + u32::from(!one.is_in_service)
+    let own = |replica: &ReplicaStatus| {
+        u32::from(replica.has_all) + u32::from(!replica.may_lead) + u32::from(!replica.is_in_service)
     };
-    replica_statuses.iter().map(|one| own(one) + all - guards(one)).min()
+    replica_statuses.iter().map(|replica| own(replica) + all - guards(replica)).min()
 }
 
 #[cfg(test)]

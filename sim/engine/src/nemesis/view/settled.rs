@@ -77,7 +77,8 @@ impl ClusterView {
         let mut blocked = self.blocked[1].clone();
         blocked.unreadable.extend(partitions);
         blocked.clients.extend(consumers.iter().copied());
-        for group in self.groups.iter().filter(|one| consumers.iter().any(|host| one.members.contains(host)))
+        for group in
+            self.groups.iter().filter(|group| consumers.iter().any(|host| group.members.contains(host)))
         {
             blocked.groups.insert(group.name.clone());
             blocked.clients.extend(group.members.iter().copied());
@@ -197,7 +198,8 @@ impl ClusterView {
     /// Returns whether a member has read the partition to its end. Also true if the group does not subscribe
     /// to it or is blocked on it.
     fn has_read(&self, group: &GroupReads, partition: &TopicPartition, blocked: &Blocked) -> bool {
-        let is_blocked = blocked.reads.iter().any(|(name, one)| *name == group.name && one == partition);
+        let is_blocked =
+            blocked.reads.iter().any(|(name, unread)| *name == group.name && unread == partition);
         if is_blocked
             || blocked.unreadable.contains(partition)
             || !group.topics.iter().any(|topic| **topic == *partition.topic)
@@ -226,7 +228,7 @@ impl ClusterView {
     pub fn unsettled(&self) -> Vec<String> {
         let (mut lines, blocked) = (Vec::new(), &self.blocked[0]);
         for (partition, replicas) in
-            self.expected.iter().filter(|(one, _)| !blocked.unreadable.contains(*one))
+            self.expected.iter().filter(|(partition, _)| !blocked.unreadable.contains(*partition))
         {
             let ends = (self.high_watermark(partition, None), self.log_end(partition, None));
             match self.partition(partition) {
@@ -256,7 +258,9 @@ impl ClusterView {
         lines.extend(self.unfinished_applications(blocked));
         let unfinished = self.unfinished_shares(blocked);
         lines.extend(
-            unfinished.map(|(id, one)| format!("share group {id}: {one} is not acknowledged to its end")),
+            unfinished.map(|(id, partition)| {
+                format!("share group {id}: {partition} is not acknowledged to its end")
+            }),
         );
         for host in self.busy_clients(blocked) {
             let what = if self.is_share_member(host) { "records to process" } else { "writes in flight" };
@@ -278,7 +282,9 @@ impl ClusterView {
         }
         for group in self.groups.iter().filter(|group| !blocked.groups.contains(&group.name)) {
             let unread = self.expected.keys().filter(|partition| !self.has_read(group, partition, blocked));
-            lines.extend(unread.map(|one| format!("group {}: {one} is not read to its end", group.name)));
+            lines.extend(
+                unread.map(|partition| format!("group {}: {partition} is not read to its end", group.name)),
+            );
         }
         for (node, host) in
             self.cluster.nodes().filter(|(_, host)| !self.is_standby(*host) && !self.is_out_of_service(*host))

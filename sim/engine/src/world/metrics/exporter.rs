@@ -157,8 +157,8 @@ fn scrape_group(
     scrape: &mut Scrape,
 ) {
     let committed =
-        |id: &TopicPartition| offsets.get(&(id.topic.clone(), id.partition)).map(|one| one.offset);
-    for topic in ends.chunk_by(|(one, _), (other, _)| one.topic == other.topic) {
+        |id: &TopicPartition| offsets.get(&(id.topic.clone(), id.partition)).map(|commit| commit.offset);
+    for topic in ends.chunk_by(|(left, _), (right, _)| left.topic == right.topic) {
         if topic.iter().all(|(partition, _)| committed(partition).is_none()) {
             continue;
         }

@@ -66,7 +66,10 @@ impl PendingRequests {
 
     /// Takes the error that replaces this response, if there is one.
     pub(super) fn take_replacement(&mut self, frame: &[u8]) -> Option<Replacement> {
-        let place = self.replacements.iter().position(|one| be_i32(frame, 4) == Some(one.correlation_id))?;
+        let place = self
+            .replacements
+            .iter()
+            .position(|replacement| be_i32(frame, 4) == Some(replacement.correlation_id))?;
         Some(self.replacements.remove(place))
     }
 
@@ -134,7 +137,7 @@ impl SimNet {
     /// Returns all messages in flight, sorted.
     pub(crate) fn in_flight_messages(&self) -> Vec<InFlightMessage> {
         let mut all = Vec::new();
-        for connection in self.connections.iter().filter(|one| one.phase != Phase::Free) {
+        for connection in self.connections.iter().filter(|connection| connection.phase != Phase::Free) {
             for (from, flow) in connection.flows.iter().enumerate() {
                 all.extend(flow.fifo.iter().filter_map(|segment| connection.message(from, segment)));
             }
@@ -152,7 +155,11 @@ impl SimNet {
 
     /// Returns whether no message is undelivered.
     pub(crate) fn is_quiet(&self) -> bool {
-        let mut flows = self.connections.iter().filter(|one| !one.is_over()).flat_map(|one| &one.flows);
+        let mut flows = self
+            .connections
+            .iter()
+            .filter(|connection| !connection.is_over())
+            .flat_map(|connection| &connection.flows);
         flows.all(|flow| flow.fifo.is_empty())
     }
 

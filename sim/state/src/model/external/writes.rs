@@ -61,7 +61,8 @@ impl Affected {
 
     /// Adds records to a list, joined with the last entry if they continue it.
     pub(super) fn add_to(self, list: &mut Vec<Affected>, model: &Model) {
-        let is_forked = |one: &Affected| one.location.map(|(log, at)| (log, model.log(log).is_forked_at(at)));
+        let is_forked =
+            |affected: &Affected| affected.location.map(|(log, at)| (log, model.log(log).is_forked_at(at)));
         let continues = |last: &&mut Affected| {
             (last.producer.number, last.records.end) == (self.producer.number, self.records.start)
                 && last.offsets().map(|offsets| offsets.end) == self.location.map(|(_, first)| first)
@@ -230,9 +231,12 @@ impl ExternalWrites {
                 }
             }
             ExternalEvent::Disconnected { connection } => {
-                let own =
-                    self.in_flight.values_mut().flatten().filter(|one| one.batch.connection == *connection);
-                own.for_each(|one| one.closed_at = Some(event.at));
+                let own = self
+                    .in_flight
+                    .values_mut()
+                    .flatten()
+                    .filter(|write| write.batch.connection == *connection);
+                own.for_each(|write| write.closed_at = Some(event.at));
             }
             _ => {}
         }
@@ -247,7 +251,7 @@ impl ExternalWrites {
 
     fn forget(&mut self, batch: &Arc<SentBatch>) {
         if let Some(in_flight) = self.in_flight.get_mut(&batch.producer.partition) {
-            in_flight.retain(|one| !Arc::ptr_eq(&one.batch, batch));
+            in_flight.retain(|write| !Arc::ptr_eq(&write.batch, batch));
         }
     }
 
@@ -267,8 +271,8 @@ impl ExternalWrites {
             return;
         };
         // Of equal batches, one that still awaits its response is more likely to be appended than a failed one.
-        let equal = in_flight.iter().enumerate().filter(|(_, one)| one.batch.crc == crc);
-        let Some((position, _)) = equal.min_by_key(|(_, one)| one.closed_at.is_some()) else { return };
+        let equal = in_flight.iter().enumerate().filter(|(_, write)| write.batch.crc == crc);
+        let Some((position, _)) = equal.min_by_key(|(_, write)| write.closed_at.is_some()) else { return };
         let sent = in_flight.remove(position).batch;
         let chain = log.replica(leader).map(|replica| &replica.chain).filter(|chain| chain.is_anchored());
         self.appends.entry(index).or_default().push(Append {
@@ -386,7 +390,7 @@ impl ExternalWrites {
         }
         let in_flight = std::mem::take(&mut self.in_flight).into_values().flatten();
         for InFlight { batch, sent, closed_at } in
-            in_flight.filter(|one| one.batch.producer.acks == Acks::None)
+            in_flight.filter(|write| write.batch.producer.acks == Acks::None)
         {
             if closed_at.is_none_or(|at| model.now() < at + model.config().round_trip + CLOSE_DELAY) {
                 self.undecided += batch.record_count();

@@ -115,11 +115,13 @@ impl SiteModel {
     /// Returns the records that any of the selected flows has copied, except those whose copies had expired when
     /// their site was lost.
     pub fn copied_by(&self, is_selected: impl Fn(&Flow) -> bool) -> BTreeSet<Value> {
-        let selected =
-            self.copied.iter().filter(|one| one.flow.is_some_and(|flow| is_selected(&self.flows[flow])));
+        let selected = self
+            .copied
+            .iter()
+            .filter(|copied| copied.flow.is_some_and(|flow| is_selected(&self.flows[flow])));
         selected
-            .flat_map(|one| &one.records)
-            .filter(|one| !one.copies.is_empty() && !self.had_expired_at_loss(one))
+            .flat_map(|copied| &copied.records)
+            .filter(|record| !record.copies.is_empty() && !self.had_expired_at_loss(record))
             .map(Record::value)
             .collect()
     }
@@ -127,8 +129,14 @@ impl SiteModel {
     /// Returns the records of which a site that is not lost has the original or a copy.
     pub fn survivors(&self) -> BTreeSet<Value> {
         let mut all = self.copied_by(|flow| !self.is_lost(flow.planned.to));
-        let originals = self.copied.iter().filter(|one| one.flow.is_none() && !self.is_lost(one.cluster));
-        all.extend(originals.flat_map(|one| &one.records).filter(|one| one.is_durable).map(Record::value));
+        let originals =
+            self.copied.iter().filter(|copied| copied.flow.is_none() && !self.is_lost(copied.cluster));
+        all.extend(
+            originals
+                .flat_map(|copied| &copied.records)
+                .filter(|record| record.is_durable)
+                .map(Record::value),
+        );
         all
     }
 
@@ -154,7 +162,7 @@ impl SiteModel {
             return;
         }
         let survivors = self.survivors();
-        for copied in self.copied.iter_mut().filter(|one| self.lost.contains_key(&one.cluster)) {
+        for copied in self.copied.iter_mut().filter(|copied| self.lost.contains_key(&copied.cluster)) {
             let position = copied.position();
             for record in &mut copied.records[position..] {
                 record.survives_elsewhere = survivors.contains(&record.value());
@@ -188,14 +196,15 @@ impl SiteModel {
                 add_reads(&mut records, history);
                 records
                     .values_mut()
-                    .filter(|one| one.acked_at.is_none())
-                    .for_each(|one| self.correct_log(one));
+                    .filter(|record| record.acked_at.is_none())
+                    .for_each(|record| self.correct_log(record));
                 unknown_copies = self.add_copies(&mut records, flow, history, target);
             }
             if let Some(target) = target.filter(|_| self.shorter_retention(flow, &partition.topic).is_some())
             {
-                for record in
-                    records.values_mut().filter(|one| self.log(one.log).removed_at(one.offset).is_none())
+                for record in records
+                    .values_mut()
+                    .filter(|record| self.log(record.log).removed_at(record.offset).is_none())
                 {
                     record.expired_at =
                         record.copies.last().and_then(|last| self.log(target).removed_at(*last));
@@ -205,10 +214,11 @@ impl SiteModel {
         let mut records = Vec::from_iter(records.into_values());
         records.sort_by_key(|record| (record.log, record.offset));
         let mut compacted_since = None;
-        for one in &mut records {
-            one.waiting_since = compacted_since.or(one.acked_at);
-            let is_compacted = one.copies.is_empty() && self.log(one.log).is_compacted_at(one.offset);
-            compacted_since = one.waiting_since.filter(|_| is_compacted);
+        for record in &mut records {
+            record.waiting_since = compacted_since.or(record.acked_at);
+            let is_compacted =
+                record.copies.is_empty() && self.log(record.log).is_compacted_at(record.offset);
+            compacted_since = record.waiting_since.filter(|_| is_compacted);
         }
         let label = (cluster > 0).then(|| self.name(cluster).to_owned());
         CopiedPartition {

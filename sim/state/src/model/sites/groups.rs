@@ -265,16 +265,17 @@ impl SiteModel {
         group: &'a MovableGroup,
     ) -> impl Iterator<Item = (usize, &'a CopiedPartition)> {
         let cluster = self.groups_at.filter(|cluster| !self.lost.contains_key(cluster));
-        self.copied.iter().enumerate().filter(move |(_, one)| {
+        self.copied.iter().enumerate().filter(move |(_, copied)| {
             let leads_there = |flow: &Flow| {
-                (flow.planned.from, Some(flow.planned.to)) == (one.cluster, cluster)
-                    && flow.topics.contains_key(&one.partition.topic)
+                (flow.planned.from, Some(flow.planned.to)) == (copied.cluster, cluster)
+                    && flow.topics.contains_key(&copied.partition.topic)
             };
-            let is_left_behind = self.groups_at.is_none() && !self.failovers.is_empty() && one.cluster != 0;
+            let is_left_behind =
+                self.groups_at.is_none() && !self.failovers.is_empty() && copied.cluster != 0;
             (cluster.is_some() || is_left_behind)
-                && self.sites.accepts_clients(one.cluster)
-                && group.topics.contains(&*one.partition.topic)
-                && one.flow == self.flows.iter().position(leads_there)
+                && self.sites.accepts_clients(copied.cluster)
+                && group.topics.contains(&*copied.partition.topic)
+                && copied.flow == self.flows.iter().position(leads_there)
         })
     }
 

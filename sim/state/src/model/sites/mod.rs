@@ -245,7 +245,7 @@ impl SiteModel {
 
     /// Notes the start of a failover from a cluster.
     pub fn begin_failover(&mut self, action: Failover, from: usize, began: ContributingEvent) {
-        let waits = self.producers.values().filter_map(|one| one.waiting_since);
+        let waits = self.producers.values().filter_map(|producer| producer.waiting_since);
         let loss = self.lost.get(&from).map(|loss| loss.at);
         self.failovers.push(SiteFailover {
             interrupted_at: waits.chain(loss).fold(began.at, Instant::min),
@@ -294,7 +294,7 @@ impl SiteModel {
                 copied.extend(flows.chain(original).map(|flow| self.join(cluster, partition, flow)));
             }
         }
-        copied.retain(|one| !one.records.is_empty());
+        copied.retain(|log| !log.records.is_empty());
         self.copied = copied;
         self.mark_survivors();
     }
@@ -308,9 +308,9 @@ impl SiteModel {
 
     /// Returns each source partition that a flow has started to copy, with its index, the flow and the flow's history.
     pub fn mirrored(&self) -> impl Iterator<Item = (usize, &CopiedPartition, &Flow, &FlowPartition)> {
-        self.copied.iter().enumerate().filter_map(|(index, one)| {
-            let flow = &self.flows[one.flow?];
-            Some((index, one, flow, flow.partitions.get(&one.partition)?))
+        self.copied.iter().enumerate().filter_map(|(index, copied)| {
+            let flow = &self.flows[copied.flow?];
+            Some((index, copied, flow, flow.partitions.get(&copied.partition)?))
         })
     }
 

@@ -220,9 +220,9 @@ impl SiteModel {
                 let Some(pass) = started else { return };
                 own.copies.extend(records.iter().map(|&record| AckedCopy { record, log, pass, at }));
                 if self.flows_of(log.cluster, &self.log(log).id.partition).next().is_some() {
-                    let acks = records.iter().map(|one| Ack {
-                        offset: one.downstream,
-                        value: one.value,
+                    let acks = records.iter().map(|record| Ack {
+                        offset: record.downstream,
+                        value: record.value,
                         at,
                         is_transactional,
                         is_copy: true,

@@ -14,8 +14,8 @@ impl GroupConsumer {
         let member = &mut self.membership;
         let is_all =
             member.is_lost || !self.config.is_cooperative() && member.needs_rejoin(&self.coordinator);
-        let is_revoked = |one: &&TopicPartition| {
-            is_all || member.has_new_assignment && !member.last_assignment.partitions.contains(*one)
+        let is_revoked = |partition: &&TopicPartition| {
+            is_all || member.has_new_assignment && !member.last_assignment.partitions.contains(*partition)
         };
         (self.owned.iter().filter(is_revoked).cloned().collect(), member.is_lost)
     }
@@ -25,11 +25,14 @@ impl GroupConsumer {
         if self.config.enable_auto_commit && !self.membership.is_lost {
             self.commit_positions(out);
         }
-        for one in partitions.iter().filter(|one| self.owned.contains(*one)) {
-            self.released.insert(one.clone());
-            self.stored.remove(one);
-            self.offsets.cancel_look_up(one);
-            self.readers.get_mut(&one.topic).into_iter().for_each(|reader| reader.unassign(one.partition));
+        for partition in partitions.iter().filter(|partition| self.owned.contains(*partition)) {
+            self.released.insert(partition.clone());
+            self.stored.remove(partition);
+            self.offsets.cancel_look_up(partition);
+            self.readers
+                .get_mut(&partition.topic)
+                .into_iter()
+                .for_each(|reader| reader.unassign(partition.partition));
         }
         self.pump(now, out);
     }
@@ -40,10 +43,10 @@ impl GroupConsumer {
             return;
         }
         let (revoked, _) = self.pending_revocation();
-        for one in self.released.iter().filter(|one| !revoked.contains(one)) {
-            self.offsets.look_up(one.clone());
+        for partition in self.released.iter().filter(|partition| !revoked.contains(partition)) {
+            self.offsets.look_up(partition.clone());
         }
-        self.released.retain(|one| revoked.contains(one));
+        self.released.retain(|partition| revoked.contains(partition));
     }
 
     /// Returns the owned partitions that are not released.
@@ -52,8 +55,10 @@ impl GroupConsumer {
     }
 
     /// Returns whether the consumer knows where it reads a partition.
-    pub fn has_position(&self, one: &TopicPartition) -> bool {
-        self.readers.get(&one.topic).is_some_and(|reader| reader.position(one.partition).is_some())
+    pub fn has_position(&self, partition: &TopicPartition) -> bool {
+        self.readers
+            .get(&partition.topic)
+            .is_some_and(|reader| reader.position(partition.partition).is_some())
     }
 
     /// Starts `max.poll.interval.ms`, because the application gets a record of an earlier poll.

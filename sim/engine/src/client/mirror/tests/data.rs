@@ -198,7 +198,7 @@ fn heartbeats_are_copied_without_events_and_only_the_listed_topics_are_created()
         [&MirrorEvent::TaskStarted { task: 0, partitions: Vec::new() }]
     );
     let mut listed = Vec::from_iter(
-        sites.config.created_topics("A", "B").into_iter().map(|one| (one.is_on_source, one.name)),
+        sites.config.created_topics("A", "B").into_iter().map(|topic| (topic.is_on_source, topic.name)),
     );
     let mut found = Vec::new();
     for site in [A, B] {

@@ -250,7 +250,7 @@ impl Sites {
     fn copy(&mut self, partition: i32) -> Vec<(u64, u64)> {
         let records = self.read(B, "A.t", partition, true);
         records
-            .chunk_by(|one, next| one.id + 1 == next.id)
+            .chunk_by(|record, next| record.id + 1 == next.id)
             .map(|run| (run[0].id, run[run.len() - 1].id))
             .collect()
     }

@@ -103,7 +103,9 @@ impl TransactionManager {
                 .into(),
             (Step::AddPartitions, _) => {
                 self.pending_partitions.values_mut().for_each(|is_requested| *is_requested = true);
-                let topics = by_topic(self.pending_partitions.keys().map(|one| (one, one.partition)));
+                let topics = by_topic(
+                    self.pending_partitions.keys().map(|partition| (partition, partition.partition)),
+                );
                 let topics = topics.into_iter().map(|(topic, partitions)| {
                     AddPartitionsToTxnTopic::default()
                         .with_name(TopicName(text(topic)))
@@ -132,7 +134,7 @@ impl TransactionManager {
 
 fn by_topic<'a, T>(all: impl Iterator<Item = (&'a TopicPartition, T)>) -> VecMap<&'a Arc<str>, Vec<T>> {
     let mut topics: VecMap<&Arc<str>, Vec<T>> = VecMap::new();
-    all.for_each(|(partition, one)| topics.entry(&partition.topic).or_default().push(one));
+    all.for_each(|(partition, value)| topics.entry(&partition.topic).or_default().push(value));
     topics
 }
 
@@ -147,14 +149,14 @@ fn commit_request(
     (id, epoch): (ProducerId, ProducerEpoch),
     offsets: &PendingOffsets,
 ) -> TxnOffsetCommitRequest {
-    let one = |(partition, (offset, leader_epoch)): (&TopicPartition, &(Offset, LeaderEpoch))| {
+    let to_commit = |(partition, (offset, leader_epoch)): (&TopicPartition, &(Offset, LeaderEpoch))| {
         TxnOffsetCommitRequestPartition::default()
             .with_partition_index(partition.partition)
             .with_committed_offset(*offset)
             .with_committed_leader_epoch((*leader_epoch).max(NO_EPOCH))
             .with_committed_metadata(Some(text("")))
     };
-    let topics = by_topic(offsets.positions.iter().map(|place| (place.0, one(place))));
+    let topics = by_topic(offsets.positions.iter().map(|place| (place.0, to_commit(place))));
     let topics = topics.into_iter().map(|(topic, partitions)| {
         TxnOffsetCommitRequestTopic::default().with_name(TopicName(text(topic))).with_partitions(partitions)
     });

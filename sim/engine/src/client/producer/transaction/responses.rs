@@ -117,7 +117,8 @@ impl Producer {
             }
             (Step::CommitOffsets, _) => {
                 let accepted = |offsets: PendingOffsets| {
-                    let positions = offsets.positions.into_iter().map(|(one, (offset, _))| (one, offset));
+                    let positions =
+                        offsets.positions.into_iter().map(|(partition, (offset, _))| (partition, offset));
                     (offsets.member.group, positions.collect())
                 };
                 transactions.accepted = transactions.offsets.take().map(accepted);

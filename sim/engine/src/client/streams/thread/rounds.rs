@@ -72,13 +72,13 @@ impl Rounds {
         else {
             return;
         };
-        self.slow_record = polled.iter().find_map(|one| {
+        self.slow_record = polled.iter().find_map(|records| {
             let position = Position {
-                partition: one.partition.partition,
-                offset: offset_of((producer, n), one, events)?,
+                partition: records.partition.partition,
+                offset: offset_of((producer, n), records, events)?,
             };
             Some((
-                (application.topology.find(&one.partition.topic)?, position),
+                (application.topology.find(&records.partition.topic)?, position),
                 Duration::from_micros(time.0),
             ))
         });
