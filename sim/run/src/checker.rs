@@ -193,17 +193,17 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group.max_size = max_group_size(plan, member) as usize;
         group.refusals.extend(possible_refusals(plan, member).into_iter().map(|error| (member.host, error)));
         // A transform has processed a record only once its transaction commits.
-        group.has_processing_time = member.processing.is_some() && member.transform.is_none();
+        group.processing.takes_time = member.processing.is_some() && member.transform.is_none();
         group.poison.extend(member.processing.as_ref().and_then(|work| poison(member.host, work)));
-        group.output_topic = member.transform.as_ref().map(|transform| transform.to.clone());
-        group.exits_when_fenced = member.client.is_librdkafka();
+        group.transform.output_topic = member.transform.as_ref().map(|transform| transform.to.clone());
+        group.transform.exits_when_fenced = member.client.is_librdkafka();
         if member.processing.as_ref().is_some_and(|work| !work.on_commit_failure.continues()) {
             group.exit_on_failed_commit.push(member.host);
         }
         if member.processing.as_ref().is_some_and(|work| work.out_of_order) {
-            group.out_of_order_members.push(member.host);
+            group.processing.out_of_order_members.push(member.host);
         }
-        group.may_commit_early |= member.may_commit_early();
+        group.processing.may_commit_early |= member.may_commit_early();
         // An invalid config was already rejected when the member's program was created.
         let config = &member.config.typed().consumer;
         group.feature = group.feature.or(config.protocol.feature());
@@ -214,10 +214,10 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
             && member.pattern.is_none()
             && assignor.is_some_and(|name| name == "uniform");
         group.has_standby_members |= plan.standby.contains(&member.host);
-        group.keeps_producer_epoch = transaction_version(plan, member) < 2;
+        group.transform.keeps_producer_epoch = transaction_version(plan, member) < 2;
         group.auto_commits = config.enable_auto_commit;
         if !config.auto_offset_store && member.processing.is_some() {
-            group.storing_members.push(member.host);
+            group.processing.storing_members.push(member.host);
         }
         if config.enable_auto_commit {
             group.commit_interval = group.commit_interval.max(config.auto_commit_interval);
@@ -225,12 +225,13 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group.stream_commit_interval =
             member.stream.as_ref().map(|_| member.config.typed().streams.commit_interval);
         group
-            .processing_members
+            .processing
+            .members
             .extend((member.processing.is_some() && member.stream.is_none()).then_some(member.host));
-        if group.has_processing_time
+        if group.processing.takes_time
             && member.processing.as_ref().is_some_and(|work| work.per_record.is_some())
         {
-            group.per_record_members.push(member.host);
+            group.processing.per_record_members.push(member.host);
         }
         group.skipping_reset_policy = config.skipping_reset_policy();
         if let OffsetReset::ByDuration(age) = config.auto_offset_reset {
@@ -252,10 +253,10 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group
             .blocked_members
             .extend(member_misconfiguration(plan, member).map(|setting| (member.host, setting)));
-        group.slow_polls.extend(slow_poll(member));
-        group.slow_transactions.extend(slow_transaction(member, broker));
+        group.processing.slow_polls.extend(slow_poll(member));
+        group.transform.slow_transactions.extend(slow_transaction(member, broker));
         let work = member.max_processing_us();
-        group.max_processing_time = Duration::from_micros(work).max(group.max_processing_time);
+        group.processing.max_time = Duration::from_micros(work).max(group.processing.max_time);
     }
     for group in groups.values_mut().filter(|group| !plan.moved_clients.contains(&group.members[0])) {
         let originals = group.subscriptions.iter().filter(|(host, _)| !plan.moved_clients.contains(host));

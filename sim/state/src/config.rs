@@ -189,6 +189,41 @@ pub struct PoisonSpec {
     pub reaction: OnFailure,
 }
 
+/// How the application of a consumer group processes the records that it polls.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ProcessingSpec {
+    /// Whether the application takes time to process the records that a poll returns.
+    pub takes_time: bool,
+    /// The longest time that the application takes to process the records of one poll.
+    pub max_time: Duration,
+    /// The members that take time to process records.
+    pub members: Vec<HostId>,
+    /// The subset of `members` that finishes the records of a poll one by one.
+    pub per_record_members: Vec<HostId>,
+    /// The members that take time to process records and store their offsets afterwards
+    /// (`enable.auto.offset.store=false`), so that a commit need not cover all delivered records.
+    pub storing_members: Vec<HostId>,
+    /// The members whose workers commit their offsets regardless of earlier records.
+    pub out_of_order_members: Vec<HostId>,
+    /// Whether an automatic commit, if enabled, would cover records that are still being processed.
+    pub may_commit_early: bool,
+    /// The members whose processing can exceed `max.poll.interval.ms`.
+    pub slow_polls: Vec<plan::SlowPoll>,
+}
+
+/// The settings of the transactions in which the members of a consumer group write.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct TransformSpec {
+    /// The output topic, if the members run a transactional consume-transform-produce loop.
+    pub output_topic: Option<String>,
+    /// Whether EndTxn leaves the epoch of its members' producers unchanged, as below `transaction.version` 2.
+    pub keeps_producer_epoch: bool,
+    /// Whether its members exit when their producer is fenced, as with librdkafka.
+    pub exits_when_fenced: bool,
+    /// The members whose processing of the same records can exceed `transaction.timeout.ms` every time.
+    pub slow_transactions: Vec<plan::SlowPoll>,
+}
+
 /// The settings of a consumer group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GroupSpec {
@@ -196,8 +231,6 @@ pub struct GroupSpec {
     pub members: Vec<HostId>,
     /// The library of each member that does not use Java's.
     pub libraries: VecMap<HostId, ClientLibrary>,
-    /// The members whose processing can exceed `max.poll.interval.ms`.
-    pub slow_polls: Vec<plan::SlowPoll>,
     /// The topics that at least one member subscribes to.
     pub topics: Vec<String>,
     /// The subset of `topics` that at least one member does not subscribe to.
@@ -212,25 +245,14 @@ pub struct GroupSpec {
     pub has_classic_members: bool,
     /// Whether its members subscribe by name and use the `uniform` assignor (KIP-848).
     pub is_uniform: bool,
-    /// Whether EndTxn leaves the epoch of its members' producers unchanged, as below `transaction.version` 2.
-    pub keeps_producer_epoch: bool,
     /// Whether the group uses static membership (KIP-345).
     pub is_static: bool,
     /// The feature that the group requires if the coordinator computes its assignment (KIP-848, KIP-1071).
     pub feature: Option<&'static str>,
-    /// Whether the application takes time to process the records that a poll returns.
-    pub has_processing_time: bool,
-    /// The members that take time to process records.
-    pub processing_members: Vec<HostId>,
-    /// The subset of `processing_members` that finishes the records of a poll one by one.
-    pub per_record_members: Vec<HostId>,
+    /// How its members process records.
+    pub processing: ProcessingSpec,
     /// The records that its members cannot process.
     pub poison: Vec<PoisonSpec>,
-    /// Whether an automatic commit, if enabled, would cover records that are still being processed.
-    pub may_commit_early: bool,
-    /// The members that take time to process records and store their offsets afterwards
-    /// (`enable.auto.offset.store=false`), so that a commit need not cover all delivered records.
-    pub storing_members: Vec<HostId>,
     /// `enable.auto.commit`.
     pub auto_commits: bool,
     /// `auto.commit.interval.ms`. Members that commit manually do so without delay.
@@ -254,8 +276,6 @@ pub struct GroupSpec {
     /// `max.poll.interval.ms`: how long the group waits for a member to rejoin, and how long a member waits
     /// for the response.
     pub rebalance_timeout: Duration,
-    /// The longest time that the application takes to process the records of one poll.
-    pub max_processing_time: Duration,
     /// The longest time until the group notices added partitions: `metadata.max.age.ms`, unless the
     /// coordinator computes the assignment.
     pub partition_discovery_time: Duration,
@@ -267,14 +287,8 @@ pub struct GroupSpec {
     pub refusals: Vec<(HostId, ErrorCode)>,
     /// The highest number of members that the coordinator allows, unless the group is a classic one.
     pub max_size: usize,
-    /// The output topic, if the members run a transactional consume-transform-produce loop.
-    pub output_topic: Option<String>,
-    /// Whether its members exit when their producer is fenced, as with librdkafka.
-    pub exits_when_fenced: bool,
-    /// The members whose processing of the same records can exceed `transaction.timeout.ms` every time.
-    pub slow_transactions: Vec<plan::SlowPoll>,
-    /// The members whose workers commit their offsets regardless of earlier records.
-    pub out_of_order_members: Vec<HostId>,
+    /// How its members write in transactions, if they do.
+    pub transform: TransformSpec,
     /// The members that exit when an offset commit fails.
     pub exit_on_failed_commit: Vec<HostId>,
 }
@@ -282,7 +296,7 @@ pub struct GroupSpec {
 impl GroupSpec {
     /// Returns whether automatic commits can cover records that are still being processed.
     pub fn commits_early(&self) -> bool {
-        self.has_processing_time && self.may_commit_early && self.auto_commits
+        self.processing.takes_time && self.processing.may_commit_early && self.auto_commits
     }
 
     /// Returns the library of a member.
@@ -474,7 +488,7 @@ impl CheckerConfig {
             None => self
                 .groups
                 .get(self.group_of(producer.host)?)
-                .map(|group| group.stream_commit_interval.unwrap_or(group.max_processing_time)),
+                .map(|group| group.stream_commit_interval.unwrap_or(group.processing.max_time)),
         }
     }
 
@@ -681,7 +695,7 @@ impl CheckerConfig {
 
     /// Returns whether any group runs a transactional consume-transform-produce loop.
     pub fn has_transactions(&self) -> bool {
-        self.groups.values().any(|group| group.output_topic.is_some())
+        self.groups.values().any(|group| group.transform.output_topic.is_some())
     }
 
     /// Returns whether this topic is written in transactions and this reader uses `read_committed`, so that
@@ -698,7 +712,7 @@ impl CheckerConfig {
 
     pub(crate) fn is_transactional(&self, topic: &str) -> bool {
         self.plan.transactional_copies.iter().any(|copy| copy == topic)
-            || self.groups.values().any(|group| group.output_topic.as_deref() == Some(topic))
+            || self.groups.values().any(|group| group.transform.output_topic.as_deref() == Some(topic))
             || self
                 .producers
                 .iter()

@@ -36,7 +36,8 @@ mod stream_spec;
 mod traffic;
 
 pub use config::{
-    CheckerConfig, ConsumerSpec, GroupSpec, NotIdempotent, PoisonSpec, ProducerSpec, SendLimits,
+    CheckerConfig, ConsumerSpec, GroupSpec, NotIdempotent, PoisonSpec, ProcessingSpec, ProducerSpec,
+    SendLimits, TransformSpec,
 };
 pub use coverage::Coverage;
 pub use end_of_run::{EndOfRun, FinalLog, FinalLogs, FinalRecord};

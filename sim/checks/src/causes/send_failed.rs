@@ -90,7 +90,7 @@ impl Sends {
         let (index, sent_at, config) = (model.log_of(partition)?, step.sent_at?, model.config());
         let log = model.log(index);
         let first = self.failing.entry((record.producer(), index)).or_insert((sent_at, event.at));
-        if first.1 < log.committed_at {
+        if first.1 < log.progress.committed_at {
             *first = (sent_at, event.at);
         }
         let is_possible = model.is_writable(log)
@@ -103,7 +103,7 @@ impl Sends {
         let since = model
             .fault_free_since(event.host.as_slice())?
             .max(first.0)
-            .max(log.committed_at)
+            .max(log.progress.committed_at)
             .max(log.changed_at);
         is_possible.then(|| (event.at - since).saturating_sub(model.clock_loss()))
     }

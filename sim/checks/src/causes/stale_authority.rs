@@ -133,7 +133,7 @@ fn on_offset_fetch(
 ) {
     let Observed { event, model, .. } = observed;
     let (Some(client), Some(broker)) = (event.host, model.host_of(by)) else { return };
-    let caught_up_at = model.offsets_log(group).and_then(|log| model.log(log).caught_up_at);
+    let caught_up_at = model.offsets_log(group).and_then(|log| model.log(log).takeover.caught_up_at);
     if caught_up_at.is_some_and(|at| at <= requested_at) && model.is_coordinator(broker, group) {
         return;
     }
@@ -180,8 +180,7 @@ pub fn fenced_by_new_coordinator(
     let cause = Cause::StaleAuthority(StaleRole::UnpersistedMember);
     let (log, started) = (model.log(log), model.client(host).started);
     let mut others = log.replicas.iter().filter(|(other, _)| Some(**other) != model.leader_of(log));
-    let has_changed =
-        log.last_takeover_event > started || others.any(|(_, replica)| replica.led_until >= started);
+    let has_changed = log.takeover.event > started || others.any(|(_, replica)| replica.led_until >= started);
     (log.leaders.len() > 1 && has_changed).then(|| Taint::caused_by(cause, scope, exit))
 }
 

@@ -184,7 +184,7 @@ impl GroupMeter {
             }
             HistoryEvent::Polled { partition, records, .. } => {
                 let offsets = records.iter().map(|(offset, _)| *offset);
-                let is_consumed = !model.config().groups[group].per_record_members.contains(&host);
+                let is_consumed = !model.config().groups[group].processing.per_record_members.contains(&host);
                 let state = self.states.entry(group.to_owned()).or_default();
                 state.redeliveries.on_consumed(host, partition, offsets.filter(|_| is_consumed), model);
             }

@@ -164,7 +164,7 @@ impl Partition {
             ));
         }
         let is_hung = model.exceeds_poll_interval(host, spec);
-        let hung = || spec.slow_polls.iter().find(|slow| is_hung && slow.host == host);
+        let hung = || spec.processing.slow_polls.iter().find(|slow| is_hung && slow.host == host);
         let reason = match (moved, model.slow_poll(spec).or_else(hung)) {
             (PositionReason::Sought, _) => "the application retried them",
             (PositionReason::TruncationDetected, _) => return None,

@@ -253,8 +253,8 @@ impl Diagnosis<'_> {
     /// Returns why a running member does not commit what it has processed.
     fn of_commit(&self, owner: HostId) -> Option<Condition> {
         let Diagnosis { reader, partition, model, .. } = *self;
-        let is_in_poll =
-            reader.spec(model)?.per_record_members.contains(&owner) && model.client(owner).is_processing;
+        let is_in_poll = reader.spec(model)?.processing.per_record_members.contains(&owner)
+            && model.client(owner).is_processing;
         (self.fault_at(owner).map(during_fault))
             .or_else(|| self.unreachable_coordinator())
             .or(partition.is_repeating().then_some(WaitReason::Redelivery.into()))

@@ -150,7 +150,7 @@ pub(super) fn session(spec: &GroupSpec) -> String {
 /// Describes the poll interval of a member whose poll can exceed it, if processing has lasted that long.
 fn describe_eviction(spec: &GroupSpec, time: Duration) -> Option<String> {
     let leaves = |slow: &&SlowPoll| spec.behaviour(slow.host).heartbeats == Heartbeats::UntilPollInterval;
-    let slow = spec.slow_polls.iter().filter(leaves).find(|slow| {
+    let slow = spec.processing.slow_polls.iter().filter(leaves).find(|slow| {
         (slow.limit - slow.limit / 10..=slow.limit * 2).contains(&time) || !slow.repeats && time >= slow.limit
     })?;
     let session = slow.awaits_session.then(|| format!(", and in librdkafka then for {}", session(spec)));

@@ -1,14 +1,18 @@
 //! Advances a run through its phases and injects faults when they are due.
 
+mod alarm;
 mod client_timers;
 mod clusters;
 mod migration;
+mod node_events;
+mod operator_queue;
 mod pending;
 mod phases;
 mod requests;
 mod restarts;
 mod results;
 mod settle;
+mod settle_progress;
 mod skipping;
 mod timeouts;
 mod unfinished;
@@ -20,8 +24,13 @@ use scenarios::model::{FaultAction, FaultType, Heal, Operation, PhaseEnd, PhaseK
 
 pub use self::requests::FaultStatus;
 use plan::trace::{EventData, WorldEvent};
-use plan::{FaultScope, HostId, Plan, PlannedPhase, PlannedPoint, PlannedTrigger};
+use plan::{FaultScope, HostId, Plan, PlannedPhase, PlannedTrigger};
 
+use self::alarm::Alarm;
+use self::node_events::NodeEvents;
+use self::operator_queue::OperatorQueue;
+use self::results::Ending;
+use self::settle_progress::SettleProgress;
 use super::active_faults::ActiveFaults;
 use super::condition::{ConditionContext, depends_on, time_marks};
 use super::exits::ExitLog;
@@ -54,8 +63,7 @@ pub struct Director {
     supervisors: VecMap<HostId, Supervisor>,
     timers: client_timers::ClientTimers,
     skipping: skipping::Skipping,
-    /// The time until which the settle phase waits for what is pending, or for other clusters.
-    extended_deadline: Instant,
+    settle: SettleProgress,
     /// The brokers without a restart policy whose start has just failed because of ZooKeeper.
     failed_starts: Vec<HostId>,
     probe_kills: u32,
@@ -70,45 +78,13 @@ pub struct Director {
     phase_result: Option<bool>,
     is_site_lost: bool,
     first_run: Option<Instant>,
-    /// The longest time that a group's application takes to process one poll.
-    max_processing_time: Duration,
-    /// The last value of the counter of client and replication progress, and the time when it last increased.
-    last_progress: (u64, Instant),
-    /// Whether any broker was recovering logs or loading a coordinator partition at the last step, and the last
-    /// time that such work was in progress.
-    last_load: (bool, Option<Instant>),
     throttle_removal: super::throttles::ThrottleRemoval,
-    /// The longest `delivery.timeout.ms` of any producer.
-    max_delivery_timeout: Duration,
-    /// Whether a producer has records in flight during the final recovery phase.
-    is_delivering: bool,
     last_resolved: Option<Instant>,
-    /// The last time at which a broker was requesting controlled shutdown.
-    last_shutdown_at: Instant,
     skipped: u64,
-    /// The faults whose operator tasks are pending, in order; the first is in progress.
-    pending_operations: Vec<usize>,
-    /// The number of operator results processed so far.
-    operator_results_read: usize,
-    /// Whether any fault is triggered by a node event.
-    watches_points: bool,
-    /// The node events that conditions refer to with `event(...)`.
-    events: Vec<PlannedPoint>,
-    /// The node events that are occurring right now, among those that scenario conditions refer to.
-    current_events: Vec<PlannedPoint>,
-    /// Whether a node event that a fault trigger or a condition waits for has occurred since the last step.
-    is_hit: bool,
-    interest: Change,
-    wake: Option<Instant>,
-    /// An additional wake-up time requested by the caller.
-    other_wake: Option<Instant>,
-    is_ended: bool,
-    is_settled: bool,
-    is_unsettled_by_cause: bool,
-    /// The last time near the end of the settle phase at which only blocked clients had not finished.
-    healthy_at: Option<Instant>,
-    hit_time_limit: bool,
-    ended_while_progressing: bool,
+    operator: OperatorQueue,
+    node_events: NodeEvents,
+    alarm: Alarm,
+    ending: Ending,
     pending_events: Vec<WorldEvent>,
 }
 
@@ -127,7 +103,7 @@ impl Director {
             migration: Migration::default(),
             supervisors: Supervisor::all(plan),
             timers: client_timers::ClientTimers::new(plan),
-            extended_deadline: Instant::ZERO,
+            settle: SettleProgress::new(plan),
             skipping: Default::default(),
             failed_starts: Vec::new(),
             probe_kills: 0,
@@ -139,30 +115,13 @@ impl Director {
             phase_result: None,
             is_site_lost: false,
             first_run: None,
-            max_processing_time: max_processing_time(plan),
-            last_progress: (0, Instant::ZERO),
-            last_load: (false, None),
             throttle_removal: Default::default(),
-            max_delivery_timeout: max_delivery_timeout(plan),
-            is_delivering: false,
             last_resolved: None,
-            last_shutdown_at: Instant::ZERO,
             skipped: 0,
-            pending_operations: Vec::new(),
-            operator_results_read: 0,
-            watches_points: watches_points(plan),
-            events: events_of(plan),
-            current_events: Vec::new(),
-            is_hit: false,
-            interest: Change::ALL,
-            wake: None,
-            other_wake: None,
-            is_ended: false,
-            is_settled: false,
-            is_unsettled_by_cause: false,
-            healthy_at: None,
-            hit_time_limit: false,
-            ended_while_progressing: false,
+            operator: OperatorQueue::default(),
+            node_events: NodeEvents::new(plan),
+            alarm: Alarm::new(),
+            ending: Ending::default(),
             pending_events: Vec::new(),
         }
     }
@@ -183,42 +142,35 @@ impl Director {
         if let Some(due) = due {
             self.triggers[due].mark_due();
         }
-        self.is_hit |= due.is_some();
-        self.watches_points = watches_points(plan);
-        self.events = events_of(plan);
+        self.alarm.is_hit |= due.is_some();
+        self.node_events.watch(plan);
         self.plan = plan.clone();
         // The wake-up time may have changed.
-        self.wake = None;
+        self.alarm.wake = None;
     }
 
     /// Requests an observer alarm at this simulated time, in addition to those that faults and phases need.
     pub fn set_extra_wake(&mut self, at: Option<Instant>) {
-        if self.other_wake != at {
-            self.other_wake = at;
-            self.wake = None;
-        }
+        self.alarm.set_extra_wake(at);
     }
 
     /// Performs the actions that are due and returns the resulting events for recording. Apply them to the
     /// view and call again until none are returned.
     pub fn step(&mut self, view: &ClusterView, change: Change, control: &mut dyn Control) -> Vec<WorldEvent> {
         let now = control.now();
-        let is_time = self.wake.is_none_or(|wake| now >= wake);
-        let is_hit = std::mem::take(&mut self.is_hit);
-        if self.is_ended || !(is_time || is_hit || change.intersects(self.interest)) {
+        let is_due = self.alarm.take_due(now, change);
+        if self.ending.is_ended || !is_due {
             return Vec::new();
         }
         if self.phases.is_empty() {
             self.enter_phase(0, view, now, control);
         }
-        if view.progress_count() > self.last_progress.0 {
-            self.last_progress = (view.progress_count(), now);
-        }
+        self.settle.note_progress(view.progress_count(), now);
         self.follow_data_work(view, now, control);
         self.read_operator_results(view, now);
         self.expire(now, control);
         if view.has_broker_shutting_down() {
-            self.last_shutdown_at = now;
+            self.settle.last_shutdown_at = now;
         }
         self.enforce_grace_periods(now, control);
         self.retry_failed_starts(control);
@@ -243,14 +195,14 @@ impl Director {
         if !self.inject_next(view, now, control) {
             self.end_phase_if_over(view, now, control);
         }
-        if now.as_micros() >= self.plan.time_limit_us && !self.is_ended {
-            self.hit_time_limit = true;
+        if now.as_micros() >= self.plan.time_limit_us && !self.ending.is_ended {
+            self.ending.hit_time_limit = true;
             // Not settling is no failure if the settle timeout has not expired yet.
             let settle = self.phases.last().filter(|phase| phase.kind == PhaseKind::Settle);
-            self.is_unsettled_by_cause |=
+            self.ending.is_unsettled_by_cause |=
                 settle.is_some_and(|settle| now < self.settle_deadline(settle.start));
-            self.ended_while_progressing = settle.is_some_and(|settle| {
-                now < self.progress_deadline().max(self.extended_deadline)
+            self.ending.ended_while_progressing = settle.is_some_and(|settle| {
+                now < self.progress_deadline().max(self.settle.extended_deadline)
                     || now.0 < settle.start.0.saturating_add(self.plan.long_session_us())
                     || self.awaits_backoff(view, settle.start, now)
             });
@@ -286,7 +238,7 @@ impl Director {
 
     /// Clears the current node events once all triggers have seen them.
     fn end_events(&mut self, view: &ClusterView, now: Instant) {
-        if std::mem::take(&mut self.current_events).is_empty() {
+        if std::mem::take(&mut self.node_events.current).is_empty() {
             return;
         }
         let context = ConditionContext { plan: &self.plan, view, bindings: &self.bindings, events: &[], now };
@@ -301,19 +253,15 @@ impl Director {
             self.observe_process(host, data, now);
         }
         self.timers.observe(&self.plan, view, now, host, data);
-        self.is_hit |= self.run_extension.is_waiting;
+        self.alarm.is_hit |= self.run_extension.is_waiting;
         self.note_milestone(data, now);
         self.skipping.observe(now, data);
-        let is_watching = self.watches_points || !self.events.is_empty();
-        if self.is_ended || !is_watching {
+        if self.ending.is_ended || !self.node_events.is_watching() {
             return;
         }
         let (EventData::Node(_) | EventData::World(WorldEvent::MigrationStep { .. })) = data else { return };
         let observed = ObservedEvent { host, data, plan: &self.plan, view, bindings: &self.bindings };
-        let current_events = self.events.iter().filter(|point| observed.is_at(point)).cloned();
-        let before = self.current_events.len();
-        self.current_events.extend(current_events);
-        self.is_hit |= self.current_events.len() > before;
+        self.alarm.is_hit |= self.node_events.observe(&observed);
         for index in 0..self.triggers.len() {
             let fault = &self.plan.faults[index];
             let after = match &fault.trigger {
@@ -323,7 +271,7 @@ impl Director {
                 _ => continue,
             };
             let observed = ObservedEvent { host, data, plan: &self.plan, view, bindings: &self.bindings };
-            self.is_hit |= self.triggers[index].observe(fault, &observed, after);
+            self.alarm.is_hit |= self.triggers[index].observe(fault, &observed, after);
         }
     }
 
@@ -338,7 +286,7 @@ impl Director {
                 }
                 _ => None,
             };
-            let events = &self.current_events;
+            let events = &self.node_events.current;
             let context = ConditionContext { plan: &self.plan, view, bindings: &self.bindings, events, now };
             let trigger_input = TriggerInput { context, after };
             let was_over = self.triggers[index].is_over;
@@ -441,7 +389,7 @@ impl Director {
                             | FaultAction::Site(SiteAction::Failover(_))
                     ) =>
                     {
-                        self.pending_operations.push(index)
+                        self.operator.pending.push(index)
                     }
                     _ => watch.completed = watch.completed.or(Some(now)),
                 }
@@ -489,19 +437,18 @@ impl Director {
 
     /// Returns whether an admin operation or a migration is in progress.
     pub fn is_operator_busy(&self) -> bool {
-        !self.pending_operations.is_empty() || self.migration.is_busy()
+        !self.operator.pending.is_empty() || self.migration.is_busy()
     }
 
     /// Returns whether the operator is waiting for an UnregisterBroker response.
     fn is_unregistering(&self) -> bool {
-        let current = self.pending_operations.first().map(|index| &self.plan.faults[*index].action);
+        let current = self.operator.pending.first().map(|index| &self.plan.faults[*index].action);
         matches!(current, Some(FaultAction::Operate { operation: Operation::Unregister { .. }, .. }))
     }
 
     /// Processes the results of finished operator tasks.
     fn read_operator_results(&mut self, view: &ClusterView, now: Instant) {
-        for report in view.operator_results().iter().skip(self.operator_results_read) {
-            self.operator_results_read += 1;
+        for report in self.operator.take_unread(view.operator_results()) {
             let Some(index) = self.plan.faults.iter().position(|fault| fault.id == report.fault) else {
                 continue;
             };
@@ -513,9 +460,7 @@ impl Director {
                 }
                 _ => None,
             };
-            if let Some(done) = self.pending_operations.iter().position(|order| *order == index) {
-                self.pending_operations.remove(done);
-            }
+            self.operator.finish(index);
             let watch = &mut self.triggers[index];
             watch.completed = watch.completed.or(Some(now));
             let message = report.message.as_ref().map(|message| format!(" ({message})")).unwrap_or_default();
@@ -598,12 +543,12 @@ impl Director {
 
     /// Computes which changes to watch for and schedules the next wake-up.
     fn schedule_wake(&mut self, now: Instant, control: &mut dyn Control) {
-        if self.is_ended {
+        if self.ending.is_ended {
             return;
         }
         let mut interest = Change::NONE;
         let mut wakes = vec![Instant(self.plan.time_limit_us)];
-        wakes.extend(self.other_wake);
+        wakes.extend(self.alarm.extra_wake);
         wakes.extend(self.awaits_producers_until);
         wakes.push(self.run_extension.until);
         wakes.extend(self.supervisors.values().filter_map(Supervisor::wake));
@@ -651,36 +596,13 @@ impl Director {
             }
         }
         // Events of this step may complete what another fault waits for.
-        self.interest = if self.pending_events.is_empty() { interest } else { interest.union(Change::HOSTS) };
+        self.alarm.interest =
+            if self.pending_events.is_empty() { interest } else { interest.union(Change::HOSTS) };
         let next = wakes.into_iter().filter(|at| *at > now).min();
-        if next != self.wake {
+        if next != self.alarm.wake {
             next.into_iter().for_each(|at| control.wake_at(at));
             self.plan_skipping(now, next);
         }
-        self.wake = next.or(Some(Instant(u64::MAX)));
+        self.alarm.wake = next.or(Some(Instant(u64::MAX)));
     }
-}
-
-fn max_processing_time(plan: &Plan) -> Duration {
-    let longest = plan.members.iter().map(|member| member.max_processing_us()).max();
-    Duration::from_micros(longest.unwrap_or(0))
-}
-
-fn max_delivery_timeout(plan: &Plan) -> Duration {
-    // An invalid config was already rejected when the producer's program was built.
-    let configs = plan.producers.iter().map(|producer| producer.config.typed());
-    configs.map(|config| config.delivery_timeout).max().unwrap_or(Duration::ZERO)
-}
-
-fn watches_points(plan: &Plan) -> bool {
-    plan.faults.iter().any(|fault| matches!(fault.trigger, PlannedTrigger::On { .. }))
-}
-
-/// Returns all node events that the plan's conditions refer to.
-fn events_of(plan: &Plan) -> Vec<PlannedPoint> {
-    let mut events = Vec::new();
-    for condition in plan.conditions() {
-        condition.visit_events(&mut |point| events.push(point.clone()));
-    }
-    events
 }

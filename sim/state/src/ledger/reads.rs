@@ -56,7 +56,7 @@ impl Reader {
 
     /// Returns whether it has processed a record only once a transaction has committed.
     fn is_transform(&self, model: &Model) -> bool {
-        matches!(self, Reader::Group(id) if model.config().groups[&**id].output_topic.is_some())
+        matches!(self, Reader::Group(id) if model.config().groups[&**id].transform.output_topic.is_some())
     }
 }
 
@@ -180,7 +180,7 @@ impl Reads {
                 for log in reader.logs(model) {
                     self.progress_mut(&reader, log).start = match &reader {
                         // A group that a failover has moved here continues at its translated offset.
-                        Reader::Group(id) if model.arrivals.contains_key(&**id) => model
+                        Reader::Group(id) if model.group_moves.arrivals.contains_key(&**id) => model
                             .commits(&(id.clone(), model.log(log).id.partition.clone()))
                             .last()
                             .map_or(0, |commit| commit.offset),
@@ -245,7 +245,7 @@ impl Reads {
                 let log = model.log_of(partition)?;
                 let read = self.progress_mut(reader, log);
                 if let Reader::Group(id) = reader
-                    && let Some(arrival) = model.arrivals.get(&**id)
+                    && let Some(arrival) = model.group_moves.arrivals.get(&**id)
                 {
                     // MirrorMaker can move the offset again whenever the group is empty.
                     let moved =
@@ -279,7 +279,7 @@ impl Reads {
         model: &Model,
     ) {
         let takes_time =
-            matches!(reader, Reader::Group(id) if model.config().groups[&**id].has_processing_time);
+            matches!(reader, Reader::Group(id) if model.config().groups[&**id].processing.takes_time);
         let read = self.progress_mut(reader, log);
         read.jump(start, event);
         read.reached = read.reached.max(end);

@@ -279,14 +279,15 @@ impl Model {
 
     /// Returns a member of the group whose last processed poll exceeded `max.poll.interval.ms`.
     pub fn slow_poll<'a>(&self, group: &'a GroupSpec) -> Option<&'a SlowPoll> {
-        group.slow_polls.iter().find(|slow| self.client(slow.host).processing_time >= slow.limit)
+        group.processing.slow_polls.iter().find(|slow| self.client(slow.host).processing_time >= slow.limit)
     }
 
     /// Returns a member whose last poll exceeded `max.poll.interval.ms` or `transaction.timeout.ms`, as it
     /// will when the records are delivered again.
     pub fn repeated_slow_poll<'a>(&self, group: &'a GroupSpec) -> Option<&'a SlowPoll> {
-        let transactions = group.slow_transactions.iter().filter(|slow| self.is_always_aborted(slow));
-        let mut all = group.slow_polls.iter().chain(transactions);
+        let transactions =
+            group.transform.slow_transactions.iter().filter(|slow| self.is_always_aborted(slow));
+        let mut all = group.processing.slow_polls.iter().chain(transactions);
         all.find(|slow| {
             slow.repeats && self.client(slow.host).repeated_processing_time(self.now()) >= slow.limit
         })
@@ -305,15 +306,19 @@ impl Model {
     /// says. It learns only at its next poll that it has lost its partitions (KIP-62).
     pub fn exceeds_poll_interval(&self, host: HostId, group: &GroupSpec) -> bool {
         let client = self.client(host);
-        let own = group.slow_polls.iter().find(|slow| slow.host == host && client.is_processing);
+        let own = group.processing.slow_polls.iter().find(|slow| slow.host == host && client.is_processing);
         own.is_some_and(|slow| {
-            (slow.limit..=group.max_processing_time).contains(&(self.now() - client.polled_at))
+            (slow.limit..=group.processing.max_time).contains(&(self.now() - client.polled_at))
         })
     }
 
     /// Returns a member that [exceeds its poll interval](Self::exceeds_poll_interval) because of its records.
     pub fn overlong_poll<'a>(&self, group: &'a GroupSpec) -> Option<&'a SlowPoll> {
-        group.slow_polls.iter().find(|slow| slow.repeats && self.exceeds_poll_interval(slow.host, group))
+        group
+            .processing
+            .slow_polls
+            .iter()
+            .find(|slow| slow.repeats && self.exceeds_poll_interval(slow.host, group))
     }
 
     /// Returns `transactional.id.expiration.ms` if a client has committed no transaction for that long.
@@ -343,7 +348,7 @@ impl Model {
                     base_offset.zip(values.last().copied()).filter(|_| *is_idempotent)
                 {
                     let (log, offset) =
-                        (self.newest.get(partition).copied(), base + values.len() as Offset - 1);
+                        (self.log_index.newest.get(partition).copied(), base + values.len() as Offset - 1);
                     client.acked.insert(partition.clone(), Acked { value, log, offset });
                 }
                 if let Some(base) = base_offset.filter(|_| !is_idempotent)
@@ -354,7 +359,8 @@ impl Model {
                 }
             }
             HistoryEvent::Failed { partition, values, is_definite, .. } => {
-                let deleted = self.newest.get(partition).copied().filter(|log| self.logs[*log].is_deleted);
+                let deleted =
+                    self.log_index.newest.get(partition).copied().filter(|log| self.logs[*log].is_deleted);
                 client.failed_in_deleted_log = deleted.or(client.failed_in_deleted_log);
                 client.fail(partition, values, *is_definite, event.at, step)
             }

@@ -2,11 +2,29 @@
 
 use broker::ids::{LogId, NodeId};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
-use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot};
+use broker::time::Instant;
+use broker::trace::{ConfigResource, Election, MetadataEvent, Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 
 use super::{ContributingEvent, LogModel, Model, PartitionStep, Step, UncleanElection, UncleanShutdown};
+
+/// The last changes of the settings that clear eligible leader replicas (ELR-5, KIP-966).
+#[derive(Debug, Clone, Default)]
+pub(super) struct ElrSettings {
+    /// Whether the eligible leader replicas feature was enabled at the last feature change.
+    is_enabled: bool,
+    /// The resource whose `min.insync.replicas` changed last, and the time of the change.
+    min_isr_changed: Option<(ConfigResource, Instant)>,
+}
+
+impl ElrSettings {
+    /// Returns whether the last change of `min.insync.replicas` applies to this topic and happened at this time.
+    fn has_min_isr_changed(&self, topic: &str, now: Instant) -> bool {
+        let Some((resource, at)) = &self.min_isr_changed else { return false };
+        resource.topic().is_none_or(|changed| changed == topic) && *at == now
+    }
+}
 
 impl Model {
     pub(super) fn on_metadata_record(&mut self, event: &TraceEvent, data: &MetadataEvent, step: &mut Step) {
@@ -27,13 +45,13 @@ impl Model {
                 self.record_evidence(event, None, format!("broker {broker} is shutting down"));
             }
             MetadataEvent::FeatureChanged { name, level } => {
-                let had_elr = std::mem::replace(&mut self.is_elr_enabled, self.cluster.has_elr());
-                if self.is_elr_enabled && !had_elr {
+                let had_elr = std::mem::replace(&mut self.elr_settings.is_enabled, self.cluster.has_elr());
+                if self.elr_settings.is_enabled && !had_elr {
                     self.mark_missing_last_leaders();
                 }
-                if self.is_elr_enabled != had_elr {
+                if self.elr_settings.is_enabled != had_elr {
                     for log in &mut self.logs {
-                        log.stale_elr = match &log.partition {
+                        log.copies.stale_elr = match &log.partition {
                             Some(state) if had_elr => state.elr.clone(),
                             _ => Vec::new(),
                         };
@@ -53,7 +71,7 @@ impl Model {
                     self.logs.iter_mut().enumerate().filter(|(_, log)| log.id.topic_id == *topic_id)
                 {
                     log.is_deleted = true;
-                    self.deleted.insert(index);
+                    self.log_index.deleted.insert(index);
                 }
             }
             MetadataEvent::PartitionChanged { log, election, state } => {
@@ -61,7 +79,7 @@ impl Model {
             }
             MetadataEvent::ConfigChanged { resource, name, .. } => {
                 if name == "min.insync.replicas" {
-                    self.min_isr_changed = Some((resource.clone(), event.at));
+                    self.elr_settings.min_isr_changed = Some((resource.clone(), event.at));
                 }
             }
             MetadataEvent::TopicCreated { .. }
@@ -91,16 +109,13 @@ impl Model {
     ) {
         let index = self.index(id);
         step.log = Some(index);
-        self.newest.insert(id.partition.clone(), index);
+        self.log_index.newest.insert(id.partition.clone(), index);
         let in_sync = state.isr.iter().filter(|member| self.is_serving(**member));
         let in_sync: Vec<HostId> = in_sync.filter_map(|member| self.host_of(*member)).collect();
         for host in in_sync {
             self.logs[index].replica_mut(host).unclean_shutdown = None;
         }
-        let is_forced = self.min_isr_changed.as_ref().is_some_and(|(resource, at)| {
-            let is_match = resource.topic().is_none_or(|topic| *topic == *id.partition.topic);
-            is_match && *at == event.at
-        });
+        let is_forced = self.elr_settings.has_min_isr_changed(&id.partition.topic, event.at);
         let lost_elr = self.was_elr_disabled();
         let clearing_setting = match is_forced {
             true => Some("min.insync.replicas"),
@@ -125,9 +140,9 @@ impl Model {
             }
         }
         if state.leader_epoch != log.newest_epoch {
-            (log.epoch_start, log.caught_up_at) = (None, None);
+            (log.epoch_start, log.takeover.caught_up_at) = (None, None);
             if let EventData::Node(Observation::MetadataCommitted { offset, .. }) = event.data {
-                log.epoch_record = offset;
+                log.takeover.epoch_record = offset;
             }
         }
         log.newest_epoch = state.leader_epoch;
@@ -190,7 +205,7 @@ impl Model {
         self.track_faults(event, data);
         self.record_disturbance(host, data, step);
         if let WorldEvent::FaultFired { id, what: description, .. } = data {
-            self.end_startup();
+            self.recent_events.end_startup();
             self.record_evidence(event, None, format!("{description} ({id})"));
         }
         if let WorldEvent::RecordsBatched { detailed_at, .. } = data {
@@ -202,7 +217,7 @@ impl Model {
             WorldEvent::Started { .. } => {
                 // The client that creates the topics starts with the nodes.
                 if !self.is_server(id) && self.has_had_controller() {
-                    self.end_startup();
+                    self.recent_events.end_startup();
                 }
                 self.record_evidence(event, None, format!("{} starts", self.name(id)));
             }
@@ -213,7 +228,9 @@ impl Model {
                 let since = fault.unwrap_or_else(|| {
                     ContributingEvent::event(event, format!("{} stays down", self.name(id)))
                 });
-                self.out_of_service.insert(id, super::OutOfService { since, failure: failure.clone() });
+                self.losses
+                    .out_of_service
+                    .insert(id, super::OutOfService { since, failure: failure.clone() });
             }
             WorldEvent::SyncsLost => {
                 self.logs.iter_mut().filter(|log| !log.id.is_metadata()).for_each(|log| log.damage(id, 0))
@@ -235,7 +252,7 @@ impl Model {
                 host.was_clean_shutdown = kind.is_controlled_shutdown();
                 if *kind == StopKind::Crash(CrashMode::Wipe) {
                     host.lost_disks += 1;
-                    self.has_replaced_disks = true;
+                    self.losses.has_replaced_disks = true;
                     // The node treats the removed controllers as voters again, and they refuse to vote, so no
                     // leader is ever elected.
                     step.is_quorum_incomplete = self.was_last_voter(id);

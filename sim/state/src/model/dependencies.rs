@@ -151,7 +151,7 @@ impl Model {
         let nodes = self.config.nodes();
         let initial_delay = nodes.map(|node| node.group_initial_rebalance_delay).max().unwrap_or_default();
         // A member that dies while it joins stays for a second session, and a cooperative handover has two rounds.
-        let rounds = (group.session_timeout.1 + group.max_processing_time) * 2 + initial_delay;
+        let rounds = (group.session_timeout.1 + group.processing.max_time) * 2 + initial_delay;
         // The offsets of a dead member's transaction are unstable until it is aborted (KIP-447).
         let transaction = self.producers_with(host).map(|producer| producer.transaction_timeout).max();
         let stops = group.members.iter().filter_map(|member| self.client(*member).stopped_at);
@@ -159,6 +159,6 @@ impl Model {
         let others = group.members.iter().filter(|other| **other != host && self.is_running(**other));
         let last_start = others.map(|other| self.client(*other).started_at).max();
         let rejoined = last_start.map_or(since, |at| at.max(since) + rounds);
-        since.max(removed).max(rejoined) + initial_delay + group.max_processing_time
+        since.max(removed).max(rejoined) + initial_delay + group.processing.max_time
     }
 }

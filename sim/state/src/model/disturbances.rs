@@ -40,6 +40,8 @@ enum Until {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Disturbances {
     all: Vec<Disturbance>,
+    /// The dropped connections that clients have used, oldest first.
+    pub(super) dropped_connections: Vec<super::dropped_connections::DroppedConnection>,
     /// The time at which a controller last became active or resigned.
     controller_changed_at: Option<Instant>,
 }

@@ -1,5 +1,7 @@
 //! References to events, for counterexamples and explanations.
 
+use std::collections::VecDeque;
+
 use broker::ids::{LeaderEpoch, Offset, PartitionEpoch};
 use broker::time::Instant;
 use plan::HostId;
@@ -83,14 +85,22 @@ impl ContributingEvent {
     }
 }
 
-impl Model {
-    /// The number of recent events that are kept as evidence.
-    const RECENT_EVENTS: usize = 256;
+/// The most recent notable events, which findings cite as evidence.
+#[derive(Debug, Clone, Default)]
+pub(super) struct RecentEvents {
+    /// The events, oldest first, each with the index of its log unless it concerns the cluster.
+    steps: VecDeque<(Option<usize>, EvidenceStep)>,
+    /// Whether the workload has started or a fault has fired.
+    is_past_startup: bool,
+}
 
-    /// Returns at most `count` recent notable events of a log and of the cluster, oldest first.
-    pub fn evidence(&self, log: Option<usize>, count: usize) -> Vec<EvidenceStep> {
+impl RecentEvents {
+    /// The number of events that are kept.
+    const CAPACITY: usize = 256;
+
+    fn last(&self, log: Option<usize>, count: usize) -> Vec<EvidenceStep> {
         let is_about = |of: &Option<usize>| of.is_none() || *of == log;
-        let about = self.recent_events.iter().rev().filter(|(of, _)| is_about(of)).take(count);
+        let about = self.steps.iter().rev().filter(|(of, _)| is_about(of)).take(count);
         let mut steps: Vec<EvidenceStep> = about.map(|(_, step)| step.clone()).collect();
         steps.reverse();
         steps
@@ -99,15 +109,25 @@ impl Model {
     /// Discards the routine events of the cluster's startup, which explain no later finding.
     pub(super) fn end_startup(&mut self) {
         if !std::mem::replace(&mut self.is_past_startup, true) {
-            self.recent_events.retain(|(log, _)| log.is_some());
+            self.steps.retain(|(log, _)| log.is_some());
         }
     }
 
-    pub(super) fn record_evidence(&mut self, event: &TraceEvent, log: Option<usize>, description: String) {
-        if self.recent_events.len() == Self::RECENT_EVENTS {
-            self.recent_events.pop_front();
+    fn push(&mut self, log: Option<usize>, step: EvidenceStep) {
+        if self.steps.len() == Self::CAPACITY {
+            self.steps.pop_front();
         }
-        let step = EvidenceStep::new(event.event, event.at, event.host, description);
-        self.recent_events.push_back((log, step));
+        self.steps.push_back((log, step));
+    }
+}
+
+impl Model {
+    /// Returns at most `count` recent notable events of a log and of the cluster, oldest first.
+    pub fn evidence(&self, log: Option<usize>, count: usize) -> Vec<EvidenceStep> {
+        self.recent_events.last(log, count)
+    }
+
+    pub(super) fn record_evidence(&mut self, event: &TraceEvent, log: Option<usize>, description: String) {
+        self.recent_events.push(log, EvidenceStep::new(event.event, event.at, event.host, description));
     }
 }

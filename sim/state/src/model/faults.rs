@@ -3,12 +3,13 @@
 //! A *minor* fault only delays messages, by too little for a timeout: it extends time bounds by [`Model::fault_delay`]
 //! and suspends nothing. Any other fault suspends the bounds of the hosts that it reaches.
 
+use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
 use plan::trace::{TraceEvent, WorldEvent};
 use plan::{HostId, HostKind};
 use scenarios::model::FaultAction;
 
-use super::{LogModel, Model, Step};
+use super::{ContributingEvent, LogModel, Model, Step};
 use crate::Firing;
 
 /// The most delayed messages in a row that one bounded action needs, such as the start of a consumer. Source: ours.
@@ -23,6 +24,15 @@ pub(super) struct Faults {
     past_time: Duration,
     /// The last time that a lasting fault was healed, or a node started, stopped, paused or resumed.
     changed_at: Instant,
+}
+
+/// The groups that failovers have moved from and to this cluster.
+#[derive(Debug, Clone, Default)]
+pub struct GroupMoves {
+    /// The groups that a failover has moved to another cluster, each with that event.
+    pub departures: VecMap<String, ContributingEvent>,
+    /// The event at which a failover last moved each group to this cluster.
+    pub arrivals: VecMap<String, u64>,
 }
 
 impl Model {
@@ -61,8 +71,8 @@ impl Model {
         match data {
             WorldEvent::FaultFired { .. } => {}
             WorldEvent::GroupMoved { group } => {
-                let moved = super::ContributingEvent::event(event, format!("a failover moves group {group}"));
-                self.moved_groups.insert(group.clone(), moved);
+                let moved = ContributingEvent::event(event, format!("a failover moves group {group}"));
+                self.group_moves.departures.insert(group.clone(), moved);
             }
             WorldEvent::Started { .. }
                 if let Some(host) = event.host
@@ -72,8 +82,8 @@ impl Model {
                         .or(self.config.share_group_of(host).map(|(id, _)| &**id))
                     && self.is_on_other_cluster(group) =>
             {
-                self.moved_groups.remove(group);
-                self.arrivals.insert(group.to_owned(), event.event);
+                self.group_moves.departures.remove(group);
+                self.group_moves.arrivals.insert(group.to_owned(), event.event);
                 self.add_failback_topics();
             }
             _ if event.host.is_some_and(|host| self.is_server(host)) => self.faults.changed_at = event.at,
@@ -83,7 +93,8 @@ impl Model {
 
     /// Subscribes the groups that have returned to this cluster to the copies of their topics.
     pub(super) fn add_failback_topics(&mut self) {
-        for (_, spec) in self.config.groups.iter_mut().filter(|(group, _)| self.arrivals.contains_key(*group))
+        for (_, spec) in
+            self.config.groups.iter_mut().filter(|(group, _)| self.group_moves.arrivals.contains_key(*group))
         {
             spec.topics.append(&mut spec.failback_topics);
         }
@@ -91,7 +102,7 @@ impl Model {
 
     /// Returns whether a failover has moved a group away from this cluster, or has yet to move it here.
     pub fn is_on_other_cluster(&self, group: &str) -> bool {
-        self.moved_groups.contains_key(group) || self.awaits_failover(group)
+        self.group_moves.departures.contains_key(group) || self.awaits_failover(group)
     }
 
     /// Returns whether a group of another cluster has never run on this one.
@@ -100,7 +111,7 @@ impl Model {
         first
             .or_else(|| Some(&self.config.share_groups.get(group)?.members.first()?.host))
             .is_some_and(|host| self.config.plan.moved_clients.contains(host))
-            && !self.arrivals.contains_key(group)
+            && !self.group_moves.arrivals.contains_key(group)
     }
 
     /// Returns whether a group subscribes to a copy only after a failback, which has not happened.
@@ -112,7 +123,7 @@ impl Model {
         let mut originals =
             spec.members.iter().filter(|member| !self.config.plan.moved_clients.contains(&member.host));
         spec.subscribes_to(topic)
-            && !self.arrivals.contains_key(group)
+            && !self.group_moves.arrivals.contains_key(group)
             && originals.all(|member| member.topics.iter().all(|own| own != topic))
     }
 
@@ -120,7 +131,7 @@ impl Model {
     pub fn has_mirrored_state(&self, application: &str) -> bool {
         let (spec, group) = (&self.config.streams[application], &self.config.groups[application]);
         let mut copies = spec.topology.topics.iter().filter(|topic| self.config.is_copy(&topic.name));
-        self.arrivals.contains_key(application)
+        self.group_moves.arrivals.contains_key(application)
             && copies.any(|topic| {
                 spec.is_changelog(&topic.name) || topic.is_written && group.subscribes_to(&topic.name)
             })

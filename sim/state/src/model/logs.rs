@@ -126,7 +126,7 @@ impl Model {
         let log = &mut self.logs[index];
         match role {
             AppendRole::Follower => log.align_below_log_start(host),
-            AppendRole::Leader(_) => log.record_leader_append(event.at),
+            AppendRole::Leader(_) => log.progress.record_leader_append(event.at),
         }
         let mut chain = std::mem::take(&mut log.replica_mut(host).chain);
         let (mut before, epoch) = (chain.end(), chain.last_epoch());
@@ -274,7 +274,7 @@ impl Model {
         step: &mut Step,
     ) {
         let log = &mut self.logs[index];
-        let is_last = epoch == log.started_epoch && log.unclean_election.is_none();
+        let is_last = epoch == log.takeover.started_epoch && log.unclean_election.is_none();
         // The partition may have lost its next leader already.
         let successor = log.last_leader.and_then(|leader| self.cluster.host_of(leader));
         let LogModel { replicas, committed, .. } = log;

@@ -111,7 +111,7 @@ impl Model {
 
     /// Replaces the metadata log of an earlier attempt by an empty one.
     fn begin_metadata_log(&mut self) {
-        if let Some(index) = self.metadata {
+        if let Some(index) = self.log_index.metadata {
             self.logs[index] = LogModel::new(LogId::metadata());
         }
     }

@@ -6,14 +6,13 @@
 //! length, as the event itself does).
 
 use std::cmp::Reverse;
-use std::collections::VecDeque;
 
-use broker::collections::{VecMap, VecSet};
+use broker::collections::VecMap;
 use broker::group::{OFFSETS_TOPIC, partition_of};
 use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::{Duration, Instant};
-use broker::trace::{ConfigResource, QuorumRole};
+use broker::trace::QuorumRole;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
@@ -40,6 +39,8 @@ mod evidence;
 mod external;
 mod faults;
 mod impairments;
+mod leadership;
+mod log_index;
 mod logs;
 mod migration;
 mod observations;
@@ -78,6 +79,8 @@ pub use data_work::ThrottledFollower;
 pub use dead_letters::DeadLetter;
 pub use evidence::{ContributingEvent, EvidenceStep, StepState};
 pub use external::{Affected, GroupProgress, UnwrittenSends};
+pub use faults::GroupMoves;
+pub use leadership::{CommitProgress, Copies, Takeover};
 pub use migration::ElectionBlock;
 pub use offset_expiry::OffsetExpiryTracker;
 pub use offset_resets::{GroupRequest, OffsetMove};
@@ -105,41 +108,23 @@ pub struct Model {
     hosts: Vec<Host>,
     logs: Vec<LogModel>,
 
-    /// The index of the metadata log in `logs`.
-    metadata: Option<usize>,
-    /// The index of the log that was looked up last, as a cache.
-    last_lookup: usize,
-    /// The logs of deleted topics.
-    deleted: VecSet<usize>,
-    index: VecMap<LogId, usize>,
-    newest: VecMap<TopicPartition, usize>,
-    /// Whether the eligible leader replicas feature was enabled at the last feature change.
-    is_elr_enabled: bool,
-    /// Whether any host lost its whole disk. Replacing a single log directory does not count.
-    has_replaced_disks: bool,
-    /// The newest voter set in the metadata log, with its offset. There is none in a static quorum.
-    recorded_voters: Option<(Offset, Vec<NodeId>)>,
-    /// The members of that set whose disk was replaced, each with its fault. They return as observers (KIP-853).
-    replaced_voters: VecMap<HostId, ContributingEvent>,
+    log_index: log_index::LogIndex,
+    elr_settings: cluster::ElrSettings,
     /// The log and host whose segments retention is about to delete.
     expiring: Option<(usize, HostId)>,
 
     /// Every fault that has fired.
     pub firings: crate::Firings,
-    /// The resource whose `min.insync.replicas` changed last, and the time of the change.
-    min_isr_changed: Option<(ConfigResource, Instant)>,
     settings: Settings,
     clocks: VecMap<HostId, Vec<clocks::ClockError>>,
     faults: Faults,
     pub(crate) ledger: crate::ledger::Ledger,
-    /// The groups that a failover has moved to another cluster, each with that event.
-    pub moved_groups: VecMap<String, ContributingEvent>,
-    /// The event at which a failover last moved each group to this cluster.
-    pub arrivals: VecMap<String, u64>,
-    out_of_service: VecMap<HostId, OutOfService>,
+    /// The groups that failovers have moved.
+    pub group_moves: GroupMoves,
+    losses: permanent::Losses,
     data_work: data_work::DataWork,
     disturbances: disturbances::Disturbances,
-    dropped_connections: Vec<dropped_connections::DroppedConnection>,
+
     topics: Topics,
     clients: Clients,
     commits: Commits,
@@ -147,19 +132,14 @@ pub struct Model {
     stream_records: VecMap<String, StreamRecords>,
     shares: shares::Shares,
     transaction_owners: transaction_owners::TransactionOwners,
-    zookeeper_mode: zookeeper::ZooKeeperMode,
+    zookeeper: zookeeper::ZooKeeperModel,
     migration: migration::MigrationModel,
-    resent_writes: resent_writes::ResentWrites,
-    refused_replicas: stray_logs::RefusedReplicas,
-    partial_metadata: partial_metadata::PartialMetadata,
     external: external::ExternalModel,
     /// The time of the last event.
     now: Instant,
     /// The time from which the records that were batched under steady load are committed.
     detailed_at: Instant,
-    recent_events: VecDeque<(Option<usize>, EvidenceStep)>,
-    /// Whether the workload has started or a fault has fired.
-    is_past_startup: bool,
+    recent_events: evidence::RecentEvents,
     /// Whether the settle phase has begun.
     is_settling: bool,
     /// Whether a served cluster has started with the records of an earlier run.
@@ -178,27 +158,18 @@ impl Model {
             hosts: vec![Host::default(); count],
             logs: Vec::new(),
 
-            metadata: None,
-            last_lookup: 0,
-            deleted: VecSet::new(),
-            index: VecMap::new(),
-            newest: VecMap::new(),
-            is_elr_enabled: false,
-            has_replaced_disks: false,
-            recorded_voters: None,
-            replaced_voters: VecMap::new(),
+            log_index: Default::default(),
+            elr_settings: Default::default(),
             expiring: None,
 
             firings: Default::default(),
-            min_isr_changed: None,
             faults: Faults::default(),
             ledger: Default::default(),
-            moved_groups: VecMap::new(),
-            arrivals: VecMap::new(),
-            out_of_service: VecMap::new(),
+            group_moves: Default::default(),
+            losses: Default::default(),
             data_work: data_work::DataWork::default(),
             disturbances: disturbances::Disturbances::default(),
-            dropped_connections: Vec::new(),
+
             topics: Topics::default(),
             clients: Clients::new(count),
             commits: Commits::default(),
@@ -206,16 +177,12 @@ impl Model {
             stream_records: VecMap::new(),
             shares: Default::default(),
             transaction_owners: Default::default(),
-            zookeeper_mode: Default::default(),
+            zookeeper: Default::default(),
             migration: Default::default(),
-            resent_writes: Default::default(),
-            refused_replicas: Default::default(),
-            partial_metadata: Default::default(),
             external: Default::default(),
             now: Instant::ZERO,
             detailed_at: Instant::ZERO,
-            recent_events: VecDeque::new(),
-            is_past_startup: false,
+            recent_events: Default::default(),
             is_settling: false,
             has_inherited_logs: false,
         }
@@ -276,6 +243,7 @@ impl Model {
     pub fn logs_of(&self, topic: &str) -> impl Iterator<Item = &LogModel> {
         let first = TopicPartition::new(topic, 0);
         let all = self
+            .log_index
             .newest
             .range(first.clone()..)
             .take_while(move |(partition, _)| partition.topic == first.topic);
@@ -295,12 +263,12 @@ impl Model {
 
     /// Returns the index of the newest log of a partition.
     pub fn log_of(&self, partition: &TopicPartition) -> Option<usize> {
-        self.newest.get(partition).copied()
+        self.log_index.newest.get(partition).copied()
     }
 
     /// Returns the logs of this partition that belonged to deleted topics of the same name.
     pub fn deleted_logs(&self, partition: &TopicPartition) -> impl Iterator<Item = &LogModel> {
-        self.deleted.iter().map(|log| &self.logs[*log]).filter(|log| log.id.partition == *partition)
+        self.log_index.deleted.iter().map(|log| &self.logs[*log]).filter(|log| log.id.partition == *partition)
     }
 
     /// Returns the highest high watermark that this partition reached in deleted topics of the same name, or
@@ -402,7 +370,7 @@ impl Model {
 
     /// Returns the metadata log and its index.
     pub fn metadata_log(&self) -> Option<(usize, &LogModel)> {
-        let index = self.metadata?;
+        let index = self.log_index.metadata?;
         Some((index, &self.logs[index]))
     }
 
@@ -452,7 +420,7 @@ impl Model {
 
     /// Returns whether any host's disk was replaced.
     pub fn has_replaced_disks(&self) -> bool {
-        self.has_replaced_disks
+        self.losses.has_replaced_disks
     }
 
     /// Returns whether a controller or ZooKeeper server lacks metadata that was on its replaced disk.
@@ -476,7 +444,7 @@ impl Model {
 
     /// Returns the index of a log, also after its topic was deleted.
     pub fn index_of(&self, id: &LogId) -> Option<usize> {
-        self.index.get(id).copied()
+        self.log_index.by_id.get(id).copied()
     }
 
     /// Returns every log, those of deleted topics included.
@@ -601,20 +569,9 @@ impl Model {
         self.update_ledger(event, step);
     }
 
+    /// Returns the index of a log, and adds the log if it is new.
     fn index(&mut self, id: &LogId) -> usize {
-        if self.logs.get(self.last_lookup).is_some_and(|log| log.id == *id) {
-            return self.last_lookup;
-        }
-        if let Some(index) = self.index.get(id) {
-            self.last_lookup = *index;
-            return *index;
-        }
-        let index = self.logs.len();
-        self.metadata = self.metadata.or(id.is_metadata().then_some(index));
-        self.logs.push(LogModel::new(id.clone()));
-        self.index.insert(id.clone(), index);
-        self.newest.entry(id.partition.clone()).or_insert(index);
-        index
+        self.log_index.find_or_add(id, &mut self.logs)
     }
 
     /// Returns whether a node considers itself the leader of the metadata quorum.

@@ -88,7 +88,7 @@ impl Model {
             Observation::HighWatermark { log, to, leader, .. } => {
                 let index = self.index(log);
                 step.log = Some(index);
-                if Some(index) == self.metadata {
+                if Some(index) == self.log_index.metadata {
                     self.on_metadata_fetched(host, *to);
                 }
                 if leader.is_none() {
@@ -103,6 +103,7 @@ impl Model {
                         let description =
                             format!("{} has not yet applied a larger min.insync.replicas", self.name(host));
                         self.logs[index]
+                            .copies
                             .committed_under_old_min_isr
                             .get_or_insert(ContributingEvent::event(event, description));
                     }
@@ -110,7 +111,7 @@ impl Model {
                         let log = &mut self.logs[index];
                         log.update_caught_up_at(host, event.at);
                         let end = log.replica(host).map_or(0, |replica| replica.chain.end());
-                        log.record_commit(*to, end, event.at);
+                        log.progress.record_commit(*to, end, event.at);
                     }
                     self.summarise(index, step);
                 }
@@ -122,18 +123,18 @@ impl Model {
                     format!("{} leads {log} in epoch {leader_epoch} from {epoch_start}", self.name(host));
                 self.record_evidence(event, Some(index), description);
                 let log = &mut self.logs[index];
-                if *leader_epoch <= log.started_epoch {
-                    log.resumed_epoch = log.started_epoch;
+                if *leader_epoch <= log.takeover.started_epoch {
+                    log.takeover.resumed_epoch = log.takeover.started_epoch;
                 }
-                log.started_epoch = log.started_epoch.max(*leader_epoch);
+                log.takeover.started_epoch = log.takeover.started_epoch.max(*leader_epoch);
                 if let Some(replica) = log.replicas.get_mut(&host) {
                     (replica.led_until, replica.resigned_at) = (u64::MAX, None);
                 }
                 if *leader_epoch == log.newest_epoch {
-                    (log.epoch_start, log.newest_leader) = (Some(*epoch_start), Some(host));
+                    (log.epoch_start, log.takeover.newest_leader) = (Some(*epoch_start), Some(host));
                     log.update_caught_up_at(host, event.at);
                 }
-                self.logs[index].last_takeover_event = event.event;
+                self.logs[index].takeover.event = event.event;
                 self.on_become_leader(index, host, *leader_epoch, step);
             }
             Observation::LogStartAdvanced { log, to, .. } => {

@@ -69,10 +69,10 @@ impl Model {
             cluster.broker(*node).is_some_and(|broker| !broker.is_fenced && !broker.is_shutting_down)
         };
         let live = || cluster.nodes().map(|(node, _)| node).filter(is_live).collect();
-        let live = self.partial_metadata.live_at_creation.entry(id.topic_id).or_insert_with(live);
+        let live = self.zookeeper.partial_metadata.live_at_creation.entry(id.topic_id).or_insert_with(live);
         let mut replicas = self.logs[change.log].partition.iter().flat_map(|state| &state.replicas);
         if !replicas.any(|node| live.contains(node)) {
-            self.partial_metadata.late.insert(id);
+            self.zookeeper.partial_metadata.late.insert(id);
             self.update_all_partial_topics(event);
         }
     }
@@ -90,7 +90,7 @@ impl Model {
                 let is_stale =
                     self.node_of(host).is_some_and(|node| self.cluster.has_stale_registration(node));
                 let (incarnation, caches) =
-                    (self.cluster.incarnation(host), &mut self.partial_metadata.caches);
+                    (self.cluster.incarnation(host), &mut self.zookeeper.partial_metadata.caches);
                 let cache = caches.entry(host).or_default();
                 if cache.incarnation != incarnation {
                     *cache = Cache { incarnation, ..Cache::default() };
@@ -101,7 +101,7 @@ impl Model {
                 cache.is_for_predecessor = *is_kraft && is_stale;
             }
             ZkModeEvent::MetadataCached { partitions } => {
-                let cache = self.partial_metadata.caches.entry(host).or_default();
+                let cache = self.zookeeper.partial_metadata.caches.entry(host).or_default();
                 cache.logs.extend(partitions.iter().map(|(log, _)| log.clone()));
                 if cache.requests == 1 {
                     cache.is_failover = partitions.is_empty() && cache.controller_epoch > 1;
@@ -115,7 +115,7 @@ impl Model {
     }
 
     fn update_all_partial_topics(&mut self, event: &TraceEvent) {
-        let hosts = Vec::from_iter(self.partial_metadata.caches.keys().copied());
+        let hosts = Vec::from_iter(self.zookeeper.partial_metadata.caches.keys().copied());
         hosts.into_iter().for_each(|host| self.update_partial_topics(event, host));
     }
 
@@ -124,7 +124,7 @@ impl Model {
     fn partial_topics_of(&self, cache: &Cache) -> VecMap<Arc<str>, usize> {
         let is_failover = cache.is_failover && cache.requests <= FAILOVER_REQUESTS;
         let missing = self.logs().map(|(_, log)| log).filter(|log| {
-            let is_withheld = log.is_unannounced() || self.partial_metadata.late.contains(&log.id);
+            let is_withheld = log.is_unannounced() || self.zookeeper.partial_metadata.late.contains(&log.id);
             (is_failover
                 || cache.is_for_predecessor
                 || is_withheld
@@ -137,9 +137,9 @@ impl Model {
     }
 
     fn update_partial_topics(&mut self, event: &TraceEvent, host: HostId) {
-        let Some(cache) = self.partial_metadata.caches.get(&host) else { return };
+        let Some(cache) = self.zookeeper.partial_metadata.caches.get(&host) else { return };
         let (partial, name) = (self.partial_topics_of(cache), self.name(host));
-        let PartialMetadata { caches, topics, .. } = &mut self.partial_metadata;
+        let PartialMetadata { caches, topics, .. } = &mut self.zookeeper.partial_metadata;
         caches.entry(host).or_default().partial = partial.keys().cloned().collect();
         for (topic, count) in partial {
             let now = ContributingEvent::event(
@@ -165,11 +165,11 @@ impl Model {
     /// Returns whether a partition of this topic got its first state later than others, because none of its
     /// brokers was live. Only then does it show that brokers have listed too few partitions.
     pub fn has_late_partition(&self, topic: &str) -> bool {
-        self.partial_metadata.late.iter().any(|log| *log.partition.topic == *topic)
+        self.zookeeper.partial_metadata.late.iter().any(|log| *log.partition.topic == *topic)
     }
 
     /// Returns the topics of which a broker has listed too few partitions at some time.
     pub fn partial_topics(&self) -> &VecMap<Arc<str>, PartialTopic> {
-        &self.partial_metadata.topics
+        &self.zookeeper.partial_metadata.topics
     }
 }

@@ -37,6 +37,19 @@ pub enum PermanentOutage {
     ElectionBlocked(super::ElectionBlock),
 }
 
+/// The hosts, disks and voters that the cluster has lost for good.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Losses {
+    /// The hosts that the settle phase does not bring back.
+    pub(super) out_of_service: VecMap<HostId, OutOfService>,
+    /// Whether any host lost its whole disk. Replacing a single log directory does not count.
+    pub(super) has_replaced_disks: bool,
+    /// The newest voter set in the metadata log, with its offset. There is none in a static quorum.
+    recorded_voters: Option<(Offset, Vec<NodeId>)>,
+    /// The members of that set whose disk was replaced, each with its fault. They return as observers (KIP-853).
+    replaced_voters: VecMap<HostId, ContributingEvent>,
+}
+
 impl Model {
     /// Notes whether a process that exits or is killed by its probe should have been working. Call it before the
     /// event changes the model.
@@ -89,41 +102,41 @@ impl Model {
 
     /// Returns the hosts that the settle phase does not bring back.
     pub fn out_of_service(&self) -> impl Iterator<Item = (HostId, &OutOfService)> {
-        self.out_of_service.iter().map(|(host, state)| (*host, state))
+        self.losses.out_of_service.iter().map(|(host, state)| (*host, state))
     }
 
     /// Returns whether the settle phase does not bring this node back.
     pub fn is_node_out_of_service(&self, node: NodeId) -> bool {
-        self.host_of(node).is_some_and(|host| self.out_of_service.contains_key(&host))
+        self.host_of(node).is_some_and(|host| self.losses.out_of_service.contains_key(&host))
     }
 
     /// Notes a voter set that a node reports. A replaced voter that it lacks may be added again with its new disk.
     pub(super) fn on_voter_set(&mut self, offset: Offset, voters: &[NodeId]) {
-        if offset > self.recorded_voters.as_ref().map_or(-1, |(newest, _)| *newest) {
+        if offset > self.losses.recorded_voters.as_ref().map_or(-1, |(newest, _)| *newest) {
             let hosts = Vec::from_iter(voters.iter().filter_map(|node| self.host_of(*node)));
-            self.replaced_voters.retain(|host, _| hosts.contains(host));
-            self.recorded_voters = Some((offset, voters.to_vec()));
+            self.losses.replaced_voters.retain(|host, _| hosts.contains(host));
+            self.losses.recorded_voters = Some((offset, voters.to_vec()));
         }
     }
 
     /// Notes that a host has a new disk, with which it is no voter of a dynamic quorum.
     pub(super) fn on_disk_replaced(&mut self, event: &TraceEvent, host: HostId) {
-        if let (Some((_, voters)), Some(node)) = (&self.recorded_voters, self.node_of(host))
+        if let (Some((_, voters)), Some(node)) = (&self.losses.recorded_voters, self.node_of(host))
             && voters.contains(&node)
         {
             let description = format!("{} gets a new disk, with which it is no voter", self.name(host));
-            self.replaced_voters.insert(host, ContributingEvent::event(event, description));
+            self.losses.replaced_voters.insert(host, ContributingEvent::event(event, description));
         }
     }
 
     /// Returns the voters of a dynamic quorum whose disks were replaced, each with that event.
     pub fn replaced_voters(&self) -> &VecMap<HostId, ContributingEvent> {
-        &self.replaced_voters
+        &self.losses.replaced_voters
     }
 
     /// Returns whether a host stays out of service, or a voter stays an observer.
     pub fn has_lost_hosts(&self) -> bool {
-        !self.out_of_service.is_empty() || !self.replaced_voters.is_empty()
+        !self.losses.out_of_service.is_empty() || !self.losses.replaced_voters.is_empty()
     }
 
     /// Returns how many of the voters that a node knows never vote again.
@@ -133,19 +146,20 @@ impl Model {
     }
 
     fn is_lost_to_quorum(&self, host: HostId) -> bool {
-        self.out_of_service.contains_key(&host) || self.replaced_voters.contains_key(&host)
+        self.losses.out_of_service.contains_key(&host) || self.losses.replaced_voters.contains_key(&host)
     }
 
     /// Returns whether all brokers in ZooKeeper mode are gone for good. With no controller, the znodes keep
     /// their last leaders.
     pub fn has_no_broker_left(&self) -> bool {
-        self.cluster.has_no_broker_left(|host| self.out_of_service.contains_key(&host))
+        self.cluster.has_no_broker_left(|host| self.losses.out_of_service.contains_key(&host))
     }
 
     /// Returns whether at least half of the ZooKeeper servers are out of service.
     pub(super) fn lacks_zookeeper_majority(&self) -> bool {
         let servers = self.cluster.ensemble().servers();
-        2 * servers.iter().filter(|host| self.out_of_service.contains_key(*host)).count() >= servers.len()
+        2 * servers.iter().filter(|host| self.losses.out_of_service.contains_key(*host)).count()
+            >= servers.len()
     }
 
     /// Returns whether brokers will never again get changes of the metadata.
@@ -197,7 +211,7 @@ impl Model {
             };
         }
         let copy = self.metadata_log().and_then(|(_, metadata)| metadata.replica(self.host_of(node)?));
-        copy.is_some_and(|copy| copy.high_watermark > log.epoch_record)
+        copy.is_some_and(|copy| copy.high_watermark > log.takeover.epoch_record)
     }
 
     /// Returns why a partition cannot become writable without the hosts that are out of service, if so.

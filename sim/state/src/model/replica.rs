@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, LogId, NO_EPOCH, NodeId, Offset, ProducerEpoch, ProducerId};
-use broker::time::{Duration, Instant};
+use broker::time::Instant;
 use broker::trace::{LeaderView, PartitionSnapshot};
 use plan::HostId;
 use plan::history::Value;
@@ -13,8 +13,8 @@ use plan::trace::TraceEvent;
 
 use super::aborted::{AbortedTransaction, InheritedBatches};
 use super::acks::AckedBatches;
+use super::leadership::{CommitProgress, Copies, Takeover};
 use super::{Compacted, ContributingEvent, HashChain, Summary};
-use crate::effective_min_isr;
 
 /// One replica's log.
 #[derive(Debug, Clone, Default)]
@@ -254,44 +254,20 @@ pub struct LogModel {
     pub start: Offset,
     /// The newest committed partition registration; `None` for the metadata log.
     pub partition: Option<PartitionSnapshot>,
-    /// The number of replicas that have, or had until they lost it, every committed record:
-    /// `min.insync.replicas` while the ISR is that large, and at most the number of replicas.
-    pub guaranteed_copies: usize,
-    /// The event at which a leader committed under an old, lower `min.insync.replicas`, so that eligible
-    /// replicas may lack committed records. Cleared once enough replicas are in sync again.
-    pub committed_under_old_min_isr: Option<ContributingEvent>,
-    /// The setting whose change cleared the eligible leader replicas. Kept while the ISR is too small.
-    pub elr_cleared_by: Option<&'static str>,
-    /// The replicas that have been eligible ever since that feature was disabled. An unclean shutdown no longer removes them.
-    pub stale_elr: Vec<NodeId>,
-    /// The host that last began to lead in the newest epoch.
-    pub(super) newest_leader: Option<HostId>,
+    /// How many copies of the committed records there must be.
+    pub copies: Copies,
+    /// How the newest leader took over.
+    pub takeover: Takeover,
     /// The most recent committed leader.
     pub last_leader: Option<NodeId>,
     /// The newest committed leader epoch.
     pub newest_epoch: LeaderEpoch,
-    /// The newest epoch that a leader has begun.
-    pub started_epoch: LeaderEpoch,
-    /// The newest epoch during which a broker began to lead without a new leader epoch, as a restarted leader
-    /// can.
-    pub resumed_epoch: LeaderEpoch,
     /// The start offset of the newest epoch, once its leader has taken over.
     pub epoch_start: Option<Offset>,
-    /// The offset in the metadata log of the record that began the newest epoch.
-    pub epoch_record: Offset,
-    /// The event at which a replica last became the leader.
-    pub last_takeover_event: u64,
-    /// The time at which the newest leader's high watermark reached the start of its epoch.
-    pub caught_up_at: Option<Instant>,
-    /// Since when a leader has had records above its high watermark without advancing it.
-    uncommitted_since: Option<Instant>,
-    /// The last time that the high watermark advanced after being stuck below the log end offset for a second
-    /// or more.
-    pub resumed_at: Instant,
+    /// When the high watermark has moved.
+    pub progress: CommitProgress,
     /// Whether any epoch has [`EpochAppends::rewritten_from`].
     pub(super) has_rewritten_epoch: bool,
-    /// The time at which the current leader last moved the high watermark.
-    pub committed_at: Instant,
     /// The time at which the partition registration last changed.
     pub changed_at: Instant,
     /// The committed leader of each epoch.
@@ -316,10 +292,6 @@ pub struct LogModel {
     pub unclean_election: Option<UncleanElection>,
     /// The points at which the log's history has diverged, oldest first.
     pub forks: Vec<Fork>,
-    /// The fewest replicas that the partition ever had.
-    pub fewest_replicas: usize,
-    /// The most replicas that the partition ever had.
-    pub most_replicas: usize,
     /// The delivered records of producers that may write duplicates, with their offsets.
     pub delivered: BTreeSet<(Offset, Value)>,
     /// The acknowledged batches of producers without idempotence.
@@ -348,23 +320,13 @@ impl LogModel {
             start: 0,
 
             partition: None,
-            guaranteed_copies: usize::MAX,
-            committed_under_old_min_isr: None,
-            elr_cleared_by: None,
-            stale_elr: Vec::new(),
-            newest_leader: None,
+            copies: Copies::default(),
+            takeover: Takeover::default(),
             last_leader: None,
             newest_epoch: NO_EPOCH,
-            started_epoch: NO_EPOCH,
-            resumed_epoch: NO_EPOCH,
             epoch_start: None,
-            epoch_record: 0,
-            last_takeover_event: 0,
-            caught_up_at: None,
-            uncommitted_since: None,
-            resumed_at: Instant::ZERO,
+            progress: CommitProgress::default(),
             has_rewritten_epoch: false,
-            committed_at: Instant::ZERO,
             changed_at: Instant::ZERO,
             leaders: VecMap::new(),
             appends_by_epoch: VecMap::new(),
@@ -376,8 +338,6 @@ impl LogModel {
             committed_without: VecMap::new(),
             unclean_election: None,
             forks: Vec::new(),
-            fewest_replicas: usize::MAX,
-            most_replicas: 0,
             delivered: BTreeSet::new(),
             acked: AckedBatches::default(),
             former_chains: Vec::new(),
@@ -388,18 +348,9 @@ impl LogModel {
         }
     }
 
-    /// Replaces the committed partition registration and returns the previous one. Added replicas do not
-    /// count as copies until they are in sync.
+    /// Replaces the committed partition registration and returns the previous one.
     pub fn update_registration(&mut self, state: PartitionSnapshot) -> Option<PartitionSnapshot> {
-        let min_isr = effective_min_isr(&state).max(1);
-        if state.isr.len() >= min_isr {
-            (self.guaranteed_copies, self.elr_cleared_by, self.committed_under_old_min_isr) =
-                (min_isr, None, None);
-        }
-        self.guaranteed_copies = self.guaranteed_copies.min(min_isr);
-        self.fewest_replicas = self.fewest_replicas.min(state.replicas.len());
-        self.most_replicas = self.most_replicas.max(state.replicas.len());
-        self.stale_elr.retain(|node| state.elr.contains(node));
+        self.copies.update(&state);
         self.partition.replace(state)
     }
 
@@ -415,8 +366,8 @@ impl LogModel {
     /// ISR is too small, only its members can lead without data loss.
     pub fn clear_elr(&mut self, setting: &'static str) {
         let in_sync = self.partition.as_ref().map_or(0, |state| state.isr.len());
-        if (1..self.guaranteed_copies).contains(&in_sync) {
-            (self.guaranteed_copies, self.elr_cleared_by) = (in_sync, Some(setting));
+        if (1..self.copies.guaranteed).contains(&in_sync) {
+            (self.copies.guaranteed, self.copies.elr_cleared_by) = (in_sync, Some(setting));
         }
     }
 
@@ -448,40 +399,14 @@ impl LogModel {
         self.replicas.get(&host)
     }
 
-    /// How long uncommitted records count as in flight. After that they count as stuck.
-    const MAX_IN_FLIGHT_TIME: Duration = Duration::from_secs(1);
-
-    /// Returns whether the leader has uncommitted records that are recent enough to count as in flight.
-    pub fn has_recent_uncommitted(&self, now: Instant) -> bool {
-        self.uncommitted_since.is_some_and(|since| now - since < LogModel::MAX_IN_FLIGHT_TIME)
-    }
-
-    /// Returns since when a leader has had records above the high watermark without moving it.
-    pub fn uncommitted_since(&self) -> Option<Instant> {
-        self.uncommitted_since
-    }
-
-    /// Records that a leader has appended records that are not yet committed.
-    pub fn record_leader_append(&mut self, now: Instant) {
-        self.uncommitted_since.get_or_insert(now);
-    }
-
-    /// Records that the newest epoch's leader has committed everything below `high_watermark`.
-    pub fn record_commit(&mut self, high_watermark: Offset, leader_end: Offset, now: Instant) {
-        self.committed_at = now;
-        let since = self.uncommitted_since.take();
-        if since.is_some_and(|since| now - since >= LogModel::MAX_IN_FLIGHT_TIME) {
-            self.resumed_at = now;
-        }
-        self.uncommitted_since = (high_watermark < leader_end).then_some(now);
-    }
-
     /// Records the time if the newest epoch's leader on this host has just reached the start of its epoch
     /// with its high watermark.
     pub fn update_caught_up_at(&mut self, host: HostId, now: Instant) {
         let high_watermark = self.replica(host).map_or(0, |replica| replica.high_watermark);
-        if self.caught_up_at.is_none() && self.epoch_start.is_some_and(|start| start <= high_watermark) {
-            self.caught_up_at = Some(now);
+        if self.takeover.caught_up_at.is_none()
+            && self.epoch_start.is_some_and(|start| start <= high_watermark)
+        {
+            self.takeover.caught_up_at = Some(now);
         }
     }
 
@@ -507,7 +432,7 @@ impl LogModel {
         if replica.fetch_epoch.is_some_and(|epoch| Some(epoch) < self.committed.epoch_at(end - 1)) {
             return;
         }
-        let leader = self.newest_leader.filter(|_| replica.fetch_epoch == Some(self.newest_epoch));
+        let leader = self.takeover.newest_leader.filter(|_| replica.fetch_epoch == Some(self.newest_epoch));
         let leader = leader.and_then(|leader| self.replicas.get(&leader)).map(|leader| &leader.chain);
         let history = [&self.committed].into_iter().chain(leader).find(|chain| chain.hash_at(end).is_some());
         if let Some(history) = history.filter(|history| !history.has_hash_at(end, replica.chain.hash())) {

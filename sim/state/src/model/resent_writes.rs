@@ -48,10 +48,15 @@ impl Model {
         let Some(host) = event.host else { return };
         match (data, step.log) {
             (Observation::ZooKeeper(ZooKeeperEvent::Disconnected { .. }), _) => {
-                self.resent_writes.disconnected_at.insert(host, event.at);
+                self.zookeeper.resent_writes.disconnected_at.insert(host, event.at);
             }
             (Observation::ZooKeeper(ZooKeeperEvent::Connected { .. }), _) => {
-                self.resent_writes.disconnected_at.get_mut(&host).into_iter().for_each(|at| *at = event.at);
+                self.zookeeper
+                    .resent_writes
+                    .disconnected_at
+                    .get_mut(&host)
+                    .into_iter()
+                    .for_each(|at| *at = event.at);
             }
             (Observation::ZkMode(ZkModeEvent::WriteAbandoned { partition, partition_epoch }), _) => {
                 self.on_write_abandoned(event, host, partition, *partition_epoch);
@@ -59,7 +64,7 @@ impl Model {
             (Observation::ControllerActive { active: true, .. }, _)
                 if self.cluster.is_zookeeper_broker(host) =>
             {
-                self.resent_writes.first_states.clear();
+                self.zookeeper.resent_writes.first_states.clear();
                 for log in &mut self.logs {
                     log.resent_write.iter_mut().for_each(|write| write.is_cache_stale = false);
                     log.end_resent_write(event.at, |write| write.leader_isr.is_none());
@@ -78,11 +83,15 @@ impl Model {
         {
             log.end_resent_write(event.at, |_| true);
             match log.partition.as_ref().and_then(|state| state.leader) {
-                None => log.resent_write = self.resent_writes.first_states.get(&change.log).cloned(),
-                leader if leader != before.leader => _ = self.resent_writes.first_states.remove(&change.log),
+                None => {
+                    log.resent_write = self.zookeeper.resent_writes.first_states.get(&change.log).cloned()
+                }
+                leader if leader != before.leader => {
+                    _ = self.zookeeper.resent_writes.first_states.remove(&change.log)
+                }
                 Some(_) => {}
             }
-            self.resent_writes.previous_isrs.insert(change.log, before.isr.clone());
+            self.zookeeper.resent_writes.previous_isrs.insert(change.log, before.isr.clone());
         }
         // The leader may have waited for this broker, which the committed ISR no longer names.
         if let Some(broker) = step.started_serving {
@@ -103,7 +112,7 @@ impl Model {
         let Some(index) = self.log_of(partition) else { return };
         let (log, session) =
             (&self.logs[index], self.config.broker_session_timeout + self.nodes_clock_loss());
-        let disconnected_at = self.resent_writes.disconnected_at.get(&controller);
+        let disconnected_at = self.zookeeper.resent_writes.disconnected_at.get(&controller);
         if log.partition.as_ref().is_none_or(|state| state.partition_epoch != partition_epoch)
             || disconnected_at.is_none_or(|at| *at + session < log.changed_at)
             || log.is_deleted
@@ -118,12 +127,12 @@ impl Model {
         self.record_evidence(event, Some(index), description.clone());
         let write = ResentWrite {
             since: ContributingEvent::event(event, description),
-            leader_isr: self.resent_writes.previous_isrs.get(&index).cloned(),
+            leader_isr: self.zookeeper.resent_writes.previous_isrs.get(&index).cloned(),
             is_cache_stale: self.cluster.controller() == Some(controller),
             partition_epoch,
         };
         if write.leader_isr.is_none() {
-            self.resent_writes.first_states.insert(index, write.clone());
+            self.zookeeper.resent_writes.first_states.insert(index, write.clone());
         }
         self.logs[index].resent_write = Some(write);
     }

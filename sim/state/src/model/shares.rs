@@ -346,7 +346,7 @@ impl Model {
             self.config.share_groups.get(&key.0).is_some_and(|spec| spec.reset_policy() == "earliest");
         let first_start = self.shares.partitions.get(key).and_then(|partition| partition.first_start);
         // `failover-reads-all` covers what was deleted before a group has moved here.
-        if is_earliest && self.arrivals.contains_key(&*key.0) {
+        if is_earliest && self.group_moves.arrivals.contains_key(&*key.0) {
             return first_start.or(Some(0));
         }
         if is_earliest || self.is_added_share_partition(key) {

@@ -24,9 +24,11 @@ impl Model {
         let Some(host) = event.host else { return };
         match data {
             Observation::ZkMode(ZkModeEvent::TopicIdRefused { log }) => self.on_refusal(event, host, log),
-            Observation::LogCreated { log } => _ = self.refused_replicas.0.remove(&(host, log.clone())),
+            Observation::LogCreated { log } => {
+                _ = self.zookeeper.refused_replicas.0.remove(&(host, log.clone()))
+            }
             Observation::ZkMode(ZkModeEvent::Migration(MigrationEvent::State(DriverState::DualWrite))) => {
-                self.refused_replicas.0.clear()
+                self.zookeeper.refused_replicas.0.clear()
             }
             _ => {}
         }
@@ -38,7 +40,7 @@ impl Model {
             log.is_deleted && log.id.partition == id.partition && log.id != *id && log.replica(host).is_some()
         };
         if let Some(index) = self.index_of(id).filter(|_| self.logs.iter().any(is_stray)) {
-            self.refused_replicas.0.insert((host, id.clone()));
+            self.zookeeper.refused_replicas.0.insert((host, id.clone()));
             let description = format!("{} still has the log of the deleted {id}", self.name(host));
             self.record_evidence(event, Some(index), description);
         }
@@ -46,6 +48,6 @@ impl Model {
 
     /// Returns whether a broker cannot create its replica of this log until its stray log is deleted.
     pub(super) fn is_refused(&self, log: &LogModel, host: HostId) -> bool {
-        self.refused_replicas.0.iter().any(|(other, id)| *other == host && *id == log.id)
+        self.zookeeper.refused_replicas.0.iter().any(|(other, id)| *other == host && *id == log.id)
     }
 }

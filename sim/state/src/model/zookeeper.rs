@@ -36,8 +36,17 @@ struct Expansion {
     has_broker_epochs: bool,
 }
 
+/// The parts of the model that only a cluster with ZooKeeper needs.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ZooKeeperMode {
+pub(super) struct ZooKeeperModel {
+    mode: ZooKeeperMode,
+    pub(super) resent_writes: super::resent_writes::ResentWrites,
+    pub(super) refused_replicas: super::stray_logs::RefusedReplicas,
+    pub(super) partial_metadata: super::partial_metadata::PartialMetadata,
+}
+
+#[derive(Debug, Clone, Default)]
+struct ZooKeeperMode {
     /// The event at which a controller last became active.
     controller_event: u64,
     /// The highest controller epoch in a request that a broker has applied, and the event of the first such
@@ -70,7 +79,7 @@ impl Model {
         self.track_partial_metadata(event, data);
         self.track_stray_logs(event, data);
         step.diverged_at = self.divergence(event, data, step);
-        let state = &mut self.zookeeper_mode;
+        let state = &mut self.zookeeper.mode;
         state.noticed.extend(step.started_serving.map(|broker| (broker, event.event)));
         match data {
             Observation::ControllerActive { active: true, .. } if is_zookeeper_broker => {
@@ -121,8 +130,8 @@ impl Model {
             // outage.
             Observation::BecameLeader { leader_epoch, .. } => {
                 let resumed = step.log.map(|index| &mut self.logs[index]);
-                let resumed = resumed.filter(|log| log.resumed_epoch == *leader_epoch);
-                resumed.into_iter().for_each(|log| log.resumed_at = event.at);
+                let resumed = resumed.filter(|log| log.takeover.resumed_epoch == *leader_epoch);
+                resumed.into_iter().for_each(|log| log.progress.resumed_at = event.at);
             }
             Observation::ZooKeeper(_) => {
                 step.is_quorum_incomplete = self.cluster.ensemble().has_lost_commits()
@@ -132,7 +141,7 @@ impl Model {
     }
 
     fn on_state_written(&mut self, change: &PartitionStep) {
-        let (log, mode) = (&mut self.logs[change.log], &mut self.zookeeper_mode);
+        let (log, mode) = (&mut self.logs[change.log], &mut self.zookeeper.mode);
         let Some((before, state)) = change.before.as_ref().zip(log.partition.as_ref()) else { return };
         if state.leader_epoch > before.leader_epoch
             && !state.removing.is_empty()
@@ -150,7 +159,7 @@ impl Model {
     /// Records the released ISR members that lack what the leader of `epoch`, which may be stale, has committed.
     fn on_leader_commit(&mut self, event: &TraceEvent, index: usize, epoch: LeaderEpoch, to: Offset) {
         let released =
-            self.zookeeper_mode.released.get(&(index, epoch)).filter(|_| self.cluster.is_zookeeper_mode());
+            self.zookeeper.mode.released.get(&(index, epoch)).filter(|_| self.cluster.is_zookeeper_mode());
         for node in released.cloned().unwrap_or_default() {
             let (Some(host), log) = (self.host_of(node), &self.logs[index]) else { continue };
             let both = log.replica(host).zip(event.host.and_then(|leader| log.replica(leader)));
@@ -197,7 +206,7 @@ impl Model {
     /// restarted leader wrote when it continued its epoch. Leader epochs cannot reveal that difference.
     fn rewritten_offset(&self, index: usize, follower: HostId) -> Option<Offset> {
         let log = &self.logs[index];
-        let chains = [&log.replica(follower)?.chain, &log.replica(log.newest_leader?)?.chain];
+        let chains = [&log.replica(follower)?.chain, &log.replica(log.takeover.newest_leader?)?.chain];
         let offset = chains[0].divergence_offset(chains[1]);
         if chains.iter().any(|chain| chain.end() <= offset || !chain.is_anchored()) {
             return None;
@@ -212,26 +221,26 @@ impl Model {
     pub fn may_replay_earlier_run(&self) -> bool {
         self.config.has_external_clients
             && self.cluster.is_zookeeper_mode()
-            && self.zookeeper_mode.controller_event == 0
+            && self.zookeeper.mode.controller_event == 0
     }
 
     /// Returns whether a broker has been sent metadata since the last change that the controller announces.
     pub(super) fn is_informed(&self, host: HostId) -> bool {
-        self.zookeeper_mode.informed.contains(&host)
+        self.zookeeper.mode.informed.contains(&host)
     }
 
     /// Returns whether the ZooKeeper controller may still treat a broker as live whose znode is gone. It learns of
     /// the deletion through a watch, and may first have to find a working server, which takes up to a session.
     pub fn may_seem_live(&self, broker: NodeId) -> bool {
         let bound = self.config.broker_session_timeout + self.nodes_clock_loss() + CONTROLLER_DELAY;
-        let expired_at = self.zookeeper_mode.expired_at.get(&broker);
+        let expired_at = self.zookeeper.mode.expired_at.get(&broker);
         expired_at.is_some_and(|at| self.now - *at <= bound || !self.is_fault_free_for(bound, &[]))
     }
 
     /// Returns whether the controller has learned that a broker's session has ended. It then removes the
     /// broker from the ISRs in several writes, but neither adds nor elects it.
     pub fn is_known_dead(&self, broker: NodeId) -> bool {
-        self.zookeeper_mode.known_dead.contains(&broker)
+        self.zookeeper.mode.known_dead.contains(&broker)
     }
 
     /// Returns the replicas that a leader may no longer know, although ZooKeeper still lists them. Once all
@@ -239,7 +248,7 @@ impl Model {
     /// with a new leader epoch. Source: `KafkaController.onPartitionReassignment`, steps B3 to B7.
     pub fn released_replicas(&self, log: usize) -> &[NodeId] {
         let Some(state) = &self.logs[log].partition else { return &[] };
-        let released = self.zookeeper_mode.released.get(&(log, state.leader_epoch));
+        let released = self.zookeeper.mode.released.get(&(log, state.leader_epoch));
         released
             .filter(|nodes| self.cluster.is_zookeeper_mode() && **nodes == state.removing)
             .map_or(&[], Vec::as_slice)
@@ -249,7 +258,7 @@ impl Model {
     /// mode allows that.
     pub fn unnoticed_restart(&self, log: &LogModel, host: HostId) -> Option<UnnoticedRestart> {
         let (state, node) =
-            (&self.zookeeper_mode, self.node_of(host).filter(|_| self.config.is_zookeeper_mode())?);
+            (&self.zookeeper.mode, self.node_of(host).filter(|_| self.config.is_zookeeper_mode())?);
         let crash = log.replica(host)?.lost.as_ref()?.event;
         let expansion = state.expansions.get(&(self.index_of(&log.id)?, node)).copied().unwrap_or_default();
         let restart = state.noticed.get(&node).copied().filter(|noticed| *noticed > crash);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
+use broker::wire::ClientError;
 use plan::HostId;
 use plan::history::{ExternalEvent, HistoryEvent, StreamEvent};
 use plan::trace::Blocked;
@@ -11,75 +12,86 @@ use scenarios::model::NodeState;
 
 use super::{Change, ClusterState, OperatorResult};
 
+/// The clients that connect from outside the simulation, and the metadata that brokers can give them.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ExternalClients {
+    /// The `client.id`s with which external clients have sent a request.
+    pub(super) ids: VecSet<Arc<str>>,
+    /// The partitions that are known to be in each broker's metadata cache, if there are external clients.
+    pub(super) cached: VecSet<(HostId, TopicPartition)>,
+}
+
 impl ClusterState {
     /// Returns whether an external client has sent a request with this `client.id`.
     pub fn has_external_client(&self, client_id: &str) -> bool {
-        self.external_clients.contains(client_id)
+        self.external.ids.contains(client_id)
     }
 
     pub(super) fn client(&mut self, host: HostId, event: &HistoryEvent) -> Change {
-        self.track_processing(host, event);
+        self.members.track_processing(host, event);
         match event {
             HistoryEvent::Sent { values, .. } => {
-                self.count_sent(host, values.count());
-                *self.in_flight.entry(host).or_default() += values.count();
+                self.records.count_sent(host, values.count());
+                *self.records.in_flight.entry(host).or_default() += values.count();
             }
             HistoryEvent::Acked { partition, values, .. } => {
-                self.resolved(host, values.len() as u64);
+                self.records.resolve(host, values.len() as u64);
                 self.progress_count += u64::from(!self.is_transforming(host));
-                self.count_acked(&partition.topic, values.len() as u64);
+                self.records.count_acked(&partition.topic, values.len() as u64);
             }
             HistoryEvent::External(ExternalEvent::Acked { batch, .. }) => {
-                self.count_acked(&batch.producer.partition.topic, batch.record_count())
+                self.records.count_acked(&batch.producer.partition.topic, batch.record_count())
             }
             HistoryEvent::External(ExternalEvent::Identified { client }) => {
-                self.external_clients.insert(client.clone());
+                self.external.ids.insert(client.clone());
             }
-            HistoryEvent::Refused { .. } => self.count_sent(host, 1),
-            HistoryEvent::Failed { values, .. } => self.resolved(host, values.len() as u64),
+            HistoryEvent::Refused { .. } => self.records.count_sent(host, 1),
+            HistoryEvent::Failed { values, .. } => self.records.resolve(host, values.len() as u64),
             HistoryEvent::CaughtUp { partition, .. } if self.has_stale_topic_id(host, partition) => {
                 return Change::NONE;
             }
             HistoryEvent::CaughtUp { partition, offset } => {
-                self.caught_up.entry(partition.clone()).or_default().insert(host, *offset);
+                self.positions.caught_up.entry(partition.clone()).or_default().insert(host, *offset);
             }
-            HistoryEvent::TopicFound { topic, topic_id } => self.record_topic_id(host, topic, *topic_id),
+            HistoryEvent::TopicFound { topic, topic_id } => {
+                self.positions.record_topic_id(host, topic, *topic_id)
+            }
             HistoryEvent::TopicReplaced { topic, topic_id } => {
-                self.record_topic_id(host, topic, *topic_id);
-                self.forget_reads(host, Some(topic));
+                self.positions.record_topic_id(host, topic, *topic_id);
+                self.positions.forget(host, Some(topic));
             }
             HistoryEvent::Operated { fault, refused, message, .. } => {
                 let (fault, refused, message) = (fault.clone(), refused.clone(), message.clone());
                 self.operator_results.push(OperatorResult { fault, refused, message });
             }
             HistoryEvent::Share(event) => return self.on_share_member_event(host, event),
-            HistoryEvent::JoinRefused { error } => _ = self.refusals.insert(host, *error),
+            HistoryEvent::JoinRefused { error } => _ = self.members.refusals.insert(host, *error),
             HistoryEvent::Unanswered(_) => {}
             HistoryEvent::Stream(StreamEvent::Restoring { .. }) => self.progress_count += 1,
             HistoryEvent::Stream(StreamEvent::Closed { is_clean: false, .. }) => {
-                self.forget_reads(host, None)
+                self.positions.forget(host, None)
             }
-            HistoryEvent::Stream(StreamEvent::Busy(false)) => self.resolved(host, 1),
+            HistoryEvent::Stream(StreamEvent::Busy(false)) => self.records.resolve(host, 1),
             HistoryEvent::TransactionBegun | HistoryEvent::Stream(StreamEvent::Busy(true)) => {
-                *self.in_flight.entry(host).or_default() += 1
+                *self.records.in_flight.entry(host).or_default() += 1
             }
             HistoryEvent::TransactionEnded { is_committed } => {
-                self.resolved(host, 1);
+                self.records.resolve(host, 1);
                 if *is_committed == Some(true) {
                     self.count_progress(host);
                 } else if !self.is_streaming(host) {
                     // The application will reread its input. A streams application closes its tasks for that.
-                    self.forget_reads(host, None);
+                    self.positions.forget(host, None);
                 }
             }
-            HistoryEvent::OffsetsCommitted { .. } if self.workers.contains(&host) => {
+            HistoryEvent::OffsetsCommitted { .. } if self.members.workers.contains(&host) => {
                 self.count_progress(host)
             }
             HistoryEvent::OffsetsCommitted { group, .. } if !self.awaited_offsets.is_empty() => {
                 self.awaited_offsets.retain(|id| **id != **group)
             }
             HistoryEvent::GroupAssigned { partitions, .. } => {
-                self.has_joined.insert(host, true);
+                self.members.has_joined.insert(host, true);
                 self.set_assignment(host, partitions.iter().cloned().collect());
             }
 
@@ -130,14 +142,17 @@ impl ClusterState {
 
     /// Returns the clients that have records or a transaction in flight and are not blocked.
     pub fn busy_clients(&self, blocked: &Blocked) -> impl Iterator<Item = HostId> {
-        let busy =
-            self.in_flight.iter().filter(|(host, records)| **records > 0 && !blocked.clients.contains(host));
+        let busy = self
+            .records
+            .in_flight
+            .iter()
+            .filter(|(host, records)| **records > 0 && !blocked.clients.contains(host));
         busy.map(|(host, _)| *host)
     }
 
     /// Returns the transactions that will complete and have not yet.
     pub fn incomplete_transactions(&self, blocked: &Blocked) -> impl Iterator<Item = &Arc<str>> {
-        self.transactions.keys().filter(|id| !self.is_transaction_blocked(id, blocked))
+        self.transactions.open.keys().filter(|id| !self.is_transaction_blocked(id, blocked))
     }
 
     /// Returns whether a consumer must read its partitions to their end before the run can end.
@@ -147,33 +162,24 @@ impl ClusterState {
         !(blocked.clients.contains(&reader) || self.state(reader) == NodeState::Down && is_global_thread())
     }
 
+    /// Returns the last error with which the coordinator refused a member that kept trying to join.
+    pub fn join_refusal(&self, member: HostId) -> Option<ClientError> {
+        self.members.refusals.get(&member).copied()
+    }
+
     /// Returns the name of a host.
     pub fn name(&self, host: HostId) -> &str {
         &self.names[host.0 as usize]
     }
 
-    fn count_sent(&mut self, host: HostId, records: u64) {
-        if let Some(sent) = self.sent.get_mut(&host) {
-            *sent += records;
-        }
-    }
-
-    fn count_acked(&mut self, topic: &str, records: u64) {
-        self.acked_total += records;
-        match self.acked.get_mut(topic) {
-            Some(count) => *count += records,
-            None => _ = self.acked.insert(topic.to_owned(), records),
-        }
-    }
-
     /// Counts an application's commit as progress, if it has a processing time.
     fn count_progress(&mut self, host: HostId) {
-        self.progress_count += u64::from(self.workers.contains(&host));
+        self.progress_count += u64::from(self.members.workers.contains(&host));
     }
 
     /// Records a consumer's position. Rereading the same records does not count as progress.
     fn record_position(&mut self, host: HostId, partition: &TopicPartition, offset: Offset) {
-        let readers = self.farthest.get_or_insert_with(partition, VecMap::new);
+        let readers = self.positions.farthest.get_or_insert_with(partition, VecMap::new);
         let farthest = readers.entry(host).or_default();
         self.progress_count += u64::from(*farthest < offset);
         *farthest = offset.max(*farthest);

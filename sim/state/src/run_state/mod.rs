@@ -5,9 +5,14 @@
 //! | `applications.rs` | what applications with their own code have left to do |
 //! | `clients.rs` | what clients have sent and read |
 //! | `groups.rs` | the members, committed offsets and lag of groups |
+//! | `members.rs` | the assignments of group members, and whether they are processing records |
 //! | `migration.rs` | the progress of a migration to KRaft |
+//! | `positions.rs` | how far consumers have read |
 //! | `processes.rs` | hosts that stay out of service, and the work that clients have left |
 //! | `queries.rs` | queries |
+//! | `quorum.rs` | the epoch and the voters of the metadata quorum |
+//! | `record_counts.rs` | the numbers of sent, in-flight and acknowledged records |
+//! | `required_topics.rs` | the topics that must be healthy at the end of a run |
 //! | `shares.rs` | how far share groups have got |
 //! | `state_hash.rs` | a hash of the state that ignores absolute offsets, epochs and times |
 //! | `writers.rs` | the read-process-write applications and transactional producers |
@@ -17,26 +22,26 @@ mod change;
 mod clients;
 mod data_work;
 mod groups;
+mod members;
 mod migration;
+mod positions;
 mod processes;
 mod queries;
+mod quorum;
+mod record_counts;
+mod required_topics;
 mod shares;
 mod state_hash;
 mod writers;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
-use broker::group::OFFSETS_TOPIC;
-use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicId, TopicPartition};
+use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::node::SHUTTING_DOWN;
-use broker::share::SHARE_STATE_TOPIC;
-use broker::tiered::{REMOTE_METADATA_TOPIC, RemoteSegments, TieredChange};
-use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TransactionState};
-use broker::transaction::TRANSACTION_STATE_TOPIC;
-use broker::wire::ClientError;
+use broker::tiered::{RemoteSegments, TieredChange};
+use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole};
 use broker::zk::ZkModeEvent;
 use broker::zookeeper::ZooKeeperEvent;
 use scenarios::model::FaultType;
@@ -48,8 +53,15 @@ pub use self::groups::GroupState;
 use plan::trace::{Blocked, CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent};
 use plan::{HostId, Plan};
 
+use self::clients::ExternalClients;
+use self::members::Members;
 use self::migration::MigrationLogs;
-use self::writers::Writer;
+use self::positions::ReadPositions;
+use self::processes::Absences;
+use self::quorum::Quorum;
+use self::record_counts::RecordCounts;
+use self::required_topics::RequiredTopics;
+use self::writers::Transactions;
 use crate::cluster::{Cluster, Commit};
 
 /// The committed state of one partition.
@@ -102,7 +114,7 @@ pub struct ClusterState {
     is_new_metadata: bool,
     /// The expected partitions and their replica counts: those of the plan, as changed by the operator since.
     pub expected: VecMap<TopicPartition, usize>,
-    topics: VecSet<String>,
+    required: RequiredTopics,
     reads: Vec<ConsumerReads>,
     /// Each consumer without a group, with each partition that it must read.
     pub readers: Vec<(HostId, TopicPartition)>,
@@ -112,70 +124,26 @@ pub struct ClusterState {
     group_states: Option<groups::GroupStates>,
     /// The groups with `has_offsets` whose initial offsets are not committed yet.
     pub awaited_offsets: Vec<String>,
-    /// Whether topics that the plan lacks must be healthy too, because external clients or MirrorMaker can create them.
-    expects_all_topics: bool,
-    /// Whether those topics are MirrorMaker's own.
-    has_mirrors: bool,
-    /// The `client.id`s with which external clients have sent a request.
-    external_clients: VecSet<Arc<str>>,
-    /// The partitions that are known to be in each broker's metadata cache, if there are external clients.
-    cached: VecSet<(HostId, TopicPartition)>,
-    writers: Vec<Writer>,
-    transactional_producers: Vec<Writer>,
+    external: ExternalClients,
     applications: Vec<applications::Instance>,
     /// Partitions without an eligible leader.
     no_eligible_leader: VecSet<TopicPartition>,
     operator_results: Vec<OperatorResult>,
-    /// Machines that are not in service from the start.
-    standby: VecSet<HostId>,
-    /// Machines that the settle phase does not bring back.
-    out_of_service: VecSet<HostId>,
-    /// The number of records that each producer with a `records` limit has passed to `send`, unless a fault has
-    /// shut it down.
-    sent: VecMap<HostId, u64>,
+    absences: Absences,
+    records: RecordCounts,
     /// The committed state of each partition.
     pub partitions: VecMap<TopicPartition, Partition>,
-    /// The newest epoch of the metadata quorum that any node is in.
-    quorum_epoch: LeaderEpoch,
-    /// Whether a quorum leader lacks committed metadata, in which case there is nothing left to wait for.
-    is_metadata_lost: bool,
-    /// Brokers that crashed and are not yet back in the ISR of all their partitions; `true` if they may have
-    /// lost data.
-    recovering: VecMap<NodeId, bool>,
-    /// The committed voters of the metadata quorum, and the offset of their record.
-    voters: (Offset, Vec<NodeId>),
-    /// The voter set that each node knows, which may not be committed yet.
-    known_voters: VecMap<HostId, (Offset, Vec<NodeId>)>,
+    quorum: Quorum,
     /// The replicas of each partition, indexed by host.
     pub replicas: VecMap<TopicPartition, Vec<ReplicaOffsets>>,
-    acked: VecMap<String, u64>,
-    acked_total: u64,
-    acked_at_fault: VecMap<String, u64>,
     /// The number of messages that each fault has intercepted.
     intercepted: VecMap<String, u64>,
-    in_flight: VecMap<HostId, u64>,
     /// The clients, groups and partitions that cannot make progress for a known cause: permanently (index 0),
     /// and at present (index 1).
     pub blocked: [Blocked; 2],
-    /// Transactions that are open, or whose markers are not all written, each with the partitions that get a marker
-    /// once its outcome is decided.
-    transactions: VecMap<Arc<str>, Vec<TopicPartition>>,
-    /// For each partition, the offset at which each consumer last caught up.
-    pub caught_up: BTreeMap<TopicPartition, VecMap<HostId, Offset>>,
-    /// The topic id that each client associates with each topic name.
-    known: VecMap<HostId, VecMap<String, TopicId>>,
-    /// The current assignment of each group member.
-    assignments: VecMap<HostId, VecSet<TopicPartition>>,
-    /// Whether each group member has received an assignment, which may be empty, since it started.
-    has_joined: VecMap<HostId, bool>,
-    /// The last error with which the coordinator refused each member that kept trying to join.
-    pub refusals: VecMap<HostId, ClientError>,
-    /// The group members whose applications take simulated time to process records.
-    workers: VecSet<HostId>,
-    /// The `workers` that have not finished the records of their last poll.
-    busy_workers: VecSet<HostId>,
-    /// For each partition, the highest offset that each consumer has ever reached.
-    farthest: VecMap<TopicPartition, VecMap<HostId, Offset>>,
+    transactions: Transactions,
+    positions: ReadPositions,
+    members: Members,
     /// A progress counter: increases when records are newly processed, written, read or replicated.
     progress_count: u64,
     /// The loads and throttles of brokers.
@@ -188,20 +156,6 @@ impl ConsumerReads {
         let listed = |list: &Vec<u32>| list.contains(&(partition.partition as u32));
         *partition.topic == *self.topic && self.partitions.as_ref().is_none_or(listed)
     }
-}
-
-/// Returns the topics that must be healthy at the end of a run: those of the plan, and the internal topics
-/// that its groups and transactions need.
-fn topics_of(plan: &Plan) -> VecSet<String> {
-    let own = plan.topics.iter().map(|topic| &topic.name).chain(&plan.copies).cloned();
-    let has_transactions = plan.has_transactions();
-    let caused = [
-        (plan.has_group_members(), OFFSETS_TOPIC),
-        (has_transactions, TRANSACTION_STATE_TOPIC),
-        (!plan.share_groups.is_empty(), SHARE_STATE_TOPIC),
-        (plan.has_tiered_storage(), REMOTE_METADATA_TOPIC),
-    ];
-    own.chain(caused.into_iter().filter(|(is_so, _)| *is_so).map(|(_, topic)| topic.to_owned())).collect()
 }
 
 /// Returns what the threads of global tables read: the partitions that their topics have at the start.
@@ -269,7 +223,7 @@ impl ClusterState {
             migration_logs: MigrationLogs::new(plan),
             is_new_metadata: false,
             expected,
-            topics: topics_of(plan),
+            required: RequiredTopics::new(plan),
             reads,
             readers,
             remote_segments: VecMap::new(),
@@ -283,60 +237,24 @@ impl ClusterState {
                 .collect(),
             awaited_offsets: plan.initial_offsets().into_keys().collect(),
             group_states: groups::GroupStates::if_needed(plan),
-            expects_all_topics: !plan.external_hosts.is_empty() || plan.has_other_clusters(),
-            has_mirrors: plan.has_other_clusters(),
-            external_clients: VecSet::new(),
-            cached: VecSet::new(),
-            writers: Writer::members(plan),
-            transactional_producers: Writer::standalone(plan),
+            external: ExternalClients::default(),
             applications: plan.applications.iter().map(applications::Instance::new).collect(),
             no_eligible_leader: VecSet::new(),
 
             operator_results: Vec::new(),
-            standby: plan.standby.iter().chain(&plan.moved_clients).copied().collect(),
-            out_of_service: VecSet::new(),
-            sent: plan
-                .producers
-                .iter()
-                .filter(|producer| producer.records.is_some())
-                .map(|producer| (producer.host, 0))
-                .collect(),
+            absences: Absences::new(plan),
+            records: RecordCounts::new(plan),
             partitions: VecMap::new(),
-            quorum_epoch: 0,
-            is_metadata_lost: false,
-            recovering: VecMap::new(),
+            quorum: Quorum::new(plan),
 
-            voters: (-1, plan.voters().into_iter().filter_map(|host| plan.node_id(host)).collect()),
-            known_voters: VecMap::new(),
             replicas: VecMap::new(),
-            acked: VecMap::new(),
-            acked_total: 0,
-            acked_at_fault: VecMap::new(),
             intercepted: VecMap::new(),
-            in_flight: VecMap::new(),
             blocked: Default::default(),
 
-            transactions: VecMap::new(),
-            caught_up: BTreeMap::new(),
-            known: VecMap::new(),
+            transactions: Transactions::new(plan),
+            positions: ReadPositions::default(),
 
-            assignments: VecMap::new(),
-            refusals: VecMap::new(),
-            has_joined: plan
-                .members
-                .iter()
-                .map(|member| member.host)
-                .chain(plan.share_members().map(|(_, member)| member.host))
-                .map(|host| (host, false))
-                .collect(),
-            workers: plan
-                .members
-                .iter()
-                .filter(|member| member.work().is_some())
-                .map(|member| member.host)
-                .collect(),
-            busy_workers: VecSet::new(),
-            farthest: VecMap::new(),
+            members: Members::new(plan),
             progress_count: 0,
             data_work: Default::default(),
             change: Change::ALL,
@@ -373,10 +291,10 @@ impl ClusterState {
 
     fn node(&mut self, host: HostId, observation: &Observation) -> Change {
         if let Observation::BecameLeader { log, .. } | Observation::BecameFollower { log, .. } = observation
-            && self.expects_all_topics
-            && !self.has_mirrors
+            && self.required.includes_all
+            && !self.required.has_mirrors
             && !self.cluster.is_zookeeper_mode()
-            && self.cached.insert((host, log.partition.clone()))
+            && self.external.cached.insert((host, log.partition.clone()))
         {
             self.change = self.change.union(Change::HOSTS);
         }
@@ -396,16 +314,16 @@ impl ClusterState {
             Observation::BrokerState { state: SHUTTING_DOWN } => {}
             Observation::BrokerState { state: "running" } => {
                 // Only a served cluster waits for this.
-                return if self.expects_all_topics { Change::HOSTS } else { Change::NONE };
+                return if self.required.includes_all { Change::HOSTS } else { Change::NONE };
             }
             Observation::QuorumRoleChanged { epoch, role, .. } => {
                 // A node that learns of its election after a newer epoch has begun is a stale leader.
-                let is_late = *epoch < self.quorum_epoch && !self.cluster.may_elect_again(*epoch);
-                self.quorum_epoch = self.quorum_epoch.max(*epoch);
+                let is_late = *epoch < self.quorum.epoch && !self.cluster.may_elect_again(*epoch);
+                self.quorum.epoch = self.quorum.epoch.max(*epoch);
                 if *role != QuorumRole::Leader || is_late {
                     return Change::NONE;
                 }
-                self.is_metadata_lost |= self.lacks_committed(host, &LogId::metadata());
+                self.quorum.is_metadata_lost |= self.lacks_committed(host, &LogId::metadata());
             }
             Observation::HighWatermark { log, to, leader, .. } => {
                 let replica = self.replica(host, log);
@@ -413,7 +331,7 @@ impl ClusterState {
                 replica.observe(observation);
                 self.progress_count += u64::from(is_further && leader.is_none() && self.is_finite(log));
                 if log.is_metadata() {
-                    return Change::OFFSETS.union(self.commit_voters(host, *to));
+                    return Change::OFFSETS.union(self.quorum.commit_voters(host, *to));
                 }
             }
             Observation::Flushed { log, .. } | Observation::LogStartAdvanced { log, .. } => {
@@ -421,34 +339,25 @@ impl ClusterState {
                 return Change::NONE;
             }
             Observation::VotersChanged { offset, voters } => {
-                self.known_voters.insert(host, (*offset, voters.clone()));
+                self.quorum.note_voters(host, *offset, voters);
                 let committed = self.replica(host, &LogId::metadata()).high_watermark;
-                return self.commit_voters(host, committed);
+                return self.quorum.commit_voters(host, committed);
             }
             Observation::TransactionChanged { transactional_id, state, partitions, .. } => {
-                use TransactionState::*;
-                match state {
-                    Ongoing => _ = self.transactions.insert(transactional_id.clone(), Vec::new()),
-                    PrepareCommit | PrepareAbort => {
-                        self.transactions.insert(transactional_id.clone(), partitions.clone());
-                    }
-                    Empty | CompleteCommit | CompleteAbort | Dead => {
-                        self.transactions.remove(transactional_id);
-                    }
-                }
+                self.transactions.on_change(transactional_id, state, partitions);
             }
             Observation::LogDirFailed { .. } => {
                 if let Some(node) = self.node_of(host) {
-                    self.recovering.entry(node).or_default();
+                    self.absences.recovering.entry(node).or_default();
                 }
                 return Change::METADATA;
             }
             Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { .. }) => {
-                self.is_metadata_lost |= self.cluster.ensemble().has_lost_commits();
+                self.quorum.is_metadata_lost |= self.cluster.ensemble().has_lost_commits();
                 return Change::METADATA;
             }
-            Observation::ZkMode(ZkModeEvent::MetadataCached { partitions }) if self.expects_all_topics => {
-                self.cached.extend(partitions.iter().map(|(log, _)| (host, log.partition.clone())));
+            Observation::ZkMode(ZkModeEvent::MetadataCached { partitions }) if self.required.includes_all => {
+                self.external.cached.extend(partitions.iter().map(|(log, _)| (host, log.partition.clone())));
                 return Change::METADATA;
             }
             // The first request after a registration puts a broker into service.
@@ -478,18 +387,6 @@ impl ClusterState {
         self.replica(host, log).log_end < committed.unwrap_or(0)
     }
 
-    /// Commits the voter set that this node knows, if its record is below the node's high watermark
-    /// `committed`.
-    fn commit_voters(&mut self, host: HostId, committed: Offset) -> Change {
-        match self.known_voters.get(&host) {
-            Some(named) if named.0 < committed && named.0 > self.voters.0 => {
-                self.voters = named.clone();
-                Change::METADATA
-            }
-            _ => Change::NONE,
-        }
-    }
-
     fn metadata(&mut self, data: &MetadataEvent) -> Change {
         match data {
             MetadataEvent::TopicDeleted { topic, topic_id } => {
@@ -498,7 +395,7 @@ impl ClusterState {
 
                 self.expected.retain(|partition, _| *partition.topic != **topic);
                 self.readers.retain(|(_, partition)| *partition.topic != **topic);
-                self.caught_up.retain(|partition, _| *partition.topic != **topic);
+                self.positions.caught_up.retain(|partition, _| *partition.topic != **topic);
             }
             MetadataEvent::PartitionChanged { log, state, .. } => {
                 let partition = Partition { log: log.clone(), state: state.clone() };
@@ -532,8 +429,7 @@ impl ClusterState {
     /// transactions do not, nor do MirrorMaker's heartbeats and the internal topics that track them.
     fn is_finite(&self, log: &LogId) -> bool {
         let topic = &*log.partition.topic;
-        let is_of_mirror = self.has_mirrors && !self.topics.contains(topic);
-        !topic.starts_with("__") && !is_of_mirror && !self.is_application_output(topic)
+        !topic.starts_with("__") && !self.required.is_of_mirror(topic) && !self.is_application_output(topic)
     }
 
     /// Forgets the crashes of brokers that have fully recovered.
@@ -546,9 +442,9 @@ impl ClusterState {
                 && view.partitions().all(is_in)
         };
         let recovered: Vec<NodeId> =
-            self.recovering.keys().copied().filter(|node| is_recovered(self, *node)).collect();
+            self.absences.recovering.keys().copied().filter(|node| is_recovered(self, *node)).collect();
         recovered.iter().for_each(|node| {
-            self.recovering.remove(node);
+            self.absences.recovering.remove(node);
         });
     }
 
@@ -564,49 +460,46 @@ impl ClusterState {
         self.no_eligible_leader.remove(partition);
         if let Some(expected) = self.expected.get_mut(partition) {
             *expected = replicas;
-        } else if self.expects_all_topics || self.topics.contains(&*partition.topic) {
+        } else if self.required.includes(&partition.topic) {
             self.expected.insert(partition.clone(), replicas);
             let readers = self.reads.iter().filter(|reads| reads.covers(partition));
             self.readers.extend(readers.map(|reads| (reads.host, partition.clone())));
         }
     }
 
-    /// Discards a consumer's read progress, for one topic or for all.
-    fn forget_reads(&mut self, host: HostId, topic: Option<&str>) {
-        let is_about = |partition: &TopicPartition| topic.is_none_or(|topic| *partition.topic == *topic);
-        for (_, readers) in self.caught_up.iter_mut().filter(|(partition, _)| is_about(partition)) {
-            readers.remove(&host);
-        }
-    }
-
-    fn record_topic_id(&mut self, host: HostId, topic: &str, topic_id: TopicId) {
-        self.known.entry(host).or_default().insert(topic.to_owned(), topic_id);
-    }
-
     /// Returns whether the client still refers to a deleted topic of this name.
     fn has_stale_topic_id(&self, host: HostId, partition: &TopicPartition) -> bool {
-        let known = self.known.get(&host).and_then(|topics| topics.get(&*partition.topic));
+        let known = self.positions.topic_ids.get(&host).and_then(|topics| topics.get(&*partition.topic));
         let newest = self.partitions.get(partition).map(|partition| partition.log.topic_id);
         known.is_some_and(|id| Some(*id) != newest)
     }
 
     /// Sets a member's assignment. The next owner of a revoked partition must read it to its end.
     fn set_assignment(&mut self, host: HostId, assignment: VecSet<TopicPartition>) {
-        let before = self.assignments.remove(&host).unwrap_or_default();
+        let before = self.members.assignments.remove(&host).unwrap_or_default();
         for partition in before.difference(&assignment) {
-            self.caught_up.get_mut(partition).into_iter().for_each(|readers| _ = readers.remove(&host));
+            self.positions
+                .caught_up
+                .get_mut(partition)
+                .into_iter()
+                .for_each(|readers| _ = readers.remove(&host));
         }
-        self.assignments.insert(host, assignment);
+        self.members.assignments.insert(host, assignment);
     }
 
     /// Returns the offset at which a consumer last caught up with a partition.
     pub fn caught_up_offset(&self, host: HostId, partition: &TopicPartition) -> Offset {
-        self.caught_up.get(partition).and_then(|readers| readers.get(&host)).copied().unwrap_or(0)
+        self.positions.caught_up.get(partition).and_then(|readers| readers.get(&host)).copied().unwrap_or(0)
+    }
+
+    /// Returns the consumers that have caught up with a partition, each with the offset at which it last did.
+    pub fn caught_up_readers(&self, partition: &TopicPartition) -> impl Iterator<Item = (&HostId, &Offset)> {
+        self.positions.caught_up.get(partition).into_iter().flatten()
     }
 
     /// Returns the highest offset that a consumer has reached in a partition.
     pub fn reached_offset(&self, host: HostId, partition: &TopicPartition) -> Offset {
-        let polled = self.farthest.get(partition).and_then(|readers| readers.get(&host));
+        let polled = self.positions.farthest.get(partition).and_then(|readers| readers.get(&host));
         self.caught_up_offset(host, partition).max(polled.copied().unwrap_or(0))
     }
 
@@ -620,20 +513,15 @@ impl ClusterState {
         &self.operator_results
     }
 
-    fn resolved(&mut self, host: HostId, records: u64) {
-        let waiting = self.in_flight.entry(host).or_default();
-        *waiting = waiting.saturating_sub(records);
-    }
-
     fn world(&mut self, host: Option<HostId>, data: &WorldEvent) -> Change {
         if let (WorldEvent::Stopped { kind: StopKind::Crash(mode) }, Some(host)) = (data, host)
             && let Some(node) = self.node_of(host).filter(|_| !self.is_absent(host))
         {
-            *self.recovering.entry(node).or_default() |= *mode != CrashMode::Process;
+            *self.absences.recovering.entry(node).or_default() |= *mode != CrashMode::Process;
         }
         match (data, host) {
             (WorldEvent::FaultFired { kind, targets, .. }, _) if *kind == FaultType::Shutdown => {
-                self.sent.retain(|host, _| !targets.contains(host))
+                self.records.sent.retain(|host, _| !targets.contains(host))
             }
             // Brokers in migration mode still report the old quorum's log after its removal.
             (
@@ -641,13 +529,13 @@ impl ClusterState {
                 _,
             ) => self.forget_quorum(),
             (WorldEvent::LogDirWiped { .. }, Some(host)) => {
-                self.recovering.extend(self.node_of(host).map(|node| (node, true)))
+                self.absences.recovering.extend(self.node_of(host).map(|node| (node, true)))
             }
             (WorldEvent::Stopped { kind: kind @ StopKind::Halt { .. } }, Some(host))
                 if !kind.is_controlled_shutdown() =>
             {
                 if let Some(node) = self.node_of(host) {
-                    self.recovering.entry(node).or_default();
+                    self.absences.recovering.entry(node).or_default();
                 }
             }
             _ => {}
@@ -661,7 +549,7 @@ impl ClusterState {
             | WorldEvent::DroppedConnectionClosed { .. } => return Change::NONE,
             WorldEvent::Stopped { .. } => host.into_iter().for_each(|host| self.on_host_down(host)),
             WorldEvent::FaultFired { id, n: 1, .. } => {
-                self.acked_at_fault.insert(id.clone(), self.acked_total);
+                self.records.mark_fault(id);
                 return Change::CLIENTS.union(Change::HOSTS);
             }
             WorldEvent::MessageHeld { fault, .. }
@@ -683,7 +571,7 @@ impl ClusterState {
             | WorldEvent::BufferLost { .. }
             | WorldEvent::LogDirWiped { .. }
             | WorldEvent::BatchDamaged { .. } => return Change::HOSTS,
-            WorldEvent::OutOfService { host, .. } => _ = self.out_of_service.insert(*host),
+            WorldEvent::OutOfService { host, .. } => _ = self.absences.out_of_service.insert(*host),
             WorldEvent::Started { .. } | WorldEvent::Resumed | WorldEvent::Paused => {}
         }
         if host.is_some() { Self::HOST_CHANGE } else { Change::NONE }
@@ -692,19 +580,17 @@ impl ClusterState {
     /// Forgets the metadata log and the epochs of a quorum that a rollback has removed.
     fn forget_quorum(&mut self) {
         self.replicas.remove(&LogId::metadata().partition);
-        self.known_voters.clear();
-        (self.quorum_epoch, self.voters.0) = (0, -1);
+        self.quorum.forget();
     }
 
     /// The kinds of change caused by a change of a machine's state.
     const HOST_CHANGE: Change = Change::HOSTS.union(Change::METADATA).union(Change::CLIENTS);
 
     fn on_host_down(&mut self, host: HostId) {
-        self.busy_workers.remove(&host);
-        self.has_joined.get_mut(&host).into_iter().for_each(|has_joined| *has_joined = false);
+        self.members.on_host_down(host);
         // Stop waiting for the records that a dead client had in flight.
-        self.in_flight.remove(&host);
-        self.forget_reads(host, None);
+        self.records.in_flight.remove(&host);
+        self.positions.forget(host, None);
     }
 
     /// Reads the machine states directly. Faults take effect before their events arrive, and a fault that

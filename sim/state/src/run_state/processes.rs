@@ -1,10 +1,10 @@
 //! The hosts that stay out of service, and the work that clients have left.
 
+use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, TopicPartition};
 use broker::trace::PartitionSnapshot;
-use plan::HostId;
-use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::HostState;
+use plan::{HostId, Plan};
 
 use super::ClusterState;
 
@@ -12,12 +12,31 @@ fn is_completing_reassignment(state: &PartitionSnapshot) -> bool {
     !(state.adding.is_empty() && state.removing.is_empty()) && state.has_targets_in_sync()
 }
 
+/// The hosts that are not in full service: not yet, no longer, or not yet again.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Absences {
+    /// Machines that are not in service from the start.
+    pub(super) standby: VecSet<HostId>,
+    /// Machines that the settle phase does not bring back.
+    pub(super) out_of_service: VecSet<HostId>,
+    /// Brokers that crashed and are not yet back in the ISR of all their partitions; `true` if they may have
+    /// lost data.
+    pub(super) recovering: VecMap<NodeId, bool>,
+}
+
+impl Absences {
+    pub(super) fn new(plan: &Plan) -> Absences {
+        let standby = plan.standby.iter().chain(&plan.moved_clients).copied().collect();
+        Absences { standby, ..Absences::default() }
+    }
+}
+
 impl ClusterState {
     /// Returns whether a broker is in the ISR of all its partitions, or a member has joined its group.
     pub fn is_ready(&self, host: HostId) -> bool {
         match self.node_of(host) {
             Some(node) => self.partition_awaiting(node).is_none(),
-            None => self.has_joined.get(&host) != Some(&false),
+            None => self.members.has_joined.get(&host) != Some(&false),
         }
     }
 
@@ -41,7 +60,7 @@ impl ClusterState {
 
     /// Returns whether the settle phase does not bring this host back.
     pub fn is_out_of_service(&self, host: HostId) -> bool {
-        self.out_of_service.contains(&host)
+        self.absences.out_of_service.contains(&host)
     }
 
     /// Describes what keeps a broker from ever copying a partition, if it stays out of service.
@@ -57,7 +76,7 @@ impl ClusterState {
 
     /// Returns whether any node stays out of service during the final recovery (settle) phase.
     pub fn has_node_out_of_service(&self) -> bool {
-        self.out_of_service.iter().any(|host| self.is_server(*host))
+        self.absences.out_of_service.iter().any(|host| self.is_server(*host))
     }
 
     /// Returns whether too many voters stay out of service for the metadata quorum to have a leader.
@@ -107,7 +126,7 @@ impl ClusterState {
         if state.leader.is_none() || self.has_no_broker_left() {
             return self.blocked[0].unreadable.contains(partition);
         }
-        let lost = || self.out_of_service.iter().filter_map(|host| self.node_of(*host));
+        let lost = || self.absences.out_of_service.iter().filter_map(|host| self.node_of(*host));
         let absent = lost().filter(|node| state.replicas.contains(node) && !state.isr.contains(node)).count();
         state.isr.len() + absent >= replicas
             && !lost().any(|node| {
@@ -117,20 +136,7 @@ impl ClusterState {
 
     /// Returns how many records a producer has sent; `None` if it has no limit, is down or was shut down.
     pub fn sent(&self, host: HostId) -> Option<u64> {
-        self.sent.get(&host).copied().filter(|_| self.cluster.state(host) != HostState::Down)
-    }
-
-    /// Notes that a member has begun or finished the processing of a poll.
-    pub(super) fn track_processing(&mut self, host: HostId, event: &HistoryEvent) {
-        match event {
-            HistoryEvent::Polled { .. } if self.workers.contains(&host) => _ = self.busy_workers.insert(host),
-            HistoryEvent::Processed { .. }
-            | HistoryEvent::ProcessingFailed { .. }
-            | HistoryEvent::Positioned { reason: PositionReason::Sought, .. }
-            | HistoryEvent::TransactionEnded { .. }
-            | HistoryEvent::Stream(_) => _ = self.busy_workers.remove(&host),
-            _ => {}
-        }
+        self.records.sent.get(&host).copied().filter(|_| self.cluster.state(host) != HostState::Down)
     }
 
     /// Returns whether a client has unacknowledged or unprocessed records, or unread ones in a partition that it should read.
@@ -138,12 +144,13 @@ impl ClusterState {
     pub fn has_waiting_records(&self, host: HostId) -> bool {
         let own = self.readers.iter().filter(|(reader, _)| *reader == host).map(|(_, partition)| partition);
         let is_unread = |partition: &TopicPartition| {
-            let polled = self.farthest.get(partition).and_then(|readers| readers.get(&host)).copied();
+            let polled =
+                self.positions.farthest.get(partition).and_then(|readers| readers.get(&host)).copied();
             let position = self.caught_up_offset(host, partition).max(polled.unwrap_or(0));
             self.last_stable_offset(partition, None).is_some_and(|end| position < end)
         };
-        self.in_flight.get(&host).is_some_and(|records| *records > 0)
-            || self.busy_workers.contains(&host)
-            || own.chain(self.assignments.get(&host).into_iter().flatten()).any(is_unread)
+        self.records.in_flight.get(&host).is_some_and(|records| *records > 0)
+            || self.members.busy_workers.contains(&host)
+            || own.chain(self.members.assignments.get(&host).into_iter().flatten()).any(is_unread)
     }
 }

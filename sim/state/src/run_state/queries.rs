@@ -57,11 +57,12 @@ impl ClusterState {
                 .is_none_or(|state| self.has_best_isr(partition, state, state.replicas.len()))
         };
         let mut brokers = plan.brokers().into_iter().filter(|host| !plan.standby.contains(host));
-        let declared = || self.expected.keys().filter(|partition| self.topics.contains(&*partition.topic));
+        let declared =
+            || self.expected.keys().filter(|partition| self.required.planned.contains(&*partition.topic));
         // A busy broker learns of a partition much later than the others. In KRaft, only replicas report that.
         let knows = |host, partition: &TopicPartition| {
             let mut replicas = self.partition(partition).into_iter().flat_map(|state| &state.replicas);
-            self.cached.contains(&(host, partition.clone()))
+            self.external.cached.contains(&(host, partition.clone()))
                 || !plan.is_zookeeper_mode() && replicas.all(|node| self.cluster.host_of(*node) != Some(host))
         };
         let is_informed = |host| declared().all(|partition| knows(host, partition));
@@ -71,7 +72,7 @@ impl ClusterState {
 
     /// Returns the `transactional.id`s whose transaction is open, or not all of whose markers are written.
     pub fn open_transactions(&self) -> impl Iterator<Item = &str> {
-        self.transactions.keys().map(|id| &**id)
+        self.transactions.open.keys().map(|id| &**id)
     }
 
     /// Returns the committed state of every partition.
@@ -82,7 +83,7 @@ impl ClusterState {
     /// Returns the brokers that crashed and are not yet back in the ISR of all their partitions; `true` if
     /// they may have lost data.
     pub fn recovering(&self) -> &VecMap<NodeId, bool> {
-        &self.recovering
+        &self.absences.recovering
     }
 
     /// Returns whether eligible leader replicas are enabled (KIP-966).
@@ -92,7 +93,7 @@ impl ClusterState {
 
     /// Returns the committed voters of the metadata quorum.
     pub fn voters(&self) -> &[NodeId] {
-        &self.voters.1
+        self.quorum.voters()
     }
 
     /// Returns the kind of hosts that keep the metadata now.
@@ -202,7 +203,8 @@ impl ClusterState {
             HostState::Down | HostState::Starting => NodeState::Down,
             HostState::Paused => NodeState::Paused,
             HostState::Up => {
-                let is_fenced = |node| self.cluster.is_fenced(node).unwrap_or(self.standby.contains(&host));
+                let is_fenced =
+                    |node| self.cluster.is_fenced(node).unwrap_or(self.absences.standby.contains(&host));
                 let is_fenced = self.node_of(host).is_some_and(is_fenced);
                 if is_fenced { NodeState::Fenced } else { NodeState::Running }
             }
@@ -223,7 +225,7 @@ impl ClusterState {
 
     /// Returns whether committed metadata was lost, which makes the cluster unrecoverable.
     pub fn is_metadata_lost(&self) -> bool {
-        self.is_metadata_lost || self.cluster.migration().breakdown().is_some()
+        self.quorum.is_metadata_lost || self.cluster.migration().breakdown().is_some()
     }
 
     /// Returns whether any broker is requesting controlled shutdown.
@@ -233,7 +235,7 @@ impl ClusterState {
 
     /// Returns whether the machine is in standby and has never booted, or is not provisioned.
     pub fn is_standby(&self, host: HostId) -> bool {
-        self.standby.contains(&host) && !self.cluster.has_booted(host) || self.is_absent(host)
+        self.absences.standby.contains(&host) && !self.cluster.has_booted(host) || self.is_absent(host)
     }
 
     /// Returns whether a machine is in service: running, not fenced, and not waiting to register after a
@@ -245,12 +247,12 @@ impl ClusterState {
 
     /// Returns the number of acknowledged records of a topic.
     pub fn acked(&self, topic: &str) -> u64 {
-        self.acked.get(topic).copied().unwrap_or(0)
+        self.records.acked.get(topic).copied().unwrap_or(0)
     }
 
     /// Returns the number of records acknowledged since this fault first fired; 0 until then.
     pub fn acked_since(&self, fault: &str) -> u64 {
-        self.acked_at_fault.get(fault).map_or(0, |mark| self.acked_total - mark)
+        self.records.acked_since(fault)
     }
 
     /// Returns the level of a feature; 0 if it is disabled.

@@ -37,13 +37,13 @@ impl ClusterState {
 
     pub(super) fn on_share_member_event(&mut self, host: HostId, event: &ShareMemberEvent) -> Change {
         match event {
-            ShareMemberEvent::Assigned { .. } => _ = self.has_joined.insert(host, true),
+            ShareMemberEvent::Assigned { .. } => _ = self.members.has_joined.insert(host, true),
             ShareMemberEvent::Polled { records, .. } => {
-                *self.in_flight.entry(host).or_default() += records.len() as u64
+                *self.records.in_flight.entry(host).or_default() += records.len() as u64
             }
             ShareMemberEvent::Processed { records, .. } => {
                 self.progress_count += 1;
-                self.resolved(host, records.len() as u64);
+                self.records.resolve(host, records.len() as u64);
             }
             ShareMemberEvent::Closing
             | ShareMemberEvent::Hidden { .. }

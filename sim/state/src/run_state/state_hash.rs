@@ -25,9 +25,9 @@ impl ClusterState {
         }
         let hosts = self.cluster.nodes().map(|(_, host)| host);
         VecSet::from_iter(hosts.filter(|host| self.cluster.is_shutting_down(*host))).hash(hasher);
-        self.recovering.hash(hasher);
+        self.absences.recovering.hash(hasher);
         self.cluster.controller().hash(hasher);
-        self.voters.1.hash(hasher);
+        self.quorum.voters().hash(hasher);
         for (name, partition) in &self.partitions {
             let state = &partition.state;
             (&state.replicas, &state.isr, &state.elr, state.leader).hash(hasher);
@@ -38,25 +38,32 @@ impl ClusterState {
                 let lacks = clamp(replica.log_end - committed);
                 (leads, lacks, clamp(replica.high_watermark - committed)).hash(hasher);
             }
-            for (reader, offset) in self.caught_up.get(name).into_iter().flatten() {
+            for (reader, offset) in self.positions.caught_up.get(name).into_iter().flatten() {
                 (reader, clamp(offset - committed)).hash(hasher);
             }
             for starts in self.share_groups.values().filter_map(|group| group.starts.get(&partition.log)) {
                 starts.iter().for_each(|(broker, start)| (broker, clamp(start - committed)).hash(hasher));
             }
         }
-        for (client, records) in &self.in_flight {
+        for (client, records) in &self.records.in_flight {
             (client, clamp(*records as i64)).hash(hasher);
         }
-        self.transactions.len().hash(hasher);
-        self.assignments.hash(hasher);
+        self.transactions.open.len().hash(hasher);
+        self.members.assignments.hash(hasher);
     }
 
     /// Hashes the exact progress that `hash_abstract_state` omits: the written, flushed and committed offsets
     /// of each log, including internal ones, and what each client has sent, had acknowledged and read.
     pub fn hash_progress<H: Hasher>(&self, hasher: &mut H) {
-        (&self.replicas, self.quorum_epoch).hash(hasher);
-        let transactions = Vec::from_iter(self.transactions.keys());
-        (&self.in_flight, &self.acked, &self.farthest, transactions, self.progress_count).hash(hasher);
+        (&self.replicas, self.quorum.epoch).hash(hasher);
+        let transactions = Vec::from_iter(self.transactions.open.keys());
+        (
+            &self.records.in_flight,
+            &self.records.acked,
+            &self.positions.farthest,
+            transactions,
+            self.progress_count,
+        )
+            .hash(hasher);
     }
 }

@@ -1,5 +1,10 @@
 //! The read-process-write applications and the transactional producers of a plan.
 
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::TopicPartition;
+use broker::trace::TransactionState;
 use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::config::MirrorConfig;
 use plan::trace::Blocked;
@@ -44,25 +49,66 @@ impl Writer {
     }
 }
 
+/// The clients that can have transactions, and the transactions that are not complete.
+#[derive(Debug, Clone)]
+pub(super) struct Transactions {
+    /// Transactions that are open, or whose markers are not all written, each with the partitions that get a marker
+    /// once its outcome is decided.
+    pub(super) open: VecMap<Arc<str>, Vec<TopicPartition>>,
+    /// The group members that write what they have read.
+    applications: Vec<Writer>,
+    /// The transactional producers that belong to no group.
+    producers: Vec<Writer>,
+}
+
+impl Transactions {
+    pub(super) fn new(plan: &Plan) -> Transactions {
+        Transactions {
+            open: VecMap::new(),
+            applications: Writer::members(plan),
+            producers: Writer::standalone(plan),
+        }
+    }
+
+    /// Notes the new state of a transaction.
+    pub(super) fn on_change(
+        &mut self,
+        transactional_id: &Arc<str>,
+        state: &TransactionState,
+        partitions: &[TopicPartition],
+    ) {
+        use TransactionState::*;
+        match state {
+            Ongoing => _ = self.open.insert(transactional_id.clone(), Vec::new()),
+            PrepareCommit | PrepareAbort => {
+                self.open.insert(transactional_id.clone(), partitions.to_vec());
+            }
+            Empty | CompleteCommit | CompleteAbort | Dead => {
+                self.open.remove(transactional_id);
+            }
+        }
+    }
+}
+
 impl ClusterState {
     /// Returns whether the application on this host writes what it has read.
     pub(super) fn is_transforming(&self, host: HostId) -> bool {
-        self.writers.iter().any(|writer| writer.host == host)
+        self.transactions.applications.iter().any(|writer| writer.host == host)
     }
 
     /// Returns whether the application on this host is a streams application.
     pub(super) fn is_streaming(&self, host: HostId) -> bool {
-        self.writers.iter().any(|writer| writer.host == host && writer.is_stream)
+        self.transactions.applications.iter().any(|writer| writer.host == host && writer.is_stream)
     }
 
     /// Returns whether a read-process-write application writes this topic.
     pub(super) fn is_application_output(&self, topic: &str) -> bool {
-        self.writers.iter().any(|writer| writer.topic == topic)
+        self.transactions.applications.iter().any(|writer| writer.topic == topic)
     }
 
     /// Returns whether this `transactional.id` has a transaction that is not complete.
     pub fn is_transaction_open(&self, id: &str) -> bool {
-        self.transactions.keys().any(|open| **open == *id)
+        self.transactions.open.keys().any(|open| **open == *id)
     }
 
     /// Returns whether the transaction with this `transactional.id` cannot complete. A producer that stays down
@@ -75,13 +121,13 @@ impl ClusterState {
             |topic: &str| blocked.unwritable.iter().any(|partition| *partition.topic == *topic);
         let state = self.coordinator_partition(TRANSACTION_STATE_TOPIC, id);
         // The partitions to which the transaction's state and its markers must be written.
-        let needed = || self.transactions.get(id).into_iter().flatten().chain(&state);
-        self.writers.iter().any(is_blocked)
+        let needed = || self.transactions.open.get(id).into_iter().flatten().chain(&state);
+        self.transactions.applications.iter().any(is_blocked)
             || needed().any(|partition| self.no_eligible_leader.contains(partition))
             || MirrorConfig::task_of(id).is_some()
                 && needed().any(|partition| blocked.unwritable.contains(partition))
             || blocked.lost_transactions.contains(id)
-            || self.transactional_producers.iter().any(|producer| {
+            || self.transactions.producers.iter().any(|producer| {
                 is_blocked(producer)
                     && (is_unwritable(&producer.topic) || is_unwritable(TRANSACTION_STATE_TOPIC))
             })

@@ -328,7 +328,7 @@ impl Incarnation {
         if error == ErrorCode::InvalidProducerIdMapping {
             return expired_id(host, model);
         }
-        let exits = group.is_none_or(|name| config.groups[name].exits_when_fenced);
+        let exits = group.is_none_or(|name| config.groups[name].transform.exits_when_fenced);
         (self.has_timed_out && exits && follows_abort(error, producer, model))
             .then(|| exited(reason, ExitCause::TransactionTimeout))
     }

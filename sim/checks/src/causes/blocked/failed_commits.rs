@@ -114,7 +114,7 @@ fn has_deleted_topic(group: &GroupSpec, model: &Model) -> bool {
 /// Returns whether a member can have given up its membership since an instant: its last poll has exceeded
 /// `max.poll.interval.ms`, or a fault has lasted for that time or for a session.
 fn has_timed_out(host: HostId, group: &GroupSpec, since: Instant, model: &Model) -> bool {
-    let own = group.slow_polls.iter().find(|slow| slow.host == host);
+    let own = group.processing.slow_polls.iter().find(|slow| slow.host == host);
     let (interval, gain) =
         (own.map_or(group.rebalance_timeout, |slow| slow.limit), model.clock_gain_of(host));
     let disturbed = model.disturbed_for(model.now() - since, &[host]).unwrap_or_default() + gain;

@@ -109,8 +109,8 @@ impl Refusals {
         let log = model.log(model.offsets_log(group)?);
         // A coordinator decides by what it has written, which is reported only once it is committed.
         let is_unchanged = model.is_coordinator(response.broker, group)
-            && log.uncommitted_since().is_none()
-            && log.committed_at.max(log.changed_at) < response.requested_at;
+            && log.progress.uncommitted_since().is_none()
+            && log.progress.committed_at.max(log.changed_at) < response.requested_at;
         let members = if is_unchanged { self.members.get(group) } else { None };
         let is_justified = match response.error.code()? {
             ErrorCode::UnknownServerError => {

@@ -63,7 +63,7 @@ fn first_recent_batch_end(age: Duration, group: &GroupSpec, log: &LogModel, mode
         || !is_prompt
         || log.compacted.end > 0
         || config.has_quotas()
-        || !group.max_processing_time.is_zero()
+        || !group.processing.max_time.is_zero()
     {
         return None;
     }

@@ -33,7 +33,9 @@ impl Detector for Workers {
         }
         let Some(host) = event.host else { return };
         let mut groups = model.config().groups.iter();
-        let Some((group, _)) = groups.find(|(_, group)| group.out_of_order_members.contains(&host)) else {
+        let Some((group, _)) =
+            groups.find(|(_, group)| group.processing.out_of_order_members.contains(&host))
+        else {
             return;
         };
         let polls = self.0.entry(host).or_default();

@@ -73,7 +73,7 @@ pub fn replica_allowance(log: &LogModel, host: HostId, from: Offset, model: &Mod
     let raised = || {
         Some(LossAllowance {
             reason: LossReason::MinIsrRaised,
-            responsible: vec![log.committed_under_old_min_isr.clone()?],
+            responsible: vec![log.copies.committed_under_old_min_isr.clone()?],
         })
     };
     let released = || {
@@ -130,13 +130,13 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
         (0, _) if disks == lossy.len() && were_disks_replaced_in_turn(log, model) => {
             CrashPattern::WipedInTurn
         }
-        _ if log.elr_cleared_by.is_some() => CrashPattern::ClearedElr,
+        _ if log.copies.elr_cleared_by.is_some() => CrashPattern::ClearedElr,
         _ if is_reduced(log, model) => CrashPattern::Reduced { failed },
         _ => CrashPattern::Copies { log: model.index_of(&log.id)?, failed },
     };
     let reason = if !has_elr && own.is_last_in_sync.unwrap_or_else(|| log.is_last_candidate(node)) {
         LossReason::LastInSync { has_lost_disk: has_new_disk(log, host, model), crashes }
-    } else if lossy.len() >= log.guaranteed_copies || log.stale_elr.contains(&node) {
+    } else if lossy.len() >= log.copies.guaranteed || log.copies.stale_elr.contains(&node) {
         let medium = match disks {
             _ if damaged > 0 => StorageFailure::SyncedData,
             0 => StorageFailure::Power,
@@ -151,7 +151,7 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
         });
         let replicas = lossy.len() + unopened.count();
         LossReason::AllCopies { copies: copies(log, model), replicas, failure: medium, crashes }
-    } else if has_elr && is_last_resort && lossy.len() + unclean.len() >= log.guaranteed_copies {
+    } else if has_elr && is_last_resort && lossy.len() + unclean.len() >= log.copies.guaranteed {
         lossy.extend(unclean);
         let failure = match () {
             () if is_damaged(log, host) => StorageFailure::SyncedData,
@@ -197,10 +197,10 @@ fn were_disks_replaced_in_turn(log: &LogModel, model: &Model) -> bool {
 }
 
 fn copies(log: &LogModel, model: &Model) -> CopyLimit {
-    match log.elr_cleared_by {
+    match log.copies.elr_cleared_by {
         Some(setting) => CopyLimit::ClearedBy(setting),
-        None if is_reduced(log, model) => CopyLimit::Reassigned(log.guaranteed_copies),
-        None => CopyLimit::Required(log.guaranteed_copies),
+        None if is_reduced(log, model) => CopyLimit::Reassigned(log.copies.guaranteed),
+        None => CopyLimit::Required(log.copies.guaranteed),
     }
 }
 

@@ -170,7 +170,7 @@ impl Forks {
             self.leader_changes.get(&index).is_some_and(|all| all.iter().any(|one| one.is_pending));
         if !is_pending
             && self.branches.get(&index).into_iter().flatten().all(|one| one.lacking.is_empty())
-            && log.committed_under_old_min_isr.is_none()
+            && log.copies.committed_under_old_min_isr.is_none()
             && log.committed_without.is_empty()
             && log.replicas.values().all(|one| one.lost.is_none())
         {

@@ -339,7 +339,7 @@ impl Detector for Mirrors {
         {
             let (is_away, since) = (
                 model.is_on_other_cluster(group),
-                model.moved_groups.get(group).map_or(0, |moved| moved.event),
+                model.group_moves.departures.get(group).map_or(0, |moved| moved.event),
             );
             let mut block = |subject: Subject| {
                 all.push(Blocking::permanent(Taint::new(MirrorCause::GroupMoved, subject.whole(), since)))

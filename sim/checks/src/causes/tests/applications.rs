@@ -255,7 +255,7 @@ fn a_sequence_error_explains_an_abort_only_if_a_batch_of_that_producer_epoch_was
 fn with_poison(host: u32, n: u64, reaction: OnFailure) -> TraceBuilder {
     let mut config = group_config();
     let group = config.groups.get_mut(GROUP).unwrap();
-    group.has_processing_time = true;
+    group.processing.takes_time = true;
     group.poison =
         vec![PoisonSpec { host: HostId(host), record: Some(Value::new(PRODUCER_NUMBER, n)), reaction }];
     TraceBuilder::started(config)

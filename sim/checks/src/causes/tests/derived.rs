@@ -254,7 +254,7 @@ fn lost_transaction_state_explains_only_the_exit_of_a_fenced_or_unknown_producer
 fn aborted_read(is_marker_lost: bool, read: Offset) -> Finding {
     let mut config = transform_config()
         .with_unclean_elections()
-        .with_group(|group| group.output_topic = Some("orders".to_owned()));
+        .with_group(|group| group.transform.output_topic = Some("orders".to_owned()));
     config.consumers[0].topic = "orders".to_owned();
     let transactional =
         |base, epoch, is_control| BatchSummary { producer_id: 9, is_control, ..batch(base, 1, epoch, 1) };
@@ -282,7 +282,7 @@ fn a_lost_marker_explains_only_reads_of_its_own_transaction() {
 fn earlier_stable_offset(is_marker_lost: bool, offset: Offset) -> Finding {
     let mut config = transform_config()
         .with_unclean_elections()
-        .with_group(|group| group.output_topic = Some("orders".to_owned()));
+        .with_group(|group| group.transform.output_topic = Some("orders".to_owned()));
     config.consumers[0].topic = "orders".to_owned();
     let transactional =
         |base, is_control| BatchSummary { producer_id: 9, is_control, ..batch(base, 1, 0, 1) };

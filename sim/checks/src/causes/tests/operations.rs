@@ -45,7 +45,7 @@ fn a_lost_quorum_explains_an_idle_replica_only_if_it_missed_the_election() {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(1), 1, &[0, 1]);
         let index = trace.model().index_of(&log()).unwrap();
-        let record = trace.model().log(index).epoch_record;
+        let record = trace.model().log(index).takeover.epoch_record;
         for broker in 0..3 {
             trace.quorum_high_watermark(broker, 0, record + i64::from(uninformed != Some(broker)), None);
         }

@@ -101,7 +101,7 @@ impl UnansweredWrites {
         model: &Model,
     ) -> Option<Instant> {
         let log = model.log(model.log_of(partition)?);
-        if log.is_deleted || log.last_takeover_event == 0 || !model.is_running(model.leader_of(log)?) {
+        if log.is_deleted || log.takeover.event == 0 || !model.is_running(model.leader_of(log)?) {
             return None;
         }
         if model.config().producers.iter().any(|own| own.host == *host && can_be_rejected(own, model)) {

@@ -55,10 +55,10 @@ impl PlannedReader {
             hosts: spec.members.clone(),
             is_read_committed: spec.is_read_committed,
             topics: spec.topics.clone(),
-            is_transactional: is_exactly_once || spec.output_topic.is_some(),
-            processing_members: spec.processing_members.clone(),
+            is_transactional: is_exactly_once || spec.transform.output_topic.is_some(),
+            processing_members: spec.processing.members.clone(),
             commit_interval: spec.stream_commit_interval.unwrap_or(spec.commit_interval),
-            processing_time: spec.max_processing_time,
+            processing_time: spec.processing.max_time,
             skips_existing: spec.skipping_reset_policy.is_some(),
             ..PlannedReader::default()
         }

@@ -449,7 +449,10 @@ mod tests {
         fn only_read_committed_consumers_may_skip_aborted_records() {
             for (is_read_committed, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
                 let mut config = transform_config();
-                config.groups.values_mut().for_each(|group| group.output_topic = Some("orders".to_owned()));
+                config
+                    .groups
+                    .values_mut()
+                    .for_each(|group| group.transform.output_topic = Some("orders".to_owned()));
                 config.consumers[0].is_read_committed = is_read_committed;
                 let mut trace = TraceBuilder::started(config);
                 trace.write(0, &[1, 2], batch(0, 1, 0, 1)).transaction(1, true).write(

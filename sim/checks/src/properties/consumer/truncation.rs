@@ -80,8 +80,10 @@ impl TruncationNoticed {
     fn must_seek(position: ReadPosition, log: &LogModel, model: &Model) -> bool {
         log.start < position.next
             && log.forks.iter().any(|fork| fork.contains_batch(position.next - 1, position.epoch))
-            && log.resumed_epoch < position.epoch
-            && model.deleted_logs(&log.id.partition).all(|deleted| deleted.newest_epoch < log.started_epoch)
+            && log.takeover.resumed_epoch < position.epoch
+            && model
+                .deleted_logs(&log.id.partition)
+                .all(|deleted| deleted.newest_epoch < log.takeover.started_epoch)
     }
 
     /// Describes what is wrong if a consumer whose records were truncated moves to `offset` for this reason.

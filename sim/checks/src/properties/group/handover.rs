@@ -57,7 +57,7 @@ impl Check for GroupHandsOver {
         let Some(host) = event.host else { return };
         let Some(group) = model.config().group_of(host) else { return };
         let spec = &model.config().groups[group];
-        let stores_offsets = spec.storing_members.contains(&host);
+        let stores_offsets = spec.processing.storing_members.contains(&host);
         match &event.data {
             EventData::Client(HistoryEvent::Processed { partition, offsets: (_, end) }) if stores_offsets => {
                 self.read.insert((host, model.key_of(partition)), *end);
@@ -181,8 +181,12 @@ mod tests {
                     [(consumed, CheckResult::Held), (consumed - 1, CheckResult::Violated)]
                 {
                     let mut config = group_config();
-                    config.groups.get_mut(GROUP).expect("the fixture has the group").storing_members =
-                        storing_members.clone();
+                    config
+                        .groups
+                        .get_mut(GROUP)
+                        .expect("the fixture has the group")
+                        .processing
+                        .storing_members = storing_members.clone();
                     let mut trace = TraceBuilder::started(config);
                     trace.positioned(0).poll(0, values(0..4));
                     trace.client(

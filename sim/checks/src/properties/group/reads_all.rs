@@ -29,7 +29,7 @@ impl GroupReadsAll {
         let spec = &model.config().groups[group];
         let (is_read_committed, state) = (spec.is_read_committed, model.log(log));
         // `failover-reads-all` covers what a moved group had not passed.
-        let to = match model.moved_groups.contains_key(group) {
+        let to = match model.group_moves.departures.contains_key(group) {
             true => committed.min(read.advanced_to),
             false if end.is_drained => committed,
             false => committed.min(state.start.max(read.advanced_to)),
@@ -70,7 +70,7 @@ impl GroupReadsAll {
 fn with_skip_event(anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anomaly {
     let Some(event) = jump else { return anomaly.since(0) };
     // A later fork or a lost marker can make an offset readable after the group has passed it.
-    let is_same_branch = log.forks.is_empty() || log.last_takeover_event < event;
+    let is_same_branch = log.forks.is_empty() || log.takeover.event < event;
     match is_same_branch && log.compacted.missed_markers.is_empty() && log.compacted.stale.is_empty() {
         true => anomaly.occurred_at(event),
         false => anomaly.since(event),
@@ -179,7 +179,7 @@ mod tests {
     /// member may then crash.
     fn half_done(in_background: bool, dies: bool) -> CheckResult {
         let mut trace = started(config(|group| {
-            (group.has_processing_time, group.may_commit_early, group.auto_commits) =
+            (group.processing.takes_time, group.processing.may_commit_early, group.auto_commits) =
                 (true, in_background, true);
         }));
         trace.positioned(0).poll(0, values(0..3)).poll(3, values(3..8));
@@ -195,7 +195,7 @@ mod tests {
     #[test]
     fn the_records_after_a_failed_one_are_not_done() {
         for (processed, expected) in [(8, CheckResult::Held), (3, CheckResult::Violated)] {
-            let mut trace = started(config(|group| group.has_processing_time = true));
+            let mut trace = started(config(|group| group.processing.takes_time = true));
             trace.positioned(0).poll(0, values(0..8));
             trace
                 .client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, processed) })
@@ -208,7 +208,7 @@ mod tests {
     fn a_blocked_group_may_leave_records_unprocessed_only_beyond_its_commit() {
         for (committed, expected) in [(3, CheckResult::PermittedLoss), (4, CheckResult::Violated)] {
             let mut trace = started(config(|group| {
-                (group.has_processing_time, group.auto_commits) = (true, false);
+                (group.processing.takes_time, group.auto_commits) = (true, false);
                 group.blocking_setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
             }));
             trace.positioned(0).poll(0, values(0..8));
@@ -365,7 +365,7 @@ mod tests {
     fn a_group_blocked_by_a_setting_leaves_the_rest_unread() {
         let reason = "max.poll.interval.ms=300000 is less than the processing time per poll (420s)";
         let mut trace = started(config(|group| {
-            (group.has_processing_time, group.blocking_setting) =
+            (group.processing.takes_time, group.blocking_setting) =
                 (true, Some(Misconfiguration::with_suggestion(reason, "another")));
         }));
         let processed = HistoryEvent::Processed { partition: partition(), offsets: (0, 1) };
@@ -379,7 +379,7 @@ mod tests {
     fn a_blocked_transactional_application_has_read_only_what_it_committed() {
         for (is_committed, wanted) in [(Some(true), 6), (Some(false), 10)] {
             let mut trace = started(config(|group| {
-                group.output_topic = Some("copies".to_owned());
+                group.transform.output_topic = Some("copies".to_owned());
                 group.blocking_setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
             }));
             trace.positioned(0).poll(0, values(0..4));

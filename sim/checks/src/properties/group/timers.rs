@@ -73,8 +73,9 @@ impl Check for SessionsLegal {
             EventData::Node(Observation::SessionExpired { group: name }) => {
                 // A static member that exceeds `max.poll.interval.ms` stops its heartbeats without leaving.
                 let is_regular = |group: &&GroupSpec| {
-                    let mut slow = group.slow_polls.iter().map(|slow| group.behaviour(slow.host).heartbeats);
-                    group.max_processing_time < group.rebalance_timeout
+                    let mut slow =
+                        group.processing.slow_polls.iter().map(|slow| group.behaviour(slow.host).heartbeats);
+                    group.processing.max_time < group.rebalance_timeout
                         && slow.all(|heartbeats| heartbeats != Heartbeats::BetweenRecords)
                         && config.has_reliable_network()
                         && !config.has_quotas()
@@ -123,8 +124,8 @@ impl AutoCommitsRun {
         let log = model.log(model.offsets_log(name)?);
         let changed_at = self.changed_at.get(name).map_or(log.changed_at, |at| log.changed_at.max(*at));
         let is_stable = group.auto_commits
-            && !group.has_processing_time
-            && group.output_topic.is_none()
+            && !group.processing.takes_time
+            && group.transform.output_topic.is_none()
             && !config.streams.contains_key(name)
             && config.deleted_topics().next().is_none()
             && !config.has_quotas()

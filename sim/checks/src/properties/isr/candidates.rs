@@ -52,7 +52,7 @@ impl UncleanExclusion {
         let state = log.partition.as_ref()?;
         let is_only_candidate = state.isr == [node] && state.elr.is_empty();
         let is_last_one = !model.cluster().has_elr() && is_only_candidate;
-        let was_eligible = log.stale_elr.contains(&node);
+        let was_eligible = log.copies.stale_elr.contains(&node);
         let is_elected_uncleanly = change.is_some_and(|change| change.election == Election::Unclean)
             && model.may_elect_unclean(&log.id.partition.topic);
         // No replica was in sync or eligible, so the last known leader leads again, even if it lost records

@@ -181,7 +181,7 @@ fn planned_min_isr(index: usize, model: &Model) -> i32 {
     let lowest = configs.map(|config| config.min_insync_replicas).min().unwrap_or(0);
     let staying =
         log.partition.as_ref().map(|state| state.replicas.len() - model.released_replicas(index).len());
-    lowest.min(i32::try_from(log.fewest_replicas.min(staying.unwrap_or(usize::MAX))).unwrap_or(0))
+    lowest.min(i32::try_from(log.copies.fewest_replicas.min(staying.unwrap_or(usize::MAX))).unwrap_or(0))
 }
 
 impl Check for HighWatermarkOnQuorum {

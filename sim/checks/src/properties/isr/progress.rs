@@ -48,7 +48,8 @@ impl Check for HighWatermarkAdvances {
             findings.count_comparison(1);
         }
         for (index, log) in model.logs() {
-            let Some(waited) = log.uncommitted_since().map(|since| event.at - since.max(log.changed_at))
+            let Some(waited) =
+                log.progress.uncommitted_since().map(|since| event.at - since.max(log.changed_at))
             else {
                 continue;
             };

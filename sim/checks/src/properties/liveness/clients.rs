@@ -135,7 +135,7 @@ impl GroupsConverge {
             |known: &VecMap<usize, Instant>| known.get(&offsets_log).copied().unwrap_or(Instant::ZERO);
         since(&self.created_at)
             .max(since(&self.writable_since))
-            .max(model.log(offsets_log).resumed_at)
+            .max(model.log(offsets_log).progress.resumed_at)
             .max(model.coordinators_loaded_at(&model.config().groups[group].members))
     }
 
@@ -151,7 +151,7 @@ impl GroupsConverge {
             self.progress.get(&(group.to_owned(), model.key_of(partition)))?;
         let spec = &model.config().groups[group];
         let due = read.1.max(self.coordinator_ready_at(group, model))
-            + spec.max_processing_time
+            + spec.processing.max_time
             + spec.commit_interval;
         let due = if accepted.0 >= read.0 { due.max(accepted.1) } else { due };
         let description = format!(
@@ -410,7 +410,7 @@ mod tests {
                 let fix = plan::Fix::Other(String::new());
                 let (setting, limit) =
                     (plan::Misconfiguration { reason: String::new(), fix }, Duration::from_secs(60));
-                group.slow_polls = vec![plan::SlowPoll {
+                group.processing.slow_polls = vec![plan::SlowPoll {
                     host: HostId(CONSUMER),
                     limit,
                     awaits_session: false,
@@ -418,7 +418,7 @@ mod tests {
                     setting,
                 }];
                 group.members = vec![HostId(CONSUMER), HostId(PRODUCER)];
-                group.max_processing_time = Duration::from_secs(90);
+                group.processing.max_time = Duration::from_secs(90);
                 let mut trace = TraceBuilder::started(config);
                 let successor = HistoryEvent::GroupAssigned {
                     group: crate::properties::group::fixture::GROUP.into(),

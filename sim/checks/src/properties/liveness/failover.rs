@@ -303,7 +303,7 @@ impl GroupFailover {
 
 /// Returns whether a group's members may write to a topic, directly or through a transaction coordinator.
 fn writes_to((name, group): (&str, &GroupSpec), topic: &str, model: &Model) -> bool {
-    match (model.config().streams.get(name), &group.output_topic) {
+    match (model.config().streams.get(name), &group.transform.output_topic) {
         (Some(stream), _) => {
             topic == TRANSACTION_STATE_TOPIC || stream.topology.topics.iter().any(|one| *one.name == *topic)
         }
@@ -387,7 +387,7 @@ impl PartitionsReassigned {
             // A second member that joins during the initial delay extends it (KIP-134).
             delays.max().unwrap_or_default() * 2 + model.startup_latency()
         } else {
-            group.max_processing_time * 2
+            group.processing.max_time * 2
         };
         group.session_timeout.1 * 2 + rejoin + model.clock_loss() + model.fault_delay() + Self::SLACK
     }

@@ -29,7 +29,7 @@ fn has_only_stuck_writers(topic: &str, model: &Model) -> bool {
     config.producers.iter().filter(|one| one.topic == topic).all(|one| {
         config.group_of(one.host).is_some_and(|name| {
             let group = &config.groups[name];
-            group.output_topic.is_some()
+            group.transform.output_topic.is_some()
                 && (model.blocking_setting(name).is_some() || model.repeated_slow_poll(group).is_some())
         })
     })

@@ -136,7 +136,7 @@ fn replica_problems(log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Proble
     // `isr-full` reports a partition without a leader.
     let Some(leader) = leader.map(|leader| &leader.chain) else { return Vec::new() };
     // Groups keep committing offsets, so of a recent append only the committed part must be replicated.
-    let is_in_flight = log.has_recent_uncommitted(end.at);
+    let is_in_flight = log.progress.has_recent_uncommitted(end.at);
     let expected = if is_in_flight { &log.committed } else { leader };
     let empty = HashChain::default();
     let replicas = state.replicas.iter().filter_map(|node| Some((*node, running_host(model, *node)?)));

@@ -331,7 +331,7 @@ impl WaitingReader<'_> {
         }
         if !planned.processing_time.is_zero() {
             // The records of a slow member go to another one when its lock or its session has expired.
-            let is_slow = self.group().is_some_and(|group| !group.slow_polls.is_empty());
+            let is_slow = self.group().is_some_and(|group| !group.processing.slow_polls.is_empty());
             bound += if is_slow { self.takeover_time() } else { timers.lock };
         }
         if planned.hosts.iter().any(|host| config.plan.processes_in_background(*host)) {

@@ -116,7 +116,7 @@ impl Check for TrueHighWatermarkMonotone {
         let is_applied = log.epoch_start.is_some_and(|start| *to >= start);
         // In ZooKeeper mode a restarted leader can continue its epoch, from its checkpointed high watermark.
         let has_resumed = event.host.is_some_and(|host| model.cluster().is_zookeeper_broker(host))
-            && log.last_takeover_event > before.event;
+            && log.takeover.event > before.event;
         let is_same_term = before.by == now.by && before.epoch == now.epoch && !has_resumed;
         let description = if is_same_term && *to < before.high_watermark {
             format!("decreased from {} to {to} within epoch {}", before.high_watermark, now.epoch)

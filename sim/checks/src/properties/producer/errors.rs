@@ -47,8 +47,10 @@ impl RejectionsLegal {
                 && !model.cluster().is_shutting_down(host))
             .then(|| "although it is the leader".to_owned()),
             ProduceRejection::NotEnoughReplicas { acks: -1 } => {
-                let needed =
-                    configs.map(|config| config.min_insync_replicas as usize).max()?.min(log.most_replicas);
+                let needed = configs
+                    .map(|config| config.min_insync_replicas as usize)
+                    .max()?
+                    .min(log.copies.most_replicas);
                 (replica.known_isr_size >= needed).then(|| {
                     format!(
                         "with {} replicas in sync, expected that error only with fewer than {needed}",

@@ -65,7 +65,7 @@ pub struct PollsInTime;
 impl PollsInTime {
     /// Returns whether the records of a stream application take time.
     pub fn applies(config: &CheckerConfig) -> bool {
-        config.streams.keys().any(|name| !config.groups[name].max_processing_time.is_zero())
+        config.streams.keys().any(|name| !config.groups[name].processing.max_time.is_zero())
     }
 }
 

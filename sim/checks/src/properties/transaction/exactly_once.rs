@@ -260,11 +260,12 @@ impl ExactlyOnce {
         for (index, log) in model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
             findings.evaluations += 1;
             let (source, partition) = (self.source(group, index), &log.id.partition);
-            let first = if spec.skipping_reset_policy.is_some() || model.arrivals.contains_key(group) {
-                model.first_expected(group, partition)
-            } else {
-                0
-            };
+            let first =
+                if spec.skipping_reset_policy.is_some() || model.group_moves.arrivals.contains_key(group) {
+                    model.first_expected(group, partition)
+                } else {
+                    0
+                };
             // `failover-reads-all` covers the records that the group has passed on another cluster.
             for (_, read) in
                 model.ledger().reads_of(&Reader::Group(group.into())).filter(|(own, _)| *own == index)
@@ -294,8 +295,8 @@ impl ExactlyOnce {
 fn reader_of(group: &GroupSpec, model: &Model) -> Option<HostId> {
     let whole =
         model.config().consumers.iter().filter(|one| one.partitions.is_none() && !one.resets_to_latest);
-    let mut readers =
-        whole.filter(|one| one.is_read_committed && Some(&one.topic) == group.output_topic.as_ref());
+    let mut readers = whole
+        .filter(|one| one.is_read_committed && Some(&one.topic) == group.transform.output_topic.as_ref());
     readers.next_back().map(|one| one.host)
 }
 
@@ -355,7 +356,7 @@ impl Check for ExactlyOnce {
             .config()
             .groups
             .iter()
-            .filter(|(id, spec)| spec.output_topic.is_some() && !model.awaits_failover(id))
+            .filter(|(id, spec)| spec.transform.output_topic.is_some() && !model.awaits_failover(id))
         {
             match reader_of(spec, model) {
                 Some(reader) if end.is_drained => {

@@ -178,7 +178,10 @@ mod tests {
             (true, true, true, vec![]),
         ] {
             let mut config = transform_config();
-            config.groups.values_mut().for_each(|group| group.output_topic = Some("orders".to_owned()));
+            config
+                .groups
+                .values_mut()
+                .for_each(|group| group.transform.output_topic = Some("orders".to_owned()));
             let reader = &mut config.consumers[0];
             (reader.topic, reader.is_read_committed) = ("orders".to_owned(), false);
             reader.is_verifier = is_verifier;

@@ -65,7 +65,7 @@ fn is_fencing_abort(
     is_raised && {
         let producer = config.producers_with_id(transactional_id).next();
         let group = producer.and_then(|producer| config.group_of(producer.host));
-        group.is_some_and(|group| config.groups[group].keeps_producer_epoch)
+        group.is_some_and(|group| config.groups[group].transform.keeps_producer_epoch)
             || producer.and_then(|producer| producer.transactions).is_some_and(|own| own.version < 2)
     }
 }
@@ -172,9 +172,14 @@ mod tests {
     ) -> CheckResult {
         let mut config = config();
         let members = vec![config.producers[0].host];
-        config
-            .groups
-            .insert("copy".to_owned(), GroupSpec { members, keeps_producer_epoch, ..GroupSpec::default() });
+        config.groups.insert(
+            "copy".to_owned(),
+            GroupSpec {
+                members,
+                transform: state::TransformSpec { keeps_producer_epoch, ..Default::default() },
+                ..GroupSpec::default()
+            },
+        );
         config.producers[0].transactional_id = Some("copy-0".to_owned());
         config = config.with_node_setting("transactional.id.expiration.ms", "10000");
         let mut trace = TraceBuilder::with(config);

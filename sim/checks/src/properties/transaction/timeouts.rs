@@ -155,10 +155,10 @@ impl Check for TransactionTimeouts {
             let scan = config.nodes().map(|node| node.transaction_abort_interval).max().unwrap_or_default();
             let error = measurement_error(id, reported.after.unwrap_or_default(), model);
             let expired_at = reported.since + timeout + error;
-            let working_since = fault_free_since.max(log.changed_at).max(log.resumed_at);
+            let working_since = fault_free_since.max(log.changed_at).max(log.progress.resumed_at);
             findings.count_comparison(1);
             if event.at > expired_at.max(working_since) + scan + error + model.fault_delay() + SLACK
-                && log.uncommitted_since().is_none()
+                && log.progress.uncommitted_since().is_none()
             {
                 let description = format!(
                     "is still open after {} ms, expected an abort after transaction.timeout.ms={}",

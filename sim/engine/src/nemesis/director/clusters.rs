@@ -24,7 +24,7 @@ impl Director {
     pub fn advance_phase(&mut self, view: &ClusterView, control: &mut dyn Control) {
         let is_met = self.is_site_lost && self.is_settling() || self.phase_result == Some(true);
         self.end_phase(is_met, view, control.now(), control);
-        self.wake = None;
+        self.alarm.wake = None;
     }
 
     /// Keeps faults, heals and restart policies from starting a host again.
@@ -49,8 +49,8 @@ impl Director {
     /// Moves the settle deadline of a cluster that was settled until now, because MirrorMaker can give it new work.
     pub(super) fn wait_for_other_clusters(&mut self, now: Instant) {
         if self.phase_result == Some(true) {
-            self.extended_deadline =
-                self.extended_deadline.max(now + Duration::from_micros(self.plan.settle_within_us));
+            self.settle.extended_deadline =
+                self.settle.extended_deadline.max(now + Duration::from_micros(self.plan.settle_within_us));
         }
     }
 }

@@ -169,7 +169,7 @@ impl Director {
         if let Some(next) = deadlines.into_iter().min()
             && (awaits_abort || view.drained_except(&consumers, partitions))
         {
-            self.extended_deadline = next;
+            self.settle.extended_deadline = next;
         }
     }
 
@@ -193,7 +193,7 @@ impl Director {
     /// Reports what is pending at the end of the run. What only delays reads does not matter once all is read.
     pub(super) fn report_pending_at_end(&mut self, view: &ClusterView, now: Instant) {
         for item in self.pending(view) {
-            if !self.is_settled || self.needs_load(&item) || item.kind == PendingKind::SlowPoll {
+            if !self.ending.is_settled || self.needs_load(&item) || item.kind == PendingKind::SlowPoll {
                 self.report_pending(&item, now);
             }
         }

@@ -80,14 +80,15 @@ impl Director {
             return;
         };
         if phase.kind == PhaseKind::Settle {
-            self.is_delivering = self.plan.producers.iter().any(|producer| view.is_delivering(producer.host));
+            self.settle.is_delivering =
+                self.plan.producers.iter().any(|producer| view.is_delivering(producer.host));
             self.wait_for_other_clusters(now);
             self.extend_settle(view, record.start, now);
         }
         let passed = now.saturating_since(record.start);
         let is_past = |micros: u64| passed >= Duration::from_micros(micros);
         let healthy = Condition::And(vec![Condition::Drained, Condition::AllIsrFull]);
-        let events = &self.current_events;
+        let events = &self.node_events.current;
         let context = ConditionContext { plan: &self.plan, view, bindings: &self.bindings, events, now };
         let met = |condition| context.holds(condition);
         let (is_over, is_met) = match &phase.end {
@@ -126,7 +127,7 @@ impl Director {
             && (is_over || (view.has_blocked_clients() || self.plan.has_other_clusters()) && is_last_second())
             && self.is_healthy_except_blocked(view)
         {
-            self.healthy_at = Some(now);
+            self.settle.healthy_at = Some(now);
         }
         self.phase_result = is_over.then_some(is_met);
         if is_over && !self.plan.has_other_clusters() {
@@ -143,12 +144,12 @@ impl Director {
     ) {
         let is_settle = self.is_settling();
         self.phase_result = None;
-        let was_healthy = self.healthy_at.is_some_and(|at| now - at <= Duration::from_secs(1));
-        (self.is_settled, self.is_unsettled_by_cause) =
+        let was_healthy = self.settle.was_just_healthy(now);
+        (self.ending.is_settled, self.ending.is_unsettled_by_cause) =
             (is_settle && is_met, is_settle && !is_met && was_healthy);
-        self.ended_while_progressing = is_settle && view.data_work.is_loading();
+        self.ending.ended_while_progressing = is_settle && view.data_work.is_loading();
         if let Some(record) = self.phases.last_mut() {
-            record.is_met = is_met || self.is_unsettled_by_cause;
+            record.is_met = is_met || self.ending.is_unsettled_by_cause;
         }
         self.enter_phase(self.phases.len(), view, now, control);
     }
@@ -172,15 +173,14 @@ impl Director {
                 || self.rolling.iter().any(|rolling| rolling.fault == index)
                 || self.migration.is_pending(index)
         };
-        let is_over =
-            |index: usize| self.triggers[index].is_over && !self.pending_operations.contains(&index);
+        let is_over = |index: usize| self.triggers[index].is_over && !self.operator.pending.contains(&index);
         let all_over = scripted.all(|(index, _)| is_over(index) && !is_held(index));
         all_over.then(|| self.last_resolved.map_or(phase_start, |at| at.max(phase_start)))
     }
 
     pub(super) fn end_run(&mut self, view: &ClusterView, control: &mut dyn Control) {
         self.report_pending_at_end(view, control.now());
-        self.is_ended = true;
+        self.ending.is_ended = true;
         control.end_run();
     }
 

@@ -33,7 +33,7 @@ impl Director {
     /// Returns the progress of the fault at this index of the plan.
     pub fn fault_status(&self, index: usize) -> FaultStatus {
         let watch = &self.triggers[index];
-        let is_in_progress = self.pending_operations.contains(&index)
+        let is_in_progress = self.operator.pending.contains(&index)
             || self.rolling.iter().any(|rolling| rolling.fault == index)
             || self.migration.is_pending(index);
         match (&watch.refusal, watch.missed) {

@@ -40,7 +40,7 @@ impl Director {
                     && !self.supervisors.contains_key(&host)
                 {
                     self.failed_starts.push(host);
-                    self.is_hit = true;
+                    self.alarm.is_hit = true;
                 }
                 self.on_failure(host, now);
             }
@@ -74,7 +74,7 @@ impl Director {
     /// fails that was started after the settle timeout had passed without progress.
     pub(super) fn on_failure(&mut self, host: HostId, now: Instant) {
         let timeout = Duration::from_micros(self.plan.max_settle_us());
-        let last_chance = self.settle_start().map(|start| start.max(self.last_progress.1) + timeout);
+        let last_chance = self.settle_start().map(|start| start.max(self.settle.progressed_at) + timeout);
         let is_removed =
             self.active_faults.is_standby(host) || self.active_faults.is_stopped_permanently(host);
         let Some(supervisor) = self.supervisors.get_mut(&host).filter(|_| !is_removed) else { return };

@@ -6,11 +6,26 @@ use scenarios::model::{FaultAction, Operation};
 use super::Director;
 use crate::nemesis::{ClusterView, PhaseRecord, target};
 
+/// Whether and how the run has ended.
+#[derive(Default)]
+pub(super) struct Ending {
+    /// Whether the run is over.
+    pub(super) is_ended: bool,
+    /// See [`Director::is_settled`].
+    pub(super) is_settled: bool,
+    /// See [`Director::is_unsettled_by_cause`].
+    pub(super) is_unsettled_by_cause: bool,
+    /// See [`Director::hit_time_limit`].
+    pub(super) hit_time_limit: bool,
+    /// See [`Director::ended_while_progressing`].
+    pub(super) ended_while_progressing: bool,
+}
+
 impl Director {
     /// Returns the exits of processes, and the faults that were kept, undone or cut short.
     pub fn operations(&self, view: &ClusterView) -> Operations {
         let mut operations = Operations { exits: self.exits.all.clone(), ..self.operations.clone() };
-        let pending = self.pending_operations.iter().map(|index| &self.plan.faults[*index].action);
+        let pending = self.operator.pending.iter().map(|index| &self.plan.faults[*index].action);
         operations.stuck.extend(pending.filter_map(|action| self.stuck_reassignment(action, view)));
         operations
     }
@@ -23,16 +38,16 @@ impl Director {
     /// Returns whether the cluster recovered in the final (settle) phase: by default, all ISRs are full and
     /// all records are read.
     pub fn is_settled(&self) -> bool {
-        self.is_settled
+        self.ending.is_settled
     }
 
     /// Returns the reasons why the cluster has not recovered by the end of the run, one line each.
     pub fn unsettled(&self, view: &ClusterView) -> Vec<String> {
-        if self.is_settled {
+        if self.ending.is_settled {
             return Vec::new();
         }
         let at_work =
-            self.plan.faults.iter().enumerate().filter(|(index, _)| self.pending_operations.contains(index));
+            self.plan.faults.iter().enumerate().filter(|(index, _)| self.operator.pending.contains(index));
         let tasks =
             at_work.map(|(_, fault)| format!("the admin operation of {} is still in progress", fault.id));
         let migration = self.migration.describe_wait(&self.plan, view);
@@ -42,17 +57,17 @@ impl Director {
     /// Returns whether the failure to recover at the end of the run is expected: only clients with a known
     /// cause, such as a quota, are blocked, or the run's time limit came before the recovery timeout.
     pub fn is_unsettled_by_cause(&self) -> bool {
-        self.is_unsettled_by_cause
+        self.ending.is_unsettled_by_cause
     }
 
     /// Returns whether the run ended while clients or replicas were still making progress.
     pub fn ended_while_progressing(&self) -> bool {
-        self.ended_while_progressing
+        self.ending.ended_while_progressing
     }
 
     /// Returns whether the run ended at the plan's time limit.
     pub fn hit_time_limit(&self) -> bool {
-        self.hit_time_limit
+        self.ending.hit_time_limit
     }
 
     /// Returns the number of random faults that were skipped because they would have exceeded the plan's
@@ -76,7 +91,7 @@ impl Director {
                 Some(_) => Some(UnfiredReason::Rejected),
                 None if absent_client.is_some() => Some(UnfiredReason::NoTarget),
                 None if self.migration.is_pending(index) => Some(UnfiredReason::Unfinished),
-                None => (self.pending_operations.contains(&index)
+                None => (self.operator.pending.contains(&index)
                     && self.stuck_reassignment(&fault.action, view).is_none())
                 .then_some(UnfiredReason::Unfinished),
             };

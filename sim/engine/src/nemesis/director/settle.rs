@@ -16,9 +16,6 @@ pub(super) const PROGRESS_WINDOW: Duration = Duration::from_secs(20);
 /// The minimum length of the final recovery (settle) phase, so that the cluster notices what was healed at
 /// its start. Source: ours.
 const MIN_SETTLE_TIME: Duration = Duration::from_secs(3);
-/// How long the settle phase continues after log recovery or a coordinator's load, so that clients that are
-/// backing off try again. Source: ours.
-const TIME_AFTER_LOAD: Duration = Duration::from_secs(10);
 
 impl Director {
     /// Returns when the settle phase began, if it has.
@@ -103,9 +100,7 @@ impl Director {
     /// Tracks log recovery and coordinator loading, which the final recovery (settle) phase waits for. During that
     /// phase, also removes replication throttles.
     pub(super) fn follow_data_work(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) {
-        if view.data_work.is_loading() || self.last_load.0 {
-            self.last_load = (view.data_work.is_loading(), Some(now));
-        }
+        self.settle.note_loading(view.data_work.is_loading(), now);
         if self.settle_start().is_some() {
             self.throttle_removal.run(&self.plan, view, control);
         }
@@ -114,11 +109,12 @@ impl Director {
     /// Returns the earliest time at which the settle phase that began at `start` may end.
     pub(super) fn earliest_settle_end(&self, start: Instant) -> Instant {
         let restarts = self.supervisors.values().filter_map(|supervisor| supervisor.restart_time());
-        let end =
-            restarts.chain([self.last_shutdown_at, self.migration.last_progress()]).fold(start, Instant::max)
-                + MIN_SETTLE_TIME;
+        let end = restarts
+            .chain([self.settle.last_shutdown_at, self.migration.last_progress()])
+            .fold(start, Instant::max)
+            + MIN_SETTLE_TIME;
         let end = end.max(self.processing_end());
-        self.last_load.1.map_or(end, |loaded| end.max(loaded + TIME_AFTER_LOAD))
+        self.settle.load_wait_end().map_or(end, |loaded| end.max(loaded))
     }
 
     /// Returns until when the phase waits for slow members to commit, and for throttled requests with `acks=0`.
@@ -136,7 +132,7 @@ impl Director {
 
     /// Returns the deadline of the settle phase that began at `start`.
     pub(super) fn settle_deadline(&self, start: Instant) -> Instant {
-        self.ordinary_deadline(start).max(self.extended_deadline)
+        self.ordinary_deadline(start).max(self.settle.extended_deadline)
     }
 
     /// Returns the settle deadline without the waits for backoffs, aborts and metadata refreshes. It is extended
@@ -144,7 +140,7 @@ impl Director {
     /// whose controlled shutdown is not approved exits on its own. It counts from the last restart by a restart
     /// policy or a migration.
     pub(super) fn ordinary_deadline(&self, start: Instant) -> Instant {
-        let start = start.max(self.last_shutdown_at.min(start + CONTROLLED_SHUTDOWN_TIMEOUT));
+        let start = start.max(self.settle.last_shutdown_at.min(start + CONTROLLED_SHUTDOWN_TIMEOUT));
         let start = start.max(self.migration.last_progress());
         let probed = self
             .supervisors
@@ -156,22 +152,20 @@ impl Director {
 
     /// Returns how long the cluster may take to recover at the end of a run while nothing makes progress.
     pub(super) fn settle_timeout(&self) -> Duration {
-        let delivery = if self.is_delivering { self.max_delivery_timeout } else { Duration::ZERO };
-        self.max_processing_time + delivery + Duration::from_micros(self.plan.settle_within_us)
+        self.settle.client_time() + Duration::from_micros(self.plan.settle_within_us)
     }
 
     /// Returns the time after which clients and replicas count as stalled, unless they make further progress.
     /// Applications with a processing time get longer, since they may have a backlog, and so do stream
     /// applications, which finish their records only at their next commit.
     pub(super) fn progress_deadline(&self) -> Instant {
-        let is_prompt = self.max_processing_time.is_zero()
+        let is_prompt = self.settle.max_processing_time.is_zero()
             && self.plan.members.iter().all(|member| member.stream.is_none())
             && self.plan.share_groups.is_empty()
             && self.plan.applications.is_empty();
         let window = if is_prompt { PROGRESS_WINDOW } else { self.settle_timeout() };
-        let after_load =
-            self.last_load.1.map_or(Instant::ZERO, |end| end + TIME_AFTER_LOAD + self.settle_timeout());
-        (self.last_progress.1 + window).max(after_load)
+        let after_load = self.settle.load_wait_end().map_or(Instant::ZERO, |end| end + self.settle_timeout());
+        (self.settle.progressed_at + window).max(after_load)
     }
 
     /// Returns whether the cluster state can be trusted after healing. A just-healed cluster may only look

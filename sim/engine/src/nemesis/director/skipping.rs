@@ -85,7 +85,7 @@ impl Director {
     /// Returns whether a fault or a condition waits for a node event, which may be one of steady state.
     fn awaits_node_event(&self) -> bool {
         let mut faults = self.plan.faults.iter().zip(&self.triggers);
-        !self.events.is_empty()
+        self.node_events.has_conditions()
             || faults
                 .any(|(fault, state)| matches!(fault.trigger, PlannedTrigger::On { .. }) && !state.is_over)
     }

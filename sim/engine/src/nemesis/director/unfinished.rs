@@ -85,7 +85,7 @@ impl Director {
         const ERROR: ClientError = ClientError::Code(ErrorCode::InconsistentGroupProtocol);
         let host = rolling.awaited().filter(|host| !view.is_ready(*host))?;
         let name = self.plan.host_name(host);
-        let is_refused = view.refusals.get(&host) == Some(&ERROR)
+        let is_refused = view.join_refusal(host) == Some(ERROR)
             || self.exits.all.iter().any(|exit| exit.host == name && exit.error == ERROR.to_string());
         let assignors = |host: HostId| {
             let config =

@@ -209,7 +209,7 @@ impl ClusterView {
         let Some(end) = self.readable_end(group.members.iter().copied(), partition, blocked) else {
             return false;
         };
-        let readers = self.caught_up.get(partition).into_iter().flatten();
+        let readers = self.caught_up_readers(partition);
         let mut read = readers.filter(|(reader, _)| group.members.contains(reader));
         end == 0 || read.any(|(_, next)| self.is_read_to(end, *next, partition))
     }

@@ -146,7 +146,7 @@ impl Append {
 
     fn has_leader_changed(&self, log: &LogModel, model: &Model) -> bool {
         self.epoch < log.newest_epoch
-            || log.last_takeover_event > self.placed.seen.0
+            || log.takeover.event > self.placed.seen.0
             || model.node_of(self.leader).is_some_and(|node| !model.is_serving(node))
     }
 }

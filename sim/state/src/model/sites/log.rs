@@ -122,7 +122,7 @@ impl LogHistory {
         self.starts.advance(log.start, event.at);
         self.committed.advance(log.committed.end(), event.at);
         if let Some(leader) =
-            log.newest_leader.and_then(|host| log.replica(host)).filter(|leader| !leader.is_closed)
+            log.takeover.newest_leader.and_then(|host| log.replica(host)).filter(|leader| !leader.is_closed)
         {
             self.stable.advance(
                 leader.high_watermark.min(leader.first_unstable_offset.unwrap_or(Offset::MAX)),

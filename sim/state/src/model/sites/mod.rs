@@ -288,7 +288,7 @@ impl SiteModel {
         (self.clusters, self.completed_at) = (clusters, completed_at);
         let mut copied = Vec::new();
         for cluster in 0..self.models.len() {
-            for partition in self.models[cluster].newest.keys() {
+            for partition in self.models[cluster].log_index.newest.keys() {
                 let flows = self.flows_of(cluster, partition).map(Some);
                 let original = (!self.lost.is_empty() || !self.failovers.is_empty()).then_some(None);
                 copied.extend(flows.chain(original).map(|flow| self.join(cluster, partition, flow)));
