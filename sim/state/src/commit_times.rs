@@ -69,7 +69,9 @@ mod tests {
     fn a_day_of_records_takes_little_space_and_ages_stay_accurate() {
         const DAY: u64 = 86_400;
         let (mut times, at) = (LogTimes::default(), |second| Instant(second * 1_000_000));
-        (0..DAY).for_each(|second| times.set_end(second as Offset + 1, at(second)));
+        for second in 0..DAY {
+            times.set_end(second as Offset + 1, at(second));
+        }
         assert!(times.spans.len() <= 512, "{}", times.spans.len());
         for age in [10, 1_000, 80_000] {
             let seen = (at(DAY) - times.committed_by((DAY - age) as Offset).unwrap()).as_secs();

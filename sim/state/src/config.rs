@@ -472,8 +472,11 @@ impl CheckerConfig {
 
     /// Returns the stream application of the thread that reported this event.
     pub fn stream_of(&self, event: &TraceEvent) -> Option<(&String, &super::StreamSpec)> {
-        self.streams
-            .get_key_value(self.group_of(self.process_of(event.host.filter(|_| self.has_streams())?))?)
+        if !self.has_streams() {
+            return None;
+        }
+        let group = self.group_of(self.process_of(event.host?))?;
+        self.streams.get_key_value(group)
     }
 
     /// Returns a bound of a check, as a count or in microseconds, or `None` if the scenario does not set it.
@@ -665,7 +668,10 @@ impl CheckerConfig {
     /// Returns the `transactional.id` of a producer that is in no group, if another producer has it too.
     pub fn shared_id<'a>(&self, producer: &'a ProducerSpec) -> Option<&'a str> {
         let id = producer.transactions.and(producer.transactional_id.as_deref())?;
-        (self.producers_with_id(id).count() > 1).then_some(id)
+        if self.producers_with_id(id).count() <= 1 {
+            return None;
+        }
+        Some(id)
     }
 
     /// Returns whether a producer shares its `transactional.id`, and this is an error of a fenced send.
@@ -726,7 +732,11 @@ impl CheckerConfig {
         let group = || self.groups.values().find(|group| group.members.contains(&reader));
         match consumer {
             Some(consumer) => {
-                (consumer.is_read_committed || !consumer.is_verifier).then_some(consumer.is_read_committed)
+                if consumer.is_read_committed || !consumer.is_verifier {
+                    Some(consumer.is_read_committed)
+                } else {
+                    None
+                }
             }
             None => Some(group()?.is_read_committed),
         }

@@ -75,7 +75,9 @@ impl Coverage {
 
     /// Adds the counters of another cluster.
     pub fn add(&mut self, other: &Coverage) {
-        self.counters().into_iter().zip(other.all()).for_each(|((_, count), (_, more))| *count += more);
+        for ((_, count), (_, more)) in self.counters().into_iter().zip(other.all()) {
+            *count += more;
+        }
     }
 
     fn counters(&mut self) -> [(&'static str, &mut u64); 23] {

@@ -95,9 +95,9 @@ mod tests {
     #[test]
     fn a_page_is_freed_when_all_its_entries_are_old() {
         let (mut table, mut removed) = (DenseMap::default(), Vec::new());
-        [1, 2, 5, PAGE_SIZE, PAGE_SIZE + 1, 2 * PAGE_SIZE]
-            .into_iter()
-            .for_each(|key| _ = table.set(key, key));
+        for key in [1, 2, 5, PAGE_SIZE, PAGE_SIZE + 1, 2 * PAGE_SIZE] {
+            table.set(key, key);
+        }
         table.remove(|_, value| value <= PAGE_SIZE, |keys| removed.push(keys));
         assert_eq!((removed, table.closed.len()), (vec![1..3, 5..6], 1));
         assert_eq!([2, PAGE_SIZE].map(|key| table.get(key)), [None, Some(PAGE_SIZE)]);

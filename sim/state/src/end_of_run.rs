@@ -93,7 +93,9 @@ impl FinalLog {
 
 impl Extend<FinalRecord> for FinalLog {
     fn extend<I: IntoIterator<Item = FinalRecord>>(&mut self, records: I) {
-        records.into_iter().for_each(|record| self.add(record, 1));
+        for record in records {
+            self.add(record, 1);
+        }
     }
 }
 

@@ -77,7 +77,10 @@ impl PullTracker {
         if let EventData::World(WorldEvent::FaultFired { .. }) = event.data {
             self.first_fault_at.get_or_insert(event.at);
         }
-        let Some(host) = event.host.filter(|_| !config.plan.pull_clients.is_empty()) else { return };
+        if config.plan.pull_clients.is_empty() {
+            return;
+        }
+        let Some(host) = event.host else { return };
         let is_input = |partition: &TopicPartition| {
             config
                 .plan
@@ -90,7 +93,9 @@ impl PullTracker {
                 if is_input(&log.partition) =>
             {
                 let known = self.high_watermarks.entry(log.partition.clone()).or_default();
-                known.extend(known.last().is_none_or(|(last, _)| last < to).then_some((*to, event.at)));
+                if known.last().is_none_or(|(last, _)| last < to) {
+                    known.push((*to, event.at));
+                }
             }
             (EventData::World(WorldEvent::Stopped { kind }), Some((_, spec))) if *kind != StopKind::End => {
                 self.on_tasks_lost(host, spec)
@@ -135,7 +140,9 @@ impl PullTracker {
             }
             HistoryEvent::Stream(StreamEvent::PullServed(served)) => {
                 let id = (served.id, model.config().process_of(host), served.task.1);
-                thread.uncommitted.extend(served.is_uncommitted.then_some(id));
+                if served.is_uncommitted {
+                    thread.uncommitted.push(id);
+                }
                 let (inputs, role, is_uncommitted) =
                     (self.inputs(host, served, name, spec), served.role, served.is_uncommitted);
                 self.responses
@@ -180,7 +187,9 @@ impl PullTracker {
             let mut commit = commits.last().cloned().unwrap_or_default();
             let written =
                 thread.written.iter().filter(|(changelog, _)| spec.task_of(changelog) == Some(task));
-            written.for_each(|(changelog, end)| raise(&mut commit.changelog_ends, changelog, *end));
+            for (changelog, end) in written {
+                raise(&mut commit.changelog_ends, changelog, *end);
+            }
             raise(&mut commit.inputs, partition, *offset);
             commits.push(commit);
         }
@@ -188,8 +197,12 @@ impl PullTracker {
 
     fn on_tasks_lost(&mut self, host: HostId, spec: &StreamSpec) {
         let lost = self.threads.remove(&host).unwrap_or_default().uncommitted;
-        for id in lost.iter().filter(|_| spec.is_exactly_once) {
-            self.responses.get_mut(id).into_iter().for_each(|response| response.is_rolled_back = true);
+        if spec.is_exactly_once {
+            for id in &lost {
+                if let Some(response) = self.responses.get_mut(id) {
+                    response.is_rolled_back = true;
+                }
+            }
         }
     }
 
@@ -207,11 +220,11 @@ impl PullTracker {
             commit.changelog_ends.get(&served.changelog).is_none_or(|end| *end <= served.offset)
         };
         let applied = commits[..commits.partition_point(is_applied)].last().map(|commit| &commit.inputs);
-        let own = self
-            .threads
-            .get(&host)
-            .map(|thread| &thread.positions)
-            .filter(|_| served.role == StoreRole::Active);
+        let own = if served.role == StoreRole::Active {
+            self.threads.get(&host).map(|thread| &thread.positions)
+        } else {
+            None
+        };
         let sources = spec.topology.subtopologies[served.task.0 as usize].sources.iter().map(|topic| {
             let partition =
                 TopicPartition::new(spec.topology.topics[*topic].name.clone(), served.task.1 as i32);
@@ -246,7 +259,9 @@ impl PullTracker {
                     query.result.is_ok() || self.first_fault_at.is_some_and(|at| at <= query.sent_at)
                 };
                 let series = &series[series.iter().position(is_after_startup).unwrap_or(0)..];
-                series.iter().for_each(|query| self.count(query, &name, &mut measured, model));
+                for query in series.iter() {
+                    self.count(query, &name, &mut measured, model);
+                }
                 let text = &model.config().streams[&name].topology.script.pulls[series[0].index].text;
                 measured.outages.extend(outages(series, text));
             }
@@ -287,12 +302,10 @@ fn outages(series: &[Query], text: &str) -> Vec<PullQueryOutage> {
         let (since, until) =
             (run[0].sent_at, runs.get(n + 1).map_or(&run[run.len() - 1], |next| &next[0]).sent_at);
         let (query, reason) = (text.to_owned(), reasons.join(", and then "));
-        run[0].result.is_err().then(|| PullQueryOutage {
-            query,
-            t_us: since.0,
-            duration_us: until.0.saturating_sub(since.0),
-            reason,
-        })
+        if run[0].result.is_ok() {
+            return None;
+        }
+        Some(PullQueryOutage { query, t_us: since.0, duration_us: until.0.saturating_sub(since.0), reason })
     });
     outages.collect()
 }

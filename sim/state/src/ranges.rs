@@ -179,11 +179,17 @@ impl<T: Clone> RangeMap<T> {
         for (&start, (end, value)) in self.ranges.range(first..).take_while(|(start, _)| **start < range.end)
         {
             let own = start.max(next)..range.end.min(*end);
-            parts.extend((next < own.start).then_some((next..own.start, None)));
+            if next < own.start {
+                parts.push((next..own.start, None));
+            }
             next = next.max(own.end);
-            parts.extend((!own.is_empty()).then(|| (own, Some(value.clone()))));
+            if !own.is_empty() {
+                parts.push((own, Some(value.clone())));
+            }
         }
-        parts.extend((next < range.end).then_some((next..range.end, None)));
+        if next < range.end {
+            parts.push((next..range.end, None));
+        }
         parts
     }
 
@@ -199,11 +205,18 @@ impl<T: Clone> RangeMap<T> {
                 self.ranges.range(..range.end).next_back().filter(|(_, (end, _))| *end > range.start)
             && let Some((end, old)) = self.ranges.remove(&start)
         {
-            self.ranges.extend((end > range.end).then(|| (range.end, (end, old.clone()))));
-            self.ranges.extend((start < range.start).then_some((start, (range.start, old))));
+            if end > range.end {
+                self.ranges.insert(range.end, (end, old.clone()));
+            }
+            if start < range.start {
+                self.ranges.insert(start, (range.start, old));
+            }
         }
-        self.ranges
-            .extend(value.filter(|_| !range.is_empty()).map(|value| (range.start, (range.end, value))));
+        if !range.is_empty()
+            && let Some(value) = value
+        {
+            self.ranges.insert(range.start, (range.end, value));
+        }
     }
 
     /// Changes each value, and removes it unless `keep` returns `true`.
@@ -243,7 +256,7 @@ mod tests {
             let (mut map, mut all) = (RangeMap::default(), [None; 20]);
             for (start, end, value) in changes {
                 map.set(start..end, value);
-                (start..end).for_each(|n| all[n as usize] = value);
+                for n in start..end { all[n as usize] = value; }
             }
             let seen = map.parts(from..to).into_iter().flat_map(|(range, value)| range.map(move |n| (n, value)));
             prop_assert_eq!(Vec::from_iter(seen), Vec::from_iter((from..to).map(|n| (n, all[n as usize]))));

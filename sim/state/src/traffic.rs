@@ -29,7 +29,8 @@ impl Traffic {
         let sides = Vec::from_iter(action.targets().into_iter().map(Traffic::at));
         match sides[..] {
             [Some(Traffic::Nodes), Some(Traffic::Nodes)] => Some(Traffic::Nodes),
-            _ => sides.contains(&Some(Traffic::Clients)).then_some(Traffic::Clients),
+            _ if sides.contains(&Some(Traffic::Clients)) => Some(Traffic::Clients),
+            _ => None,
         }
     }
 

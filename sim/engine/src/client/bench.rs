@@ -104,7 +104,9 @@ impl Bench {
             sequence: 0,
             history: Vec::new(),
         };
-        (0..count).for_each(|i| bench.boot(i));
+        for i in 0..count {
+            bench.boot(i);
+        }
         bench
     }
 
@@ -127,7 +129,9 @@ impl Bench {
         self.slots[i].boots += 1;
         self.slots[i].disk.process_crash();
         let ends: Vec<_> = self.peers.keys().filter(|(owner, _)| *owner == i).copied().collect();
-        ends.into_iter().for_each(|end| self.close(end));
+        for end in ends {
+            self.close(end);
+        }
     }
 
     fn push(&mut self, i: usize, input: Input) {
@@ -209,8 +213,9 @@ impl Bench {
         self.crash(i);
         move |bench| {
             bench.slots[i].machine = machine;
-            ends.into_iter()
-                .for_each(|(_, connection)| bench.push(i, Input::ConnectionClosed { connection }));
+            for (_, connection) in ends {
+                bench.push(i, Input::ConnectionClosed { connection });
+            }
         }
     }
 

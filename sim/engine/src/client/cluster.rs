@@ -235,7 +235,7 @@ impl<T> Cluster<T> {
         hint: &LeaderHint,
     ) -> bool {
         let is_applied = self.metadata.on_leader_hint(partition, topic_id, hint);
-        if let Some(address) = hint.address.clone().filter(|_| is_applied) {
+        if is_applied && let Some(address) = hint.address.clone() {
             self.network.set_address(hint.leader, address);
         }
         is_applied
@@ -254,7 +254,7 @@ impl<T> Cluster<T> {
     /// Returns a node that can accept a request now. Starts connecting to one if there is none.
     pub fn any_ready(&mut self, now: Instant, out: &mut Outputs) -> Option<NodeId> {
         let node = self.network.least_loaded(&self.metadata.nodes(), now)?;
-        self.network.ready(node, now, out).then_some(node)
+        if self.network.ready(node, now, out) { Some(node) } else { None }
     }
 
     /// Like [`Cluster::any_ready`], but skips the `avoided` node if there are others.
@@ -269,7 +269,7 @@ impl<T> Cluster<T> {
             nodes.retain(|node| Some(*node) != avoided);
         }
         let node = self.network.least_loaded(&nodes, now)?;
-        self.network.ready(node, now, out).then_some(node)
+        if self.network.ready(node, now, out) { Some(node) } else { None }
     }
 
     /// Sends a request to a node that is ready.
@@ -384,6 +384,9 @@ impl<T> Cluster<T> {
     }
 
     fn next_refresh(&self) -> Option<Instant> {
-        self.metadata.due_at().filter(|_| !matches!(self.metadata_mode, MetadataMode::External))
+        if matches!(self.metadata_mode, MetadataMode::External) {
+            return None;
+        }
+        self.metadata.due_at()
     }
 }

@@ -53,7 +53,10 @@ impl LeaderHint {
     ) -> Option<LeaderHint> {
         let address = endpoint.map(|(host, port)| Address::new(host, u16::try_from(port).unwrap_or(0)));
         let hint = LeaderHint { leader: NodeId(leader), leader_epoch, address };
-        (leader >= 0 && leader_epoch >= 0).then_some(hint)
+        if leader < 0 || leader_epoch < 0 {
+            return None;
+        }
+        Some(hint)
     }
 }
 
@@ -285,7 +288,9 @@ impl Metadata {
 
     /// Treats every topic as unknown until the next Metadata response.
     pub fn forget_topics(&mut self) {
-        self.topics.values_mut().for_each(|seen| seen.is_listed = false);
+        for seen in self.topics.values_mut() {
+            seen.is_listed = false;
+        }
         self.needs_update = true;
     }
 
@@ -345,7 +350,9 @@ impl Metadata {
     }
 
     fn update_topics(&mut self, response: &MetadataResponse) {
-        self.topics.values_mut().for_each(|seen| seen.is_listed = false);
+        for seen in self.topics.values_mut() {
+            seen.is_listed = false;
+        }
         for topic in &response.topics {
             let Some(name) = &topic.name else { continue };
             // A component that shares another's Metadata responses may need fewer topics.
@@ -365,7 +372,8 @@ impl Metadata {
                 });
             }
             // A re-created topic starts with no cached state.
-            let mut seen = before.filter(|_| is_known).unwrap_or_else(|| CachedTopic::new(id));
+            let known = if is_known { before } else { None };
+            let mut seen = known.unwrap_or_else(|| CachedTopic::new(id));
             let mut before = std::mem::take(&mut seen.omitted);
             before.append(&mut seen.topic.partitions);
             let reported = topic.partitions.iter();

@@ -137,7 +137,9 @@ impl<T> Peer<T> {
     /// (`InFlightRequests`).
     fn throttle(&mut self, time: Duration, now: Instant) {
         self.throttled_until = self.throttled_until.max(Some(now + time));
-        self.in_flight.iter_mut().for_each(|request| request.deadline += time);
+        for request in &mut self.in_flight {
+            request.deadline += time;
+        }
     }
 }
 
@@ -370,7 +372,10 @@ impl<T> Network<T> {
         // Throttling and skipped steady state postpone the deadline, and do not count.
         let waited = timeout.saturating_sub(deadline.saturating_since(now));
         let is_librdkafka = self.settings.is_librdkafka;
-        (waited >= LONG_WAIT).then_some(UnansweredRequest { node, api_key, waited, timeout, is_librdkafka })
+        if waited < LONG_WAIT {
+            return None;
+        }
+        Some(UnansweredRequest { node, api_key, waited, timeout, is_librdkafka })
     }
 
     fn peer_of(&mut self, connection: ConnectionId) -> Option<&mut Peer<T>> {
@@ -491,7 +496,8 @@ impl<T> Network<T> {
     pub fn next_deadline(&self) -> Option<Instant> {
         self.peers.values().fold(None, |soonest, peer| {
             let own = match peer.state {
-                State::Down { retry_at } => peer.is_wanted.then_some(retry_at),
+                State::Down { retry_at } if peer.is_wanted => Some(retry_at),
+                State::Down { .. } => None,
                 State::Connecting { deadline, .. } => Some(deadline),
                 State::Up { .. } => earliest(peer.deadline(), peer.throttled_until),
             };

@@ -29,7 +29,10 @@ impl SlowRecordsSeen {
     ) -> Option<(u32, u64, Micros)> {
         let (producer, n, _) = work.slow_record?;
         polled.iter().find_map(|records| offset_of((producer, n), records, events))?;
-        work.slow_record.filter(|_| !work.is_slow_once || self.insert((group.clone(), producer, n)))
+        if work.is_slow_once && !self.insert((group.clone(), producer, n)) {
+            return None;
+        }
+        work.slow_record
     }
 
     /// Returns whether a share group begins to process this record for the first time.

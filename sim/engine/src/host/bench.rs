@@ -127,8 +127,9 @@ impl Machine for RingMachine {
             Input::FrameReceived { frame, .. } => out.effects.push(Effect::Send { connection, frame }),
             Input::ConnectionOpened { .. } if self.sends => {
                 let frame = Bytes::from(vec![7; FRAME_BYTES]);
-                (0..IN_FLIGHT)
-                    .for_each(|_| out.effects.push(Effect::Send { connection, frame: frame.clone() }));
+                for _ in 0..IN_FLIGHT {
+                    out.effects.push(Effect::Send { connection, frame: frame.clone() });
+                }
             }
             _ => {}
         }

@@ -136,14 +136,21 @@ impl<'a> Live<'a> {
         self.run_until(is_real_time, |sim| sim.core.now >= until);
         let core = &mut self.sim.core;
         let saved_us = core.now.saturating_sub(started.elapsed().as_micros() as u64);
-        (0..core.hosts.len() as u32).for_each(|host| core.set_wall_clock_back(HostId(host), saved_us));
-        self.sim.observer.as_deref().filter(|_| core.end.is_none()).and_then(readiness)
+        for host in 0..core.hosts.len() as u32 {
+            core.set_wall_clock_back(HostId(host), saved_us);
+        }
+        if core.end.is_some() {
+            return None;
+        }
+        self.sim.observer.as_deref().and_then(readiness)
     }
 
     /// Serves external clients until the world is stopped, and then closes their connections. Brokers with
     /// persistent disks do a controlled shutdown, which the observer no longer sees.
     pub fn serve(mut self) -> RunEnd {
-        self.deferred.take().into_iter().flatten().for_each(|arrival| self.handle_external_input(arrival));
+        for arrival in self.deferred.take().into_iter().flatten() {
+            self.handle_external_input(arrival);
+        }
         self.run_until(true, |_| false);
         self.finish()
     }
@@ -155,7 +162,9 @@ impl<'a> Live<'a> {
         let reason = core.end.take().unwrap_or(EndReason::Ended);
         let observer = self.sim.observer.take().expect("it is absent only while it acts");
         self.shut_down();
-        self.clients.values().for_each(|respond| respond(None));
+        for respond in self.clients.values() {
+            respond(None);
+        }
         RunEnd {
             skipped_us: 0,
             observer,
@@ -279,7 +288,9 @@ impl<'a> Live<'a> {
                     self.sim.core.start(host);
                 }
                 _ => {
-                    std::mem::take(&mut slot.mailbox).into_iter().for_each(|input| self.forward(host, input))
+                    for input in std::mem::take(&mut slot.mailbox) {
+                        self.forward(host, input);
+                    }
                 }
             }
         }

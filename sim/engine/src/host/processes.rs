@@ -187,10 +187,10 @@ impl ProcessRun<'_, '_> {
             self.busy_wait.min(next - clock)
         };
         let arrival = self.live.arrivals.recv_timeout(wait);
-        let until = self
-            .idle_until
-            .filter(|_| arrival.is_err() && !is_behind)
-            .unwrap_or_else(|| self.processes.now());
+        let until = match self.idle_until {
+            Some(until) if arrival.is_err() && !is_behind => until,
+            _ => self.processes.now(),
+        };
         self.live.sim.core.now = self.now().max(next.min(until)).0;
         match arrival {
             Ok(arrival) => self.receive(arrival),
@@ -238,8 +238,10 @@ impl ProcessRun<'_, '_> {
                 let finished = EventData::Client(HistoryEvent::External(ExternalEvent::Finished));
                 self.live.sim.core.events.push((Some(host), finished));
             }
-            let reason =
-                error.filter(|_| !is_requested).map_or(ExitReason::ControlledShutdown, ExitReason::fatal);
+            let reason = match error {
+                Some(error) if !is_requested => ExitReason::fatal(error),
+                _ => ExitReason::ControlledShutdown,
+            };
             self.live.sim.core.stop(host.0, StopKind::Halt { reason });
             self.notify_observer();
         }

@@ -121,8 +121,11 @@ fn watch(
         let now = Instant(shared.now.load(Ordering::Relaxed));
         (since, waited) =
             if now - since >= WATCHDOG_PROGRESS { (now, Duration::ZERO) } else { (since, waited + interval) };
-        if let Some(reason) = monitor(now).or((waited >= watchdog).then_some(EndReason::WallWatchdog)) {
+        if let Some(reason) = monitor(now) {
             return Some(reason);
+        }
+        if waited >= watchdog {
+            return Some(EndReason::WallWatchdog);
         }
     }
     None

@@ -236,7 +236,9 @@ impl ActiveFaults {
             if control.state(*host) != HostState::Down {
                 return true;
             }
-            self.stray_logs.remove(host).iter().flatten().for_each(|log| control.delete_log(*host, log));
+            for log in self.stray_logs.remove(host).iter().flatten() {
+                control.delete_log(*host, log);
+            }
             !control.start(*host)
         });
     }
@@ -286,9 +288,9 @@ impl ActiveFaults {
     pub(super) fn leave_to_supervisor(&mut self, host: HostId) {
         self.supervised.insert(host);
         // A pause ends with its process.
-        self.active_effects
-            .iter_mut()
-            .for_each(|effect| effect.undo.retain(|undo| *undo != Undo::Resume(host)));
+        for effect in &mut self.active_effects {
+            effect.undo.retain(|undo| *undo != Undo::Resume(host));
+        }
     }
 
     pub(super) fn is_active(&self, fault: &str) -> bool {
@@ -343,7 +345,11 @@ impl ActiveFaults {
                     Undo::Start(host)
                     | Undo::StartWhenDown(host)
                     | Undo::StartIfHalted(host)
-                    | Undo::Resume(host) => hosts.extend((!control.state(host).is_running()).then_some(host)),
+                    | Undo::Resume(host) => {
+                        if !control.state(host).is_running() {
+                            hosts.push(host);
+                        }
+                    }
                 }
             }
         }

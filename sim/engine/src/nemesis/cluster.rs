@@ -42,11 +42,11 @@ fn build_task(injection: &mut Injection<'_>, operation: &Operation) -> Option<Ta
             let kind = if is_unclean { "unclean" } else { "preferred" };
             let steps = vec![AdminStep::Elect { topic, partitions, is_unclean, is_needed: true }];
             let targets = leaders(injection, &selected);
-            (!selected.is_empty()).then(|| TaskSpec {
-                what: format!("{kind} election of {partition}"),
-                steps,
-                targets,
-            })
+            if selected.is_empty() {
+                None
+            } else {
+                Some(TaskSpec { what: format!("{kind} election of {partition}"), steps, targets })
+            }
         }
         Operation::MoveLeader { partition, to } => {
             let to = *brokers(injection, to).first()?;
@@ -55,7 +55,7 @@ fn build_task(injection: &mut Injection<'_>, operation: &Operation) -> Option<Ta
                 selected.iter().flat_map(|partition| move_leader(injection, partition, to)).collect();
             let (what, targets) =
                 (format!("move leadership of {partition} to broker {to}"), leaders(injection, &selected));
-            (!steps.is_empty()).then_some(TaskSpec { what, steps, targets })
+            if steps.is_empty() { None } else { Some(TaskSpec { what, steps, targets }) }
         }
         Operation::Reassign { partition, replicas, throttle } => {
             let replicas: Vec<i32> = match replicas {
@@ -144,7 +144,11 @@ fn build_task(injection: &mut Injection<'_>, operation: &Operation) -> Option<Ta
                 ..0 => format!("delete records of {partition} below the high watermark"),
                 _ => format!("delete records of {partition} below offset {before}"),
             };
-            (!steps.is_empty()).then(|| TaskSpec { what, steps, targets: leaders(injection, &selected) })
+            if steps.is_empty() {
+                None
+            } else {
+                Some(TaskSpec { what, steps, targets: leaders(injection, &selected) })
+            }
         }
         Operation::MoveLog { partition, target, dir } => move_log(injection, partition, target, dir),
         Operation::ResetOffsets { group, partition, to } => {
@@ -216,7 +220,10 @@ fn move_log(
     }
     hosts.dedup();
     let what = format!("{reference} moves to {dir} of {}", injection.names(&hosts));
-    (!steps.is_empty()).then_some(TaskSpec { what, steps, targets: Vec::new() })
+    if steps.is_empty() {
+        return None;
+    }
+    Some(TaskSpec { what, steps, targets: Vec::new() })
 }
 
 /// Builds one step for each node of one kind among the target's hosts.
@@ -231,7 +238,10 @@ fn for_each(
     let steps: Vec<AdminStep> = members.iter().map(|(host, id)| step(*id, injection, *host)).collect();
     let ids: Vec<String> = members.iter().map(|(_, id)| id.to_string()).collect();
     let targets = members.iter().map(|(host, _)| *host).collect();
-    (!steps.is_empty()).then(|| TaskSpec { what: format!("{what} {}", ids.join(", ")), steps, targets })
+    if steps.is_empty() {
+        return None;
+    }
+    Some(TaskSpec { what: format!("{what} {}", ids.join(", ")), steps, targets })
 }
 
 /// Builds the steps that make a broker the preferred replica and elect it. A broker without a replica

@@ -163,7 +163,8 @@ impl ConditionContext<'_> {
                 self.each(p, |v, p| Some(OperandValue::Int(*v.group(group)?.offsets.get(p)?)))
             }
             Measure::GroupSize(group) => match self.view.group(group) {
-                Some(group) => group.is_stable().then(|| vec![OperandValue::Int(group.members.len() as i64)]),
+                Some(group) if group.is_stable() => Some(vec![OperandValue::Int(group.members.len() as i64)]),
+                Some(_) => None,
                 None => Some(vec![OperandValue::Int(0)]),
             },
             Measure::Time => Some(vec![OperandValue::Micros(self.now.as_micros())]),

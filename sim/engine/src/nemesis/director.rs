@@ -400,7 +400,9 @@ impl Director {
                 if fault.is_permanent {
                     self.active_faults.make_permanent(&fault.id);
                 } else if fault.hold_us.is_none() && matches!(fault.action, FaultAction::Crash { .. }) {
-                    targets.iter().for_each(|host| self.on_failure(*host, now));
+                    for host in &targets {
+                        self.on_failure(*host, now);
+                    }
                 }
                 if let FaultAction::Operate { operation: Operation::Unregister { .. }, .. } = fault.action {
                     self.active_faults.record_unregistered(&fault.id, n, &targets);
@@ -600,7 +602,9 @@ impl Director {
             if self.pending_events.is_empty() { interest } else { interest.union(Change::HOSTS) };
         let next = wakes.into_iter().filter(|at| *at > now).min();
         if next != self.alarm.wake {
-            next.into_iter().for_each(|at| control.wake_at(at));
+            if let Some(at) = next {
+                control.wake_at(at);
+            }
             self.plan_skipping(now, next);
         }
         self.alarm.wake = next.or(Some(Instant(u64::MAX)));

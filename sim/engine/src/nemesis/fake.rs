@@ -62,7 +62,9 @@ impl Control for FakeControl {
     }
     fn crash(&mut self, host: HostId, mode: CrashMode) -> bool {
         let is_crashed = self.shift(host, &[HostState::Up, HostState::Paused], HostState::Down);
-        self.crashed.extend(is_crashed.then_some(host));
+        if is_crashed {
+            self.crashed.push(host);
+        }
         is_crashed || mode == CrashMode::Wipe
     }
     fn configure(&mut self, _: HostId, _: plan::NodeMode) {}

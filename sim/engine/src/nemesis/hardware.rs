@@ -38,7 +38,9 @@ pub(super) fn disk(injection: &mut Injection<'_>, fault: &DiskFault) -> Injectio
                     .iter()
                     .map(|host| Undo::Heal(injection.control.impair_disk(*host, dir(host), impairment))),
             );
-            undo.extend(targets.iter().filter(|_| ends_node).map(|host| Undo::StartIfHalted(*host)));
+            if ends_node {
+                undo.extend(targets.iter().map(|host| Undo::StartIfHalted(*host)));
+            }
         }
         None => {
             targets.retain(|host| injection.control.damage_disk(*host, dir(host), fault.mode));

@@ -65,7 +65,9 @@ pub(super) fn answer_with_error(injection: &mut Injection<'_>, fault: &ErrorFaul
 /// miss all changes meanwhile.
 pub(super) fn metadata_lag(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
     let (controllers, mut apis) = (injection.plan.controllers(), Vec::new());
-    apis.extend((!controllers.is_empty()).then_some(ApiKey::Fetch));
+    if !controllers.is_empty() {
+        apis.push(ApiKey::Fetch);
+    }
     if injection.plan.is_zookeeper_mode() {
         apis.extend([ApiKey::LeaderAndIsr, ApiKey::UpdateMetadata, ApiKey::StopReplica]);
     }

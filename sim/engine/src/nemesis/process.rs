@@ -46,7 +46,9 @@ pub(super) fn restart(injection: &mut Injection<'_>, target: &Target) -> Injecti
     if up.is_empty() {
         return InjectionOutcome::NoEffect;
     }
-    up.iter().for_each(|host| injection.active_faults.started(*host));
+    for host in &up {
+        injection.active_faults.started(*host);
+    }
     let what = format!("restart of {}", injection.names(&up));
     InjectionOutcome::Applied { targets: up, what, undo: Vec::new(), isolated: Vec::new() }
 }
@@ -71,7 +73,9 @@ pub(super) fn shutdown(injection: &mut Injection<'_>, target: &Target) -> Inject
     if stopping.is_empty() {
         return InjectionOutcome::NoEffect;
     }
-    stopping.iter().for_each(|host| injection.active_faults.shut_down(*host, injection.control));
+    for host in &stopping {
+        injection.active_faults.shut_down(*host, injection.control);
+    }
     let what = format!("controlled shutdown of {}", injection.names(&stopping));
     let undo = stopping.iter().map(|host| Undo::StartWhenDown(*host)).collect();
     InjectionOutcome::Applied { targets: stopping.clone(), what, undo, isolated: stopping }

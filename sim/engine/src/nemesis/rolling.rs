@@ -96,7 +96,7 @@ impl RollingRestart {
             gap,
             down,
             await_ready,
-            remaining: hosts.iter().copied().filter(|_| update.is_none()).collect(),
+            remaining: if update.is_none() { hosts.iter().copied().collect() } else { Default::default() },
             update,
             upgrade,
             current: None,

@@ -99,7 +99,8 @@ impl Supervisor {
         self.failures = if was_stable { 1 } else { self.failures + 1 };
         let gives_up = self.is_in_crash_loop() && last_chance.is_some_and(|at| self.started_at >= at);
         let restarts = self.policy.restart && !gives_up;
-        self.state = State::Failed(restarts.then(|| later(now, self.policy.delay(self.failures))));
+        let restart_at = if restarts { Some(later(now, self.policy.delay(self.failures))) } else { None };
+        self.state = State::Failed(restart_at);
     }
 
     /// Notes the start of the process, if it is not known yet. Returns whether it follows a failure.
@@ -134,7 +135,8 @@ impl Supervisor {
             HostState::Paused => Some("paused"),
             _ if probe.is_alive => None,
             _ if is_node => Some("not serving yet"),
-            _ => view.has_waiting_records(host).then_some("no progress with records waiting"),
+            _ if view.has_waiting_records(host) => Some("no progress with records waiting"),
+            _ => None,
         };
         probe.next = Some(later(now, settings.period));
         probe.has_started |= probe.is_alive;
@@ -142,7 +144,10 @@ impl Supervisor {
         probe.failures = if problem.is_some() { probe.failures + 1 } else { 0 };
         let is_starting =
             !probe.has_started && settings.startup.is_some_and(|time| now < later(self.started_at, time));
-        let problem = problem.filter(|_| probe.failures >= settings.failure_threshold && !is_starting)?;
+        if probe.failures < settings.failure_threshold || is_starting {
+            return None;
+        }
+        let problem = problem?;
         let age = reports::time::seconds(now.0 - self.started_at.0);
         Some(Action::Kill(format!("{problem}, {age} after its start")))
     }
@@ -165,7 +170,8 @@ impl Supervisor {
     pub fn restart_time(&self) -> Option<Instant> {
         match self.state {
             State::Failed(Some(at)) => Some(at),
-            _ => (self.failures > 0).then_some(self.started_at),
+            _ if self.failures > 0 => Some(self.started_at),
+            _ => None,
         }
     }
 

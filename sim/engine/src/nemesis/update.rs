@@ -52,7 +52,7 @@ pub(super) fn begin(
     let (gap, down) = (Some(Step::Wait(params.gap)), Some(Step::Wait(params.down)));
     let steps = (0..old.len().max(new.len())).flat_map(|n| {
         let (stop, start) = (old.get(n).copied().map(Step::Stop), new.get(n).copied().map(Step::Start));
-        let ready = new.get(n).copied().filter(|_| params.await_ready).map(Step::AwaitReady);
+        let ready = if params.await_ready { new.get(n).copied().map(Step::AwaitReady) } else { None };
         if surge { [start, ready, gap, stop, None] } else { [stop, down, start, ready, gap] }
     });
     params.update = Some(RollingUpdate(steps.flatten().collect()));

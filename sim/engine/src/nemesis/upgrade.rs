@@ -136,7 +136,10 @@ pub(super) fn limit(action: &FaultAction, plan: &Plan, view: &ClusterView) -> Op
     };
     let is_refused = plan.brokers().into_iter().filter(|host| !plan.standby.contains(host)).any(is_behind)
         || plan.controllers().into_iter().all(is_behind);
-    let old = plan.controllers().into_iter().find(|host| is_behind(*host)).filter(|_| !is_refused)?;
+    if is_refused {
+        return None;
+    }
+    let old = plan.controllers().into_iter().find(|host| is_behind(*host))?;
     Some(format!(
         "Kafka refuses the level because of the release of {}, which is not simulated",
         plan.host_name(old)

@@ -18,7 +18,10 @@ fn request_connection() -> ConnectionId {
 /// Returns the session that an input of a ZooKeeper server asks it to expire; `None` for any other input.
 pub fn requested_expiry(input: &Input) -> Option<SessionId> {
     let Input::FrameReceived { connection, frame } = input else { return None };
-    let session = (*connection == request_connection()).then(|| frame[..].try_into().ok())??;
+    if *connection != request_connection() {
+        return None;
+    }
+    let session = frame[..].try_into().ok()?;
     Some(SessionId::from_be_bytes(session))
 }
 
@@ -34,7 +37,10 @@ fn applied(injection: &Injection<'_>, label: &str, targets: Vec<HostId>) -> Inje
 fn members(injection: &mut Injection<'_>, target: &Target, among: &[HostId]) -> Option<Vec<HostId>> {
     let mut hosts = injection.resolve(target);
     hosts.retain(|host| among.contains(host));
-    (!hosts.is_empty()).then_some(hosts)
+    if hosts.is_empty() {
+        return None;
+    }
+    Some(hosts)
 }
 
 /// Makes the leader of the ensemble expire the sessions of these nodes. It has no effect without a leader.
@@ -76,7 +82,9 @@ pub(super) fn backup(injection: &mut Injection<'_>, target: &Target) -> Injectio
     let Some(servers) = members(injection, target, &injection.plan.zookeepers()) else {
         return InjectionOutcome::NoTarget;
     };
-    servers.iter().for_each(|server| injection.control.back_up_disk(*server));
+    for server in &servers {
+        injection.control.back_up_disk(*server);
+    }
     applied(injection, "backup of", servers)
 }
 

@@ -149,7 +149,9 @@ impl Application {
     fn overtake(&mut self, partition: &TopicPartition, offset: Offset) {
         if self.is_concurrent() {
             let own = self.in_progress.iter_mut().filter(|work| work.records.partition == *partition);
-            own.for_each(|work| work.is_overtaken |= work.records.next < offset);
+            for work in own {
+                work.is_overtaken |= work.records.next < offset;
+            }
         }
     }
 
@@ -158,8 +160,10 @@ impl Application {
             Some(processing) => Duration::from_micros(sample(&processing.time, &mut self.rng)),
             None => Duration::ZERO,
         };
-        let before =
-            self.in_progress.back().filter(|_| !self.is_concurrent()).map_or(now, |work| work.done_at);
+        let before = match self.in_progress.back() {
+            Some(work) if !self.is_concurrent() => work.done_at,
+            _ => now,
+        };
         let per_record = self.processing.as_ref().and_then(|work| work.per_record).map_or(0, |time| time.0);
         let count: u64 = polled.iter().map(|records| records.count as u64).sum();
         let slow = self
@@ -238,11 +242,12 @@ impl Application {
         let is_too_much = |(_, count): &(&TopicPartition, usize)| *count >= limit as usize;
         let paused: Vec<_> =
             waiting.into_iter().filter(is_too_much).map(|(partition, _)| partition.clone()).collect();
-        self.paused
-            .iter()
-            .filter(|partition| !paused.contains(partition))
-            .for_each(|partition| consumer.pause(partition, false));
-        paused.iter().for_each(|partition| consumer.pause(partition, true));
+        for partition in self.paused.iter().filter(|partition| !paused.contains(partition)) {
+            consumer.pause(partition, false);
+        }
+        for partition in &paused {
+            consumer.pause(partition, true);
+        }
         self.paused = paused;
     }
 
@@ -289,7 +294,9 @@ impl Application {
                 self.record_ends.retain(|(_, other, _)| *other != partition);
             }
             self.overtake(&partition, position.0);
-            done.extend((!is_overtaken).then_some((partition, position)));
+            if !is_overtaken {
+                done.push((partition, position));
+            }
         }
         if !self.commits {
             consumer.store(done);

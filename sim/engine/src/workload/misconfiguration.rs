@@ -45,15 +45,18 @@ fn missing_coordinator(
 
 /// Detects `auto.offset.reset=none`, with which a group cannot start until an operator has set its offsets.
 fn missing_reset_policy(member: &PlannedMember) -> Option<Misconfiguration> {
-    (member.config.typed().consumer.auto_offset_reset == OffsetReset::None)
-        .then(Misconfiguration::no_reset_policy)
+    if member.config.typed().consumer.auto_offset_reset != OffsetReset::None {
+        return None;
+    }
+    Some(Misconfiguration::no_reset_policy())
 }
 
 /// Detects a timeout that the broker refuses, or that the member always exceeds.
 fn unusable_timeout(member: &PlannedMember, broker: &BrokerConfig) -> Option<Misconfiguration> {
     let config = &member.config.typed().consumer;
     // With the new protocol the coordinator sets the session timeout.
-    if let Some(refused) = invalid_session_timeout(config, broker).filter(|_| !config.is_assigned_by_broker())
+    if let Some(refused) = invalid_session_timeout(config, broker)
+        && !config.is_assigned_by_broker()
     {
         return Some(refused);
     }
@@ -74,18 +77,19 @@ fn unusable_timeout(member: &PlannedMember, broker: &BrokerConfig) -> Option<Mis
         Heartbeats::Always => return None,
         Heartbeats::BetweenRecords => {
             let is_too_long = Duration::from_micros(least) > config.session_timeout;
-            return slow_record(member).filter(|_| is_too_long).map(|slow| slow.setting);
+            return if is_too_long { slow_record(member).map(|slow| slow.setting) } else { None };
         }
     }
     let limit = config.max_poll_interval.as_millis();
     let is_too_long = Duration::from_micros(least) > config.max_poll_interval;
-    is_too_long.then(|| {
-        let reason = format!(
-            "max.poll.interval.ms={limit} is less than the processing time per poll ({}s)",
-            format_seconds(least)
-        );
-        Misconfiguration { reason, fix: longer_poll_interval(member) }
-    })
+    if !is_too_long {
+        return None;
+    }
+    let reason = format!(
+        "max.poll.interval.ms={limit} is less than the processing time per poll ({}s)",
+        format_seconds(least)
+    );
+    Some(Misconfiguration { reason, fix: longer_poll_interval(member) })
 }
 
 /// Detects a record whose processing can outlast the session of a member that sends no heartbeat meanwhile.
@@ -136,13 +140,10 @@ pub fn slow_poll(member: &PlannedMember) -> Option<SlowPoll> {
     let repeats = always_exceeds(member, limit);
     let awaits_session =
         member.client.is_librdkafka() && member.config.typed().consumer.is_assigned_by_broker();
-    (Duration::from_micros(most) >= limit).then_some(SlowPoll {
-        host: member.host,
-        limit,
-        awaits_session,
-        repeats,
-        setting,
-    })
+    if Duration::from_micros(most) < limit {
+        return None;
+    }
+    Some(SlowPoll { host: member.host, limit, awaits_session, repeats, setting })
 }
 
 /// Detects a transactional member whose processing of some polls exceeds `transaction.timeout.ms` at every attempt.
@@ -152,13 +153,10 @@ pub fn slow_transaction(member: &PlannedMember, broker: &BrokerConfig) -> Option
         reason: format!("processing one poll took longer than transaction.timeout.ms={}", limit.as_millis()),
         fix: longer_timeout("transaction.timeout.ms", broker.transaction_max_timeout_ms, member),
     };
-    (always_exceeds(member, limit) || every_transaction_exceeds(member, limit)).then_some(SlowPoll {
-        host: member.host,
-        limit,
-        awaits_session: false,
-        repeats: true,
-        setting,
-    })
+    if !(always_exceeds(member, limit) || every_transaction_exceeds(member, limit)) {
+        return None;
+    }
+    Some(SlowPoll { host: member.host, limit, awaits_session: false, repeats: true, setting })
 }
 
 /// Returns whether every transaction lasts longer than this. A transaction is open from the first output record
@@ -171,7 +169,10 @@ fn every_transaction_exceeds(member: &PlannedMember, limit: Duration) -> bool {
 /// Returns whether some records make a poll take this long, also when they are delivered again.
 fn always_exceeds(member: &PlannedMember, limit: Duration) -> bool {
     let Some(work) = member.work() else { return false };
-    let once = work.slow_record.filter(|_| work.is_slow_once).map_or(0, |(.., time)| time.0);
+    let once = match work.slow_record {
+        Some((.., time)) if work.is_slow_once => time.0,
+        _ => 0,
+    };
     (work.per_record.is_some() || work.slow_record.is_some() && !work.is_slow_once)
         && Duration::from_micros(member.repeatedly_uninterrupted_us().saturating_sub(once)) >= limit
 }
@@ -213,11 +214,11 @@ pub(super) fn invalid_transaction_timeout(
 ) -> Option<Misconfiguration> {
     let requested = member.config.typed().producer.transaction_timeout.as_millis();
     let allowed = broker.transaction_max_timeout_ms;
-    (requested > allowed as u128).then(|| {
-        let reason =
-            format!("transaction.timeout.ms={requested} is above transaction.max.timeout.ms={allowed}");
-        Misconfiguration::of_client(reason, "transaction.timeout.ms", allowed)
-    })
+    if requested <= allowed as u128 {
+        return None;
+    }
+    let reason = format!("transaction.timeout.ms={requested} is above transaction.max.timeout.ms={allowed}");
+    Some(Misconfiguration::of_client(reason, "transaction.timeout.ms", allowed))
 }
 
 /// Detects processing that outlasts the transaction timeout and the coordinator's next check for it, so that the
@@ -225,13 +226,14 @@ pub(super) fn invalid_transaction_timeout(
 fn transaction_timeout_too_short(member: &PlannedMember, broker: &BrokerConfig) -> Option<Misconfiguration> {
     let (least, _) = usual_range(&member.processing.as_ref()?.time);
     let timeout = member.config.typed().producer.transaction_timeout;
-    every_transaction_exceeds(member, timeout + broker.transaction_abort_interval).then(|| {
-        let (limit, work) = (timeout.as_millis(), format_seconds(least));
-        let reason =
-            format!("transaction.timeout.ms={limit} is less than the processing time per poll ({work}s)");
-        let fix = longer_timeout("transaction.timeout.ms", broker.transaction_max_timeout_ms, member);
-        Misconfiguration { reason, fix }
-    })
+    if !every_transaction_exceeds(member, timeout + broker.transaction_abort_interval) {
+        return None;
+    }
+    let (limit, work) = (timeout.as_millis(), format_seconds(least));
+    let reason =
+        format!("transaction.timeout.ms={limit} is less than the processing time per poll ({work}s)");
+    let fix = longer_timeout("transaction.timeout.ms", broker.transaction_max_timeout_ms, member);
+    Some(Misconfiguration { reason, fix })
 }
 
 /// Formats microseconds as seconds, without trailing zeros.

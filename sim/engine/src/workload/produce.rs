@@ -117,7 +117,9 @@ impl Program for ProduceLoad {
         producer.set_library(self.library);
         if self.library.is_librdkafka() {
             producer.use_queue_limits();
-            self.partitions.into_iter().for_each(|count| producer.assume_partitions(count));
+            if let Some(count) = self.partitions {
+                producer.assume_partitions(count);
+            }
             if self.is_topic_deleted {
                 producer.expect_deletion(&self.topic, boot.now);
             }
@@ -275,7 +277,9 @@ impl ProduceMachine {
             match event {
                 HistoryEvent::Failed { values, .. } => self.to_resend.extend(values),
                 HistoryEvent::Acked { values, .. } => {
-                    values.iter().for_each(|value| _ = self.keys_of.remove(value))
+                    for value in values.iter() {
+                        self.keys_of.remove(value);
+                    }
                 }
                 _ => {}
             }

@@ -17,9 +17,11 @@ pub fn possible_refusals(plan: &Plan, member: &PlannedMember) -> Vec<ErrorCode> 
         other.protocol != config.protocol || other.assignors != config.assignors
     };
     let instance = |member: &PlannedMember| {
-        member
-            .is_static
-            .then(|| member.instance_id.clone().unwrap_or_else(|| plan.host_name(member.host).to_owned()))
+        if member.is_static {
+            Some(member.instance_id.clone().unwrap_or_else(|| plan.host_name(member.host).to_owned()))
+        } else {
+            None
+        }
     };
     let shares_instance =
         member.is_static && group.clone().filter(|other| instance(other) == instance(member)).count() > 1;

@@ -95,7 +95,9 @@ impl ShareMachine {
             }
         }
         self.consumer.pump(now, out);
-        if let Some(reason) = self.exit.clone().filter(|_| self.consumer.is_closed()) {
+        if let Some(reason) = self.exit.clone()
+            && self.consumer.is_closed()
+        {
             out.effects.push(Effect::Halt { reason });
         }
     }
@@ -123,11 +125,14 @@ impl ShareMachine {
                 done_at += Duration::from_micros(
                     work.per_record.0.saturating_add(slow.map_or(0, |(_, time, _)| time.0)),
                 );
-                let outcome = match () {
-                    () if is_poison(value) => Outcome::Poison,
-                    () if fails_all || happens(work.releases) => Outcome::Released,
-                    () if happens(work.rejects) => Outcome::Rejected,
-                    () => Outcome::Accepted,
+                let outcome = if is_poison(value) {
+                    Outcome::Poison
+                } else if fails_all || happens(work.releases) {
+                    Outcome::Released
+                } else if happens(work.rejects) {
+                    Outcome::Rejected
+                } else {
+                    Outcome::Accepted
                 };
                 self.jobs.push_back(Job { partition, record, done_at, outcome });
             }
@@ -155,7 +160,9 @@ impl ShareMachine {
                 (Outcome::Rejected, _) | (Outcome::Poison, Some((_, OnPoison::Reject))) => REJECT,
                 (Outcome::Released | Outcome::Poison, _) => RELEASE,
             };
-            jobs.iter().for_each(|job| self.consumer.acknowledge(log, job.record.0, kind));
+            for job in jobs.iter() {
+                self.consumer.acknowledge(log, job.record.0, kind);
+            }
         }
         None
     }
@@ -191,7 +198,7 @@ impl Machine for ShareMachine {
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        let renewal = self.renew_at.filter(|_| !self.consumer.is_committing());
+        let renewal = if self.consumer.is_committing() { None } else { self.renew_at };
         earliest(earliest(self.jobs.front().map(|job| job.done_at), renewal), self.consumer.next_deadline())
     }
 }

@@ -64,6 +64,9 @@ impl Machine for SubscribeMachine {
     }
 
     fn take_fetch_lag(&mut self) -> Option<FetchLag> {
-        self.is_java.then(|| self.consumer.take_fetch_lag())
+        if !self.is_java {
+            return None;
+        }
+        Some(self.consumer.take_fetch_lag())
     }
 }

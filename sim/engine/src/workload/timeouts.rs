@@ -22,11 +22,12 @@ pub fn consumer_misconfiguration(
         return Some(Misconfiguration::of_client(reason, name, sufficient));
     }
     // With fetch.min.bytes=1 a fetch returns at once unless there is nothing to read.
-    (config.fetch_timeout() <= wait && config.fetch_min_bytes > 1).then(|| {
-        let (timeout, wait) = (timeout.as_millis(), wait.as_millis());
-        let reason = format!("fetch.max.wait.ms={wait} is not below request.timeout.ms={timeout}");
-        Misconfiguration::of_client(reason, "fetch.max.wait.ms", timeout / 4)
-    })
+    if config.fetch_timeout() > wait || config.fetch_min_bytes <= 1 {
+        return None;
+    }
+    let (timeout, wait) = (timeout.as_millis(), wait.as_millis());
+    let reason = format!("fetch.max.wait.ms={wait} is not below request.timeout.ms={timeout}");
+    Some(Misconfiguration::of_client(reason, "fetch.max.wait.ms", timeout / 4))
 }
 
 /// Returns the config that may keep controllers from ever electing a leader, and a remedy: vote requests time
@@ -36,11 +37,10 @@ pub fn quorum_misconfiguration(plan: &Plan) -> Option<Misconfiguration> {
     let others =
         |voter: &HostId| voters.iter().copied().filter(|other| other != voter).collect::<Vec<HostId>>();
     // A voter with nearby peers can be elected by them.
-    let farthest = voters
-        .iter()
-        .filter(|_| voters.len() > 1)
-        .map(|voter| min_latency(plan, *voter, &others(voter)))
-        .min()?;
+    if voters.len() <= 1 {
+        return None;
+    }
+    let farthest = voters.iter().map(|voter| min_latency(plan, *voter, &others(voter))).min()?;
     let timeout = plan.first_controller_config().quorum_request_timeout;
     let describe =
         |what: String| format!("controller.quorum.request.timeout.ms={} with {what}", timeout.as_millis());
@@ -52,13 +52,14 @@ pub fn quorum_misconfiguration(plan: &Plan) -> Option<Misconfiguration> {
             format!("a one-way latency of {} ms", timeout.as_millis() / u128::from(TRIPS)),
         ));
     }
-    (timeout < sync * SYNCS).then(|| {
-        let reason = describe(format!("disks that sync in {} ms", sync.as_millis()));
-        Misconfiguration::with_suggestion(
-            reason,
-            format!("a disk that syncs in {} ms", timeout.as_millis() / u128::from(SYNCS)),
-        )
-    })
+    if timeout >= sync * SYNCS {
+        return None;
+    }
+    let reason = describe(format!("disks that sync in {} ms", sync.as_millis()));
+    Some(Misconfiguration::with_suggestion(
+        reason,
+        format!("a disk that syncs in {} ms", timeout.as_millis() / u128::from(SYNCS)),
+    ))
 }
 
 /// The syncs needed to persist a vote: the file and its directory.

@@ -138,6 +138,9 @@ impl Transactions {
         } else {
             Some(self.close_at())
         };
-        next.filter(|_| producer.transaction() == Some(TransactionStage::Open))
+        if producer.transaction() != Some(TransactionStage::Open) {
+            return None;
+        }
+        next
     }
 }

@@ -111,7 +111,9 @@ impl Core {
             }
         }
         for (site, own) in spec.sampled_clusters.iter().flatten().enumerate() {
-            own.iter().for_each(|host| hosts[host.0 as usize].site = site);
+            for host in own.iter() {
+                hosts[host.0 as usize].site = site;
+            }
         }
         let mut core = Core {
             now: 0,
@@ -245,7 +247,8 @@ impl Core {
         slot.timer = Default::default();
         let machine = slot.machine.take();
         let loses_buffer = matches!(kind, StopKind::Crash(_) | StopKind::Halt { .. });
-        let buffered = machine.as_ref().filter(|_| loses_buffer).map(|machine| machine.buffered_records());
+        let buffered =
+            if loses_buffer { machine.as_ref().map(|machine| machine.buffered_records()) } else { None };
         // A machine may panic again while it is dropped; ignore that.
         let _ = catch_panic(move || drop(machine));
         let lost_syncs =
@@ -272,7 +275,9 @@ impl Core {
         if lost != Default::default() {
             self.record(host, WorldEvent::DiskLost { bytes: lost.bytes, entries: lost.entries });
         }
-        lost_syncs.into_iter().for_each(|data| self.record(host, data));
+        for data in lost_syncs {
+            self.record(host, data);
+        }
         self.lifecycle.push(Lifecycle::Kill(host));
     }
 
@@ -479,7 +484,9 @@ impl Control for Core {
     fn reseed(&mut self, seed: Seed) {
         self.seed = seed;
         self.net.links.reseed(seed);
-        self.hosts.iter_mut().zip(0..).for_each(|(slot, host)| slot.disk.reseed(seed, host));
+        for (slot, host) in self.hosts.iter_mut().zip(0..) {
+            slot.disk.reseed(seed, host);
+        }
     }
 
     fn route_client(&mut self, client_id: &str, host: HostId) {

@@ -95,8 +95,10 @@ struct Survey {
 impl Skipper {
     /// Returns the skipped time to report, if a skip has ended at `now` and there is enough of it.
     pub(crate) fn take_report(&mut self, now: u64) -> Option<u64> {
-        (self.unreported_us >= MIN_REPORT_US && now >= self.next_attempt)
-            .then(|| std::mem::take(&mut self.unreported_us))
+        if self.unreported_us < MIN_REPORT_US || now < self.next_attempt {
+            return None;
+        }
+        Some(std::mem::take(&mut self.unreported_us))
     }
 
     /// Returns whether every idle timer has fired or been renewed in this quiet period.
@@ -190,7 +192,7 @@ impl Core {
                 is_held = true;
             }
         }
-        if let Some(batching) = window.batching.filter(|_| is_held) {
+        if is_held && let Some(batching) = window.batching {
             self.skipper.detailed_at = until + batching.commit_time;
             let event = WorldEvent::RecordsBatched { until, detailed_at: self.skipper.detailed_at };
             self.events.push((None, EventData::World(event)));
@@ -241,7 +243,9 @@ impl Core {
                 slot.disk.start_packing();
                 slot.timer = Default::default();
                 slot.update_deadline(host, self.now, &mut self.event_queue);
-                idle.connections.iter().for_each(|id| self.net.keep_in_use(host, *id, end - self.now));
+                for id in &idle.connections {
+                    self.net.keep_in_use(host, *id, end - self.now);
+                }
             }
         }
     }

@@ -22,7 +22,9 @@ impl TaskWaker {
 
     /// Wakes the task if it waits.
     pub fn wake(&mut self) {
-        if let Some(waker) = self.waker.as_ref().filter(|_| std::mem::take(&mut self.is_waiting)) {
+        if let Some(waker) = self.waker.as_ref()
+            && std::mem::take(&mut self.is_waiting)
+        {
             waker.wake_by_ref();
         }
     }

@@ -127,7 +127,10 @@ impl Migration {
     fn on_claim(&self) -> Option<MigrationBreakdown> {
         let is_stale =
             self.state == ZkMigrationState::PreMigration && self.has_znode && self.written.is_some();
-        is_stale.then_some(MigrationBreakdown::StaleZnode)
+        if !is_stale {
+            return None;
+        }
+        Some(MigrationBreakdown::StaleZnode)
     }
 
     /// Handles the deletion of the KRaft controller's znode, after which the brokers elect a controller.
@@ -138,7 +141,8 @@ impl Migration {
         self.handovers += u32::from(self.is_kraft_in_charge());
         match self.has_quorum {
             true => Some(MigrationBreakdown::TwoControllers),
-            false => (self.last_change > self.written).then_some(MigrationBreakdown::ChangesDiscarded),
+            false if self.last_change > self.written => Some(MigrationBreakdown::ChangesDiscarded),
+            false => None,
         }
     }
 

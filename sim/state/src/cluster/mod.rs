@@ -201,7 +201,9 @@ impl Cluster {
                 self.hosts[host.0 as usize].is_shutting_down = true;
                 // ZooKeeper does not record a controlled shutdown.
                 let broker = self.node_of(host).and_then(|node| self.zookeeper.brokers.get_mut(&node));
-                broker.into_iter().for_each(|broker| broker.is_shutting_down = true);
+                if let Some(broker) = broker {
+                    broker.is_shutting_down = true;
+                }
             }
             _ => {}
         }
@@ -313,7 +315,7 @@ impl Cluster {
             MetadataEvent::BrokerFenced { broker } => {
                 self.plane_mut(quorum).change(*broker, |state| state.is_fenced = true);
                 // `/controller` goes with the session, whether or not its owner learns of that.
-                if let Some(expired) = self.host_of(*broker).filter(|_| !is_kraft) {
+                if !is_kraft && let Some(expired) = self.host_of(*broker) {
                     self.zookeeper.depose(expired);
                 }
             }

@@ -49,7 +49,7 @@ impl AckedBatch {
         model: &Model,
     ) -> AckedBatch {
         let end = base + values.len() as Offset;
-        let appended = step.acked_hash.filter(|_| acks == Acks::Leader);
+        let appended = if acks == Acks::Leader { step.acked_hash } else { None };
         let hash = appended.or_else(|| acked_content_hash(model, log, end, acks));
         AckedBatch {
             offsets: base..end,

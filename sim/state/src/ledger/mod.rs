@@ -91,7 +91,10 @@ impl Ledger {
             self.reads.on_client_event(host, data, event.event, model);
             return;
         };
-        let Some(index) = model.log_of(partition).filter(|_| !values.is_empty()) else { return };
+        if values.is_empty() {
+            return;
+        }
+        let Some(index) = model.log_of(partition) else { return };
         let log = model.log(index);
         let batch = AckedBatch::new((*base, values, *acks), log, event, step, model);
         // After an unclean election a leader can write again at offsets that its predecessor had deleted.
@@ -152,7 +155,10 @@ impl Ledger {
         let outcome =
             if departure.lacked_by.is_some() { RecordOutcome::Lost } else { RecordOutcome::Removed };
         self.enter(outcome, departure.batches.iter().flat_map(|batch| batch.ids.clone()), model.now());
-        (!departure.batches.is_empty()).then_some(departure)
+        if departure.batches.is_empty() {
+            return None;
+        }
+        Some(departure)
     }
 
     /// Looks for the remaining batches of a log on its last leader.

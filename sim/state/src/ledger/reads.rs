@@ -34,11 +34,10 @@ impl Reader {
         if let Some((id, _)) = config.share_group_of(host) {
             return Some(Reader::ShareGroup(id.clone()));
         }
-        config
-            .consumers
-            .iter()
-            .any(|consumer| consumer.host == host && !consumer.is_verifier)
-            .then_some(Reader::Consumer(host))
+        if !config.consumers.iter().any(|consumer| consumer.host == host && !consumer.is_verifier) {
+            return None;
+        }
+        Some(Reader::Consumer(host))
     }
 
     /// Returns the logs that it is meant to read.

@@ -51,7 +51,7 @@ impl LogModel {
             let is_acked = self.acked.offsets.get(epoch).is_some_and(|offsets| offsets.contains(base));
             let is_comparable =
                 self.replica(appends.leader).is_none_or(|replica| replica.chain.is_anchored());
-            (!is_acked && is_comparable).then_some((*epoch, batch.hash))
+            if !is_acked && is_comparable { Some((*epoch, batch.hash)) } else { None }
         })?;
         self.acked.offsets.entry(epoch).or_default().insert_range(base, end);
         self.acked.batches.push(AckedBatch { base, values: values.to_vec(), epoch, hash });

@@ -17,13 +17,20 @@ impl Model {
     /// Returns the brokers to which a running client is limited now, if it is.
     pub fn broker_list(&self, host: HostId) -> Option<(BrokerList, &[HostId])> {
         let client = self.client(host);
-        let listed = self.config.bootstrap_lists.get(&host).filter(|_| {
+        let is_bootstrapping = || {
             let has_both = self.config.group_of(host).is_some()
                 && self.config.producers.iter().any(|producer| producer.host == host);
             client.bootstrapped < 1 + i32::from(has_both)
-        });
+        };
+        let listed = match self.config.bootstrap_lists.get(&host) {
+            Some(listed) if is_bootstrapping() => Some(listed),
+            _ => None,
+        };
         let known = client.known_brokers.as_deref().map(|known| (BrokerList::Known, known));
-        listed.map(|listed| (BrokerList::Bootstrap, &listed[..])).or(known).filter(|_| self.is_running(host))
+        if !self.is_running(host) {
+            return None;
+        }
+        listed.map(|listed| (BrokerList::Bootstrap, &listed[..])).or(known)
     }
 
     /// Returns the list of a running client, if no broker in it serves the client although another one would.
@@ -38,7 +45,10 @@ impl Model {
             });
             brokers.map(|(_, host)| host).filter(|host| !is_cut_off(*host))
         };
-        (usable().next().is_some() && !usable().any(|host| listed.contains(&host))).then_some(list)
+        if usable().next().is_none() || usable().any(|host| listed.contains(&host)) {
+            return None;
+        }
+        Some(list)
     }
 
     /// Returns the list of a running client and its brokers, if none of them is running. The brokers that a

@@ -214,7 +214,9 @@ impl Client {
     }
 
     fn unassign(&mut self, keeps: impl Fn(usize) -> bool) {
-        self.reads.iter_mut().filter(|(log, _)| !keeps(**log)).for_each(|(_, read)| read.position = None);
+        for (_, read) in self.reads.iter_mut().filter(|(log, _)| !keeps(**log)) {
+            read.position = None;
+        }
     }
 }
 
@@ -344,14 +346,13 @@ impl Model {
             HistoryEvent::Acked { partition, base_offset, values, is_idempotent, .. } => {
                 step.sent_at = client.resolve(partition, values, event.at);
                 client.indeterminate.remove(partition);
-                if let Some((base, value)) =
-                    base_offset.zip(values.last().copied()).filter(|_| *is_idempotent)
-                {
+                if *is_idempotent && let Some((base, value)) = base_offset.zip(values.last().copied()) {
                     let (log, offset) =
                         (self.log_index.newest.get(partition).copied(), base + values.len() as Offset - 1);
                     client.acked.insert(partition.clone(), Acked { value, log, offset });
                 }
-                if let Some(base) = base_offset.filter(|_| !is_idempotent)
+                if !is_idempotent
+                    && let Some(base) = *base_offset
                     && let Some(log) = self.log_of(partition)
                     && matches!(self.event_view(event), EventView::Unchanged)
                 {
@@ -368,9 +369,9 @@ impl Model {
                 let retries = client.retries.entry(partition.clone()).or_default();
                 step.retries = retries.iter().filter(|earlier| *earlier == records).count() as u32;
                 let writer = self.config.producer_of(records.0);
-                retries.extend(
-                    writer.is_none_or(|writer| writer.limits.counts_retry(*error)).then_some(*records),
-                );
+                if writer.is_none_or(|writer| writer.limits.counts_retry(*error)) {
+                    retries.push(*records);
+                }
                 step.sent_at = client.sent_at(partition, records.0);
                 if let (Some(ErrorCode::MessageTooLarge), Some(at)) = (error.code(), step.sent_at) {
                     client.splits.entry(partition.clone()).or_default().push((records.1, at));
@@ -450,8 +451,10 @@ impl Model {
         host: HostId,
         partition: &TopicPartition,
     ) -> Option<(usize, &mut ReadProgress)> {
-        let log =
-            self.log_of(partition).filter(|_| matches!(self.event_view(event), EventView::Unchanged))?;
+        if !matches!(self.event_view(event), EventView::Unchanged) {
+            return None;
+        }
+        let log = self.log_of(partition)?;
         Some((log, self.clients.0[host.0 as usize].reads.entry(log).or_default()))
     }
 

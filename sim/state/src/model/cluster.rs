@@ -224,7 +224,7 @@ impl Model {
             WorldEvent::OutOfService { failure, .. } => {
                 let fault = self.fault_at(id, u64::MAX);
                 // A client's last fault need not be related to the failure that keeps it down.
-                let fault = fault.filter(|_| failure.is_none() || self.is_server(id));
+                let fault = if failure.is_none() || self.is_server(id) { fault } else { None };
                 let since = fault.unwrap_or_else(|| {
                     ContributingEvent::event(event, format!("{} stays down", self.name(id)))
                 });
@@ -233,10 +233,14 @@ impl Model {
                     .insert(id, super::OutOfService { since, failure: failure.clone() });
             }
             WorldEvent::SyncsLost => {
-                self.logs.iter_mut().filter(|log| !log.id.is_metadata()).for_each(|log| log.damage(id, 0))
+                for log in self.logs.iter_mut().filter(|log| !log.id.is_metadata()) {
+                    log.damage(id, 0);
+                }
             }
             WorldEvent::SyncsLostOf { logs } => {
-                self.logs.iter_mut().filter(|log| logs.contains(&log.id)).for_each(|log| log.damage(id, 0))
+                for log in self.logs.iter_mut().filter(|log| logs.contains(&log.id)) {
+                    log.damage(id, 0);
+                }
             }
             WorldEvent::LogDirWiped { logs } => self.log_dir_wiped(event, id, logs),
             WorldEvent::BatchDamaged { log, batch, .. } => {

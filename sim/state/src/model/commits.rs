@@ -63,7 +63,10 @@ impl Model {
     pub fn translated_commit(&self, key: &GroupPartition, offset: Offset) -> Option<u64> {
         let last = self.commits(key).last().filter(|last| last.offset == offset && !last.is_by_member)?;
         let is_reset = self.offset_moves_of(&key.0, &key.1).any(|moved| moved.event == last.event);
-        (self.config.is_copy(&key.1.topic) && !is_reset).then_some(last.event)
+        if !self.config.is_copy(&key.1.topic) || is_reset {
+            return None;
+        }
+        Some(last.event)
     }
 
     /// Returns every partition for which a group has committed, with the commits.

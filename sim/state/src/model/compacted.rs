@@ -116,7 +116,11 @@ impl Compacted {
     pub fn retained_ranges(&self, from: Offset, to: Offset) -> impl Iterator<Item = (Offset, Offset)> {
         let run = move |from: Offset| {
             let first = self.next_retained(from);
-            (first < to).then(|| (first, self.removed.range(first..to).next().map_or(to, |(next, _)| *next)))
+            if first < to {
+                Some((first, self.removed.range(first..to).next().map_or(to, |(next, _)| *next)))
+            } else {
+                None
+            }
         };
         std::iter::successors(run(from), move |(_, end)| run(*end))
     }
@@ -138,7 +142,8 @@ impl LogModel {
     pub(super) fn append_original(&mut self, chain: &mut HashChain, batch: &BatchSummary) -> Offset {
         let (base, end) = (batch.base_offset, batch.last_offset + 1);
         let original = if base <= self.compacted.end { self.original_chain(batch) } else { None };
-        let Some(original) = original.filter(|_| chain.is_anchored() || chain.batch_count() == 0) else {
+        let original = if chain.is_anchored() || chain.batch_count() == 0 { original } else { None };
+        let Some(original) = original else {
             let before = chain.end();
             chain.push(batch);
             return if before < base && self.is_removed(before, base) { base } else { before };
@@ -182,11 +187,10 @@ impl LogModel {
     /// replicated batch. If the marker of a transaction that is open there was compacted away in between, the
     /// follower applies the producer's next marker to that transaction, as in Kafka.
     pub(super) fn record_missed_markers(&mut self, host: HostId, end: Offset, batch: &BatchSummary) {
-        let Some(open_from) = self
-            .replica(host)
-            .and_then(|replica| replica.first_unstable_offset)
-            .filter(|_| end <= batch.base_offset)
-        else {
+        if end > batch.base_offset {
+            return;
+        }
+        let Some(open_from) = self.replica(host).and_then(|replica| replica.first_unstable_offset) else {
             return;
         };
         let is_emptied = self.compacted.emptied.contains(&(batch.base_offset, batch.crc));
@@ -259,7 +263,9 @@ impl Model {
                     log.compacted.active_passes.get(&host).map_or(&[][..], |pass| pass.between(from, to));
                 step.removed =
                     before.iter().filter(|(record, _)| !kept.contains(&record.offset)).copied().collect();
-                step.removed.iter().for_each(|(record, _)| log.compacted.remove(record.offset));
+                for (record, _) in &step.removed {
+                    log.compacted.remove(record.offset);
+                }
                 log.compacted
                     .rewritten_batches
                     .extend(batches.iter().map(|batch| (batch.base_offset, batch.leader_epoch, batch.crc)));
@@ -290,7 +296,9 @@ impl Model {
                     && (log.compacted.end == 0 || log.compacted.predates_run) =>
             {
                 (log.compacted.predates_run, log.compacted.end) = (true, log.compacted.end.max(log_end));
-                log.replicas.values_mut().for_each(|replica| replica.chain.unanchor());
+                for replica in log.replicas.values_mut() {
+                    replica.chain.unanchor();
+                }
                 log.committed.unanchor();
             }
             _ => {}

@@ -53,10 +53,9 @@ impl Disturbances {
     }
 
     fn end(&mut self, until: &Until, now: Instant) {
-        self.all
-            .iter_mut()
-            .filter(|disturbance| disturbance.until == *until)
-            .for_each(|disturbance| disturbance.until = Until::Time(now));
+        for disturbance in self.all.iter_mut().filter(|disturbance| disturbance.until == *until) {
+            disturbance.until = Until::Time(now);
+        }
     }
 
     /// Forgets the pause of a host if it has lasted for at most `limit`. Returns whether it has.
@@ -102,7 +101,9 @@ impl Model {
         if let (WorldEvent::Stopped { .. }, Some(host)) = (data, host) {
             self.end_loads(host, None);
         }
-        host.into_iter().for_each(|host| self.track_dropped_connections(host, data));
+        if let Some(host) = host {
+            self.track_dropped_connections(host, data);
+        }
         let now = self.now;
         let is_node = |host: &HostId| self.cluster.is_server(*host);
         match (data, host) {
@@ -183,8 +184,10 @@ impl Model {
     /// that can delay their requests. A broker may be down. Returns `None` during a disturbance, and if the
     /// network is too slow for the configured timeouts.
     pub fn fault_free_since(&self, clients: &[HostId]) -> Option<Instant> {
-        let start = Some(Instant::ZERO).filter(|_| self.config.has_reliable_network())?;
-        self.disturbances_of(clients).try_fold(start, |latest, (_, end)| Some(latest.max(end?)))
+        if !self.config.has_reliable_network() {
+            return None;
+        }
+        self.disturbances_of(clients).try_fold(Instant::ZERO, |latest, (_, end)| Some(latest.max(end?)))
     }
 
     /// Like [`Model::fault_free_since`], for only the hosts that a partition [needs](Model::is_needed_by).

@@ -30,10 +30,15 @@ impl Model {
                 all.push(DroppedConnection { client, id, idle_timeout, from: self.now, to: None });
             }
             WorldEvent::DroppedConnectionClosed { connection } => {
-                open.filter(|dropped| dropped.id == connection)
-                    .for_each(|dropped| dropped.to = Some(self.now));
+                for dropped in open.filter(|dropped| dropped.id == connection) {
+                    dropped.to = Some(self.now);
+                }
             }
-            WorldEvent::Stopped { .. } => open.for_each(|dropped| dropped.to = Some(self.now)),
+            WorldEvent::Stopped { .. } => {
+                for dropped in open {
+                    dropped.to = Some(self.now);
+                }
+            }
             _ => {}
         }
     }

@@ -182,6 +182,9 @@ impl Model {
     /// Returns the time since which no network, disk or clock fault has been active and no node has changed
     /// its state. Returns `None` while such a fault is active.
     pub fn undisturbed_since(&self) -> Option<Instant> {
-        (!self.is_disturbed(|_| true)).then_some(self.faults.changed_at)
+        if self.is_disturbed(|_| true) {
+            return None;
+        }
+        Some(self.faults.changed_at)
     }
 }

@@ -167,7 +167,8 @@ impl Model {
                 let above = appends.batches.partition_point(|appended| appended.end() <= base);
                 if let Some(known) = appends.batches.get(above) {
                     let is_resumed = appends.resumes_at.take() == Some(base);
-                    step.matches_leader = (!is_resumed).then_some(known.base == base && known.hash == hash);
+                    step.matches_leader =
+                        if is_resumed { None } else { Some(known.base == base && known.hash == hash) };
                     appends.batches.truncate(above);
                 }
                 let records = u32::try_from(batch.last_offset + 1 - base).unwrap_or(0);
@@ -184,7 +185,7 @@ impl Model {
                 });
             }
             AppendRole::Follower => {
-                if let Some(appends) = log.appends_by_epoch.get(&batch.leader_epoch).filter(|_| is_anchored) {
+                if is_anchored && let Some(appends) = log.appends_by_epoch.get(&batch.leader_epoch) {
                     // Merged batches are compared where the last of them ends.
                     let matches = appends.ending_at(end).map(|appended| appended.hash == hash);
                     step.matches_leader = matches.or((end > log.summary.end).then_some(false));
@@ -207,7 +208,8 @@ impl Model {
                 | TruncationReason::MovedToTieredStorage
                 | TruncationReason::Snapshot
         ) || !is_at_boundary;
-        let rebuilt = (is_reset || is_merged).then(|| HashChain::starting_at(to, [&log.committed]));
+        let rebuilt =
+            if is_reset || is_merged { Some(HashChain::starting_at(to, [&log.committed])) } else { None };
         let replica = log.replica_mut(host);
         replica.remember_truncation(replica.chain.clone());
         match rebuilt {
@@ -319,8 +321,11 @@ impl Model {
             || epoch < log.newest_epoch && self.cluster.is_zookeeper_broker(host))
             && (epoch..=log.newest_epoch).all(|epoch| log.leaders.get(&epoch).copied() == node);
         let LogModel { replicas, committed, .. } = log;
-        let Some(replica) = replicas.get(&host).filter(|_| is_newest) else { return };
-        let loss = (!replica.chain.contains(committed)).then(|| {
+        if !is_newest {
+            return;
+        }
+        let Some(replica) = replicas.get(&host) else { return };
+        let loss = if !replica.chain.contains(committed) {
             let (from, to) = (replica.chain.divergence_offset(committed), committed.end());
             let last_epoch = committed.last_epoch().unwrap_or(epoch - 1);
             let is_merged = from < committed.merged_end();
@@ -329,8 +334,10 @@ impl Model {
                 // The new leader's log begins within a batch of the old one, or ends within merged batches.
                 *committed = HashChain::starting_at(from, is_merged.then_some(&replica.chain));
             }
-            CommittedLoss { log: index, host, epoch, from, to, last_epoch }
-        });
+            Some(CommittedLoss { log: index, host, epoch, from, to, last_epoch })
+        } else {
+            None
+        };
         // The new leader may never report again what it learned to be committed as a follower.
         committed.extend_from(&replica.chain, replica.high_watermark);
         step.fork =

@@ -80,10 +80,9 @@ impl Model {
             }
             EventData::Node(Observation::ZkMode(data)) => self.on_migration_event(data),
             EventData::Node(Observation::LogDeleted { log }) if log.is_metadata() => {
-                event
-                    .host
-                    .into_iter()
-                    .for_each(|host| self.hosts[host.0 as usize].deleted_metadata_logs += 1);
+                if let Some(host) = event.host {
+                    self.hosts[host.0 as usize].deleted_metadata_logs += 1;
+                }
             }
             EventData::Node(Observation::MetadataCommitted { offset, .. })
                 if step.is_new_metadata && self.is_dual_writing() =>
@@ -146,8 +145,9 @@ impl Model {
             fenced.filter(|node| is_kraft && self.cluster.is_fenced(*node) == Some(true)).collect();
         let has_no_leader =
             |log: &&LogModel| log.partition.as_ref().is_some_and(|state| state.leader.is_none());
+        let leaderless = self.logs.iter().filter(has_no_leader).map(|log| log.id.clone());
         self.migration.copied_without_leader =
-            self.logs.iter().filter(has_no_leader).filter(|_| is_kraft).map(|log| log.id.clone()).collect();
+            if is_kraft { leaderless.collect() } else { Default::default() };
         // The version of a state znode, which dual writes do not keep equal to it, is the partition epoch again.
         for log in self.logs.iter_mut().filter(|log| !is_kraft && !log.is_deleted) {
             if let Some((state, znode)) =
@@ -205,19 +205,33 @@ impl Model {
     /// Returns why the controller does not react to the failure of a partition's replica, if the migration is
     /// the reason.
     pub fn election_block(&self, log: &LogModel) -> Option<ElectionBlock> {
-        let state = log.partition.as_ref().filter(|_| self.migration.handovers > 0)?;
+        if self.migration.handovers == 0 {
+            return None;
+        }
+        let state = log.partition.as_ref()?;
         if self.cluster.is_zookeeper_mode() {
             let (_, written_by) = self.migration.znodes.get(&log.id.partition)?;
-            return (*written_by > self.migration.controller_epoch).then_some(ElectionBlock::HighQuorumEpoch);
+            return if *written_by > self.migration.controller_epoch {
+                Some(ElectionBlock::HighQuorumEpoch)
+            } else {
+                None
+            };
         }
         if self.migration.copied_without_leader.contains(&log.id) {
             let candidates = if self.elects_uncleanly_at_once(log) { &state.replicas } else { &state.isr };
             let is_unfenced = |node: &NodeId| self.cluster.is_fenced(*node) == Some(false);
-            return candidates.iter().any(is_unfenced).then_some(ElectionBlock::UnfencedBeforeCopy);
+            return if candidates.iter().any(is_unfenced) {
+                Some(ElectionBlock::UnfencedBeforeCopy)
+            } else {
+                None
+            };
         }
         let is_stuck =
             state.leader.is_some() && state.isr.iter().any(|node| self.is_fenced_before_copy(*node));
-        is_stuck.then_some(ElectionBlock::FencedBeforeCopy)
+        if !is_stuck {
+            return None;
+        }
+        Some(ElectionBlock::FencedBeforeCopy)
     }
 
     /// Returns the last event at which the side in charge has changed.
@@ -240,7 +254,7 @@ impl Model {
     /// as failed.
     pub fn broker_session_timeout(&self) -> Duration {
         let of_quorum = self.config.nodes().map(|node| node.session_timeout);
-        let of_quorum = of_quorum.max().filter(|_| self.cluster.migration().is_kraft_in_charge());
+        let of_quorum = if self.cluster.migration().is_kraft_in_charge() { of_quorum.max() } else { None };
         of_quorum.unwrap_or(self.config.broker_session_timeout)
     }
 }

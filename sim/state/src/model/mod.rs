@@ -397,7 +397,10 @@ impl Model {
             .streams
             .get(application)
             .is_some_and(|spec| !spec.topology.global_tables.is_empty());
-        let members = self.config().groups.get(application).filter(|_| has_tables).map(|spec| &spec.members);
+        if !has_tables {
+            return false;
+        }
+        let members = self.config().groups.get(application).map(|spec| &spec.members);
         let mut running = members.into_iter().flatten().filter(|host| self.is_running(**host)).peekable();
         running.peek().is_some() && running.all(|host| !self.client(*host).is_thread_started)
     }
@@ -517,8 +520,11 @@ impl Model {
         self.end_overdue_loads();
         self.track_failures(event);
         if let (EventData::Node(observation), Some(host)) = (&event.data, event.host) {
-            step.started_serving =
-                self.cluster.noticed_broker(host, observation).filter(|_| self.cluster.is_zookeeper_mode());
+            step.started_serving = if self.cluster.is_zookeeper_mode() {
+                self.cluster.noticed_broker(host, observation)
+            } else {
+                None
+            };
         }
         step.commit = self.cluster.observe(event.host, &event.data);
         step.is_new_metadata = step.commit == crate::cluster::Commit::Valid;

@@ -180,9 +180,9 @@ impl Model {
                 let index = self.index(log);
                 step.log = Some(index);
                 let joining = to.iter().filter(|node| !from.contains(node));
-                joining
-                    .filter_map(|node| self.cluster.host_of(*node))
-                    .for_each(|host| self.logs[index].align_below_log_start(host));
+                for host in joining.filter_map(|node| self.cluster.host_of(*node)) {
+                    self.logs[index].align_below_log_start(host);
+                }
             }
             Observation::FetcherChanged { log, leader_epoch, leader } => {
                 let index = self.index(log);

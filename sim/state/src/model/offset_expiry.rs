@@ -59,7 +59,10 @@ impl OffsetExpiryTracker {
             }
             _ => return None,
         };
-        exceeds_retention(&group, since, model).then_some(group)
+        if !exceeds_retention(&group, since, model) {
+            return None;
+        }
+        Some(group)
     }
 
     /// Returns whether this offset was committed too recently to have expired, regardless of membership.

@@ -172,8 +172,8 @@ impl Model {
             .rfind(|moved| moved.offset.is_none())
             .map(|moved| moved.event);
         let is_stored = acked.is_some_and(|index| Some(commits[index].event) > deleted.max(removed));
-        let (lowest, highest) =
-            (previous().min().filter(|_| is_stored).unwrap_or(0), previous().max().unwrap_or(0));
+        let lowest = if is_stored { previous().min().unwrap_or(0) } else { 0 };
+        let highest = previous().max().unwrap_or(0);
         // A reset goes further than requested only to reach the log start offset, which has its own cause.
         let furthest = match request.to {
             None | Some(ResetTo::Earliest) => 0,

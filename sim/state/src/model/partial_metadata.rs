@@ -116,7 +116,9 @@ impl Model {
 
     fn update_all_partial_topics(&mut self, event: &TraceEvent) {
         let hosts = Vec::from_iter(self.zookeeper.partial_metadata.caches.keys().copied());
-        hosts.into_iter().for_each(|host| self.update_partial_topics(event, host));
+        for host in hosts {
+            self.update_partial_topics(event, host);
+        }
     }
 
     /// Returns the topics of which a broker lacks partitions for a known reason, each with the number that it
@@ -153,12 +155,14 @@ impl Model {
                 ended_at: None,
             };
             let known = topics.entry(topic).or_insert_with(new);
-            known.listed_since = known.listed_since.take().or((count > 0).then_some(now));
-            known.counts.extend((count > 0).then_some(count));
+            if count > 0 {
+                known.listed_since.get_or_insert(now);
+                known.counts.insert(count);
+            }
         }
         for (topic, known) in topics.iter_mut() {
             let lasts = caches.values().any(|cache| cache.partial.contains(topic));
-            known.ended_at = known.ended_at.or(Some(event.at)).filter(|_| !lasts);
+            known.ended_at = if lasts { None } else { known.ended_at.or(Some(event.at)) };
         }
     }
 

@@ -175,7 +175,10 @@ impl Model {
         if needs_zookeeper && self.lacks_zookeeper_majority() && !self.has_zookeeper_quorum() {
             return Some(MetadataQuorum::ZooKeeper);
         }
-        (!self.cluster.is_zookeeper_mode() && self.is_kraft_quorum_lost()).then_some(MetadataQuorum::KRaft)
+        if self.cluster.is_zookeeper_mode() || !self.is_kraft_quorum_lost() {
+            return None;
+        }
+        Some(MetadataQuorum::KRaft)
     }
 
     /// Returns whether the KRaft quorum has no leader and never will: for each remaining voter, at least half of
@@ -216,7 +219,10 @@ impl Model {
 
     /// Returns why a partition cannot become writable without the hosts that are out of service, if so.
     pub fn permanent_outage(&self, log: &LogModel) -> Option<PermanentOutage> {
-        let state = log.partition.as_ref().filter(|_| !log.is_deleted && !log.id.is_metadata())?;
+        if log.is_deleted || log.id.is_metadata() {
+            return None;
+        }
+        let state = log.partition.as_ref()?;
         let is_lost = |node: &NodeId| self.is_node_out_of_service(*node);
         if log.is_stopped_by_resent_write(is_lost) {
             return Some(PermanentOutage::ResentWrite);
@@ -226,13 +232,17 @@ impl Model {
                 self.is_serving(*node) && !is_lost(node) && self.knows_leader_epoch(log, *node)
             };
             let is_intact = state.isr.iter().all(works);
-            return (!is_intact || !self.is_writable(log)).then_some(PermanentOutage::NoQuorum(quorum));
+            return if !is_intact || !self.is_writable(log) {
+                Some(PermanentOutage::NoQuorum(quorum))
+            } else {
+                None
+            };
         }
         if self.has_no_broker_left() {
             return Some(PermanentOutage::Offline);
         }
         let needs_change = state.leader.is_none() || state.isr.iter().any(is_lost);
-        if let Some(block) = self.election_block(log).filter(|_| needs_change) {
+        if needs_change && let Some(block) = self.election_block(log) {
             return Some(PermanentOutage::ElectionBlocked(block));
         }
         if state.leader.is_none() {
@@ -244,12 +254,18 @@ impl Model {
             // The last known leader is a candidate only if there is no other (KIP-966).
             let others = [&state.isr[..], &state.elr[..]].concat();
             let candidates = if others.is_empty() { &state.last_known_elr[..] } else { &others[..] };
-            return (!candidates.is_empty() && candidates.iter().all(is_lost))
-                .then_some(PermanentOutage::Offline);
+            return if !candidates.is_empty() && candidates.iter().all(is_lost) {
+                Some(PermanentOutage::Offline)
+            } else {
+                None
+            };
         }
         let remaining =
             state.replicas.iter().filter(|node| !is_lost(node) || state.isr.contains(node)).count();
         let is_too_few = (remaining as i32) < state.min_isr.min(state.replicas.len() as i32);
-        is_too_few.then_some(PermanentOutage::BelowMinIsr(state.min_isr))
+        if !is_too_few {
+            return None;
+        }
+        Some(PermanentOutage::BelowMinIsr(state.min_isr))
     }
 }

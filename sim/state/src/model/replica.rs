@@ -432,7 +432,8 @@ impl LogModel {
         if replica.fetch_epoch.is_some_and(|epoch| Some(epoch) < self.committed.epoch_at(end - 1)) {
             return;
         }
-        let leader = self.takeover.newest_leader.filter(|_| replica.fetch_epoch == Some(self.newest_epoch));
+        let leader =
+            if replica.fetch_epoch == Some(self.newest_epoch) { self.takeover.newest_leader } else { None };
         let leader = leader.and_then(|leader| self.replicas.get(&leader)).map(|leader| &leader.chain);
         let history = [&self.committed].into_iter().chain(leader).find(|chain| chain.hash_at(end).is_some());
         if let Some(history) = history.filter(|history| !history.has_hash_at(end, replica.chain.hash())) {
@@ -462,9 +463,13 @@ impl LogModel {
         let Some(from) = self.replicas.values().map(|replica| replica.start).min() else { return };
         for replica in self.replicas.values_mut() {
             replica.chain.prune_below(from);
-            replica.before_truncations.iter_mut().for_each(|before| before.prune_below(from));
+            for before in &mut replica.before_truncations {
+                before.prune_below(from);
+            }
         }
-        self.former_chains.iter_mut().for_each(|former_chains| former_chains.prune_below(from));
+        for chain in &mut self.former_chains {
+            chain.prune_below(from);
+        }
         self.committed.prune_below(from);
         let known = self.committed.start();
         self.acked.prune_below(known);
@@ -501,7 +506,7 @@ impl LogModel {
         chain: &'a HashChain,
         offsets: Range<Offset>,
     ) -> impl Iterator<Item = &'a AppendedBatch> {
-        let at = move |offset: Offset| self.batch_at(chain, offset).filter(|_| offset < offsets.end);
+        let at = move |offset: Offset| if offset < offsets.end { self.batch_at(chain, offset) } else { None };
         std::iter::successors(at(offsets.start), move |last| at(last.end()))
     }
 

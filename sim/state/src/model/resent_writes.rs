@@ -51,12 +51,9 @@ impl Model {
                 self.zookeeper.resent_writes.disconnected_at.insert(host, event.at);
             }
             (Observation::ZooKeeper(ZooKeeperEvent::Connected { .. }), _) => {
-                self.zookeeper
-                    .resent_writes
-                    .disconnected_at
-                    .get_mut(&host)
-                    .into_iter()
-                    .for_each(|at| *at = event.at);
+                if let Some(at) = self.zookeeper.resent_writes.disconnected_at.get_mut(&host) {
+                    *at = event.at;
+                }
             }
             (Observation::ZkMode(ZkModeEvent::WriteAbandoned { partition, partition_epoch }), _) => {
                 self.on_write_abandoned(event, host, partition, *partition_epoch);
@@ -66,7 +63,9 @@ impl Model {
             {
                 self.zookeeper.resent_writes.first_states.clear();
                 for log in &mut self.logs {
-                    log.resent_write.iter_mut().for_each(|write| write.is_cache_stale = false);
+                    if let Some(write) = &mut log.resent_write {
+                        write.is_cache_stale = false;
+                    }
                     log.end_resent_write(event.at, |write| write.leader_isr.is_none());
                 }
             }
@@ -96,7 +95,9 @@ impl Model {
         // The leader may have waited for this broker, which the committed ISR no longer names.
         if let Some(broker) = step.started_serving {
             let awaiting = self.logs.iter_mut().filter(|log| log.kept_isr().contains(&broker));
-            awaiting.for_each(|log| log.changed_at = event.at);
+            for log in awaiting {
+                log.changed_at = event.at;
+            }
         }
     }
 
@@ -158,7 +159,10 @@ impl LogModel {
     /// Returns whether a [`ResentWrite`] stops `acks=all` writes: no broker leads, or the ISR that the leader
     /// keeps is too small or has an absent member.
     pub fn is_stopped_by_resent_write(&self, is_absent: impl Fn(&NodeId) -> bool) -> bool {
-        let Some(state) = self.partition.as_ref().filter(|_| self.resent_write.is_some()) else {
+        if self.resent_write.is_none() {
+            return false;
+        }
+        let Some(state) = self.partition.as_ref() else {
             return false;
         };
         let (kept, wanted) = (self.kept_isr(), state.min_isr.min(state.replicas.len() as i32).max(1));

@@ -15,10 +15,10 @@ impl Model {
         let has_offsets = has_no_reset_policy(spec)
             && !self.may_have_lost_offsets(group)
             && logs.all(|log| !log.is_deleted && self.committed_offset(group, log).is_some());
-        spec.blocking_setting
-            .clone()
-            .or_else(|| self.setting_of_remaining_members(spec))
-            .filter(|_| !has_offsets)
+        if has_offsets {
+            return None;
+        }
+        spec.blocking_setting.clone().or_else(|| self.setting_of_remaining_members(spec))
     }
 
     /// Returns the setting that stops every member that a rolling update or a shutdown has left.

@@ -173,7 +173,7 @@ impl Load {
                 for (_, batch @ StateBatch { state, delivery_count, .. }) in records {
                     let keeps_lock = write.is_some() || *state == RecordState::Acquired;
                     self.update(batch_offsets(batch), step, |old| {
-                        let lock = old.and_then(|old| old.lock).filter(|_| keeps_lock);
+                        let lock = if keeps_lock { old.and_then(|old| old.lock) } else { None };
                         Some(InFlight { state: *state, delivery_count: *delivery_count, lock, write: *write })
                     });
                 }
@@ -240,12 +240,12 @@ impl SharePartition {
                 }
             }
             ShareChange::Written { write, error } => {
-                step.stored = self.pending.remove(&(host, *write)).filter(|_| error.is_none());
+                let pending = self.pending.remove(&(host, *write));
+                step.stored = if error.is_none() { pending } else { None };
                 for stored in step.stored.iter().filter(|stored| !stored.offsets.is_empty()) {
-                    stored
-                        .offsets
-                        .iter()
-                        .for_each(|range| self.acknowledged.insert_range(range.start, range.end));
+                    for range in &stored.offsets {
+                        self.acknowledged.insert_range(range.start, range.end);
+                    }
                     self.acknowledgements.push(stored.clone());
                 }
             }
@@ -254,7 +254,9 @@ impl SharePartition {
             | ShareChange::Renewed { .. }
             | ShareChange::DeadLettered { .. } => {}
         }
-        self.loads.get_mut(&host).into_iter().for_each(|load| load.apply(change, event.at, &mut step));
+        if let Some(load) = self.loads.get_mut(&host) {
+            load.apply(change, event.at, &mut step);
+        }
         step
     }
 
@@ -263,7 +265,10 @@ impl SharePartition {
         if trigger == Trigger::Expiry {
             self.expired_locks += batch_offsets(batch).count() as u64;
         }
-        let offsets = Some(batch_offsets(batch)).filter(|_| batch.state > RecordState::Acquired)?;
+        if batch.state <= RecordState::Acquired {
+            return None;
+        }
+        let offsets = batch_offsets(batch);
         self.completed.insert_range(offsets.start, offsets.end);
         let set = match trigger {
             Trigger::Accept => &mut self.accepted,
@@ -272,7 +277,10 @@ impl SharePartition {
             _ => return None,
         };
         set.insert_range(offsets.start, offsets.end);
-        matches!(trigger, Trigger::Accept | Trigger::Reject).then_some(offsets)
+        if !matches!(trigger, Trigger::Accept | Trigger::Reject) {
+            return None;
+        }
+        Some(offsets)
     }
 
     /// Returns the stored acknowledgements of some offsets, each with the first range that they have in common.
@@ -391,8 +399,11 @@ impl Model {
         };
         let Some(key) = self.share_key(host, log) else { return };
         let partition = self.shares.partitions.entry(key.clone()).or_default();
-        let insert =
-            |set: &mut RangeSet| offset_runs(records).for_each(|run| set.insert_range(run.start, run.end));
+        let insert = |set: &mut RangeSet| {
+            for run in offset_runs(records) {
+                set.insert_range(run.start, run.end);
+            }
+        };
         match event {
             ShareMemberEvent::Processed { outcome: Outcome::Accepted, .. } => {
                 for (from, to) in

@@ -39,7 +39,9 @@ impl Model {
         let is_stray = |log: &LogModel| {
             log.is_deleted && log.id.partition == id.partition && log.id != *id && log.replica(host).is_some()
         };
-        if let Some(index) = self.index_of(id).filter(|_| self.logs.iter().any(is_stray)) {
+        if let Some(index) = self.index_of(id)
+            && self.logs.iter().any(is_stray)
+        {
             self.zookeeper.refused_replicas.0.insert((host, id.clone()));
             let description = format!("{} still has the log of the deleted {id}", self.name(host));
             self.record_evidence(event, Some(index), description);

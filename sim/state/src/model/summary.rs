@@ -52,7 +52,7 @@ impl Model {
         let log = &self.logs[index];
         let is_due = log.committed.end() >= log.summary.next_round
             || self.now >= log.summary.last_round.0 + ROUND_INTERVAL;
-        if let Some(recent) = self.config.recent_records.filter(|_| is_due) {
+        if is_due && let Some(recent) = self.config.recent_records {
             step.is_summarised = self.next_round(index, recent);
         }
     }
@@ -156,7 +156,9 @@ impl LogModel {
         self.acked.prune_below(to);
         self.delivered.retain(|(offset, _)| *offset >= to);
         self.committed.merge(to);
-        self.replicas.values_mut().for_each(|replica| replica.chain.merge(to));
+        for replica in self.replicas.values_mut() {
+            replica.chain.merge(to);
+        }
     }
 }
 
@@ -164,7 +166,10 @@ impl AppendedBatch {
     /// Extends this batch by the next one, unless either is a control batch. Returns whether it did.
     fn absorb(&mut self, next: &AppendedBatch) -> bool {
         let is_adjacent = self.end() == next.base && !self.is_control && !next.is_control;
-        let Some(records) = self.records.checked_add(next.records).filter(|_| is_adjacent) else {
+        if !is_adjacent {
+            return false;
+        }
+        let Some(records) = self.records.checked_add(next.records) else {
             return false;
         };
         *self = AppendedBatch {

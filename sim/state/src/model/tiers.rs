@@ -116,7 +116,7 @@ pub fn agreeing(segment: &RemoteSegment, chain: &HashChain) -> Range<Offset> {
             let first = offsets.start.max(chain.start());
             let end =
                 if chain.epoch_end(epoch - 1) <= first { chain.epoch_end(epoch).max(first) } else { first };
-            (end < offsets.end).then_some(end)
+            if end < offsets.end { Some(end) } else { None }
         },
     );
     start..divergence.unwrap_or(segment.offsets.end)
@@ -142,7 +142,8 @@ impl LogModel {
 impl Model {
     /// Returns the offsets that a partition's leader has neither on its disk nor in the object store.
     pub fn offsets_in_no_tier(&self, log: &LogModel) -> Vec<Range<Offset>> {
-        let leader = self.leader_of(log).and_then(|host| log.replica(host)).filter(|_| !log.is_deleted);
+        let leader =
+            if log.is_deleted { None } else { self.leader_of(log).and_then(|host| log.replica(host)) };
         leader
             .map(|leader| log.not_uploaded(&leader.chain, leader.start..leader.local_start))
             .unwrap_or_default()

@@ -96,7 +96,10 @@ impl Model {
 
     /// Returns the name of a partition, unless its topic has been deleted.
     pub fn existing<'a>(&self, key: &'a PartitionKey) -> Option<&'a TopicPartition> {
-        (self.key_of(&key.name) == *key).then_some(&key.name)
+        if self.key_of(&key.name) != *key {
+            return None;
+        }
+        Some(&key.name)
     }
 
     /// Returns whether a client has re-created this topic, which then has the brokers' defaults.

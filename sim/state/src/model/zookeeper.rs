@@ -100,7 +100,9 @@ impl Model {
                 if *controller_epoch > state.first_request.0 {
                     state.first_request = (*controller_epoch, event.event);
                 }
-                state.informed.extend(event.host.filter(|_| *api == "UpdateMetadata"));
+                if *api == "UpdateMetadata" {
+                    state.informed.extend(event.host);
+                }
                 if let Some(broker) = step.started_serving {
                     self.on_broker_registered(broker);
                 }
@@ -122,16 +124,18 @@ impl Model {
                 }
             }
             Observation::HighWatermark { leader: Some(view), to, .. } => {
-                step.log
-                    .into_iter()
-                    .for_each(|index| self.on_leader_commit(event, index, view.leader_epoch, *to));
+                if let Some(index) = step.log {
+                    self.on_leader_commit(event, index, view.leader_epoch, *to);
+                }
             }
             // A restarted leader continues its epoch, so no change of the partition marks the end of its
             // outage.
             Observation::BecameLeader { leader_epoch, .. } => {
                 let resumed = step.log.map(|index| &mut self.logs[index]);
                 let resumed = resumed.filter(|log| log.takeover.resumed_epoch == *leader_epoch);
-                resumed.into_iter().for_each(|log| log.progress.resumed_at = event.at);
+                if let Some(log) = resumed {
+                    log.progress.resumed_at = event.at;
+                }
             }
             Observation::ZooKeeper(_) => {
                 step.is_quorum_incomplete = self.cluster.ensemble().has_lost_commits()
@@ -158,8 +162,11 @@ impl Model {
 
     /// Records the released ISR members that lack what the leader of `epoch`, which may be stale, has committed.
     fn on_leader_commit(&mut self, event: &TraceEvent, index: usize, epoch: LeaderEpoch, to: Offset) {
-        let released =
-            self.zookeeper.mode.released.get(&(index, epoch)).filter(|_| self.cluster.is_zookeeper_mode());
+        let released = if self.cluster.is_zookeeper_mode() {
+            self.zookeeper.mode.released.get(&(index, epoch))
+        } else {
+            None
+        };
         for node in released.cloned().unwrap_or_default() {
             let (Some(host), log) = (self.host_of(node), &self.logs[index]) else { continue };
             let both = log.replica(host).zip(event.host.and_then(|leader| log.replica(leader)));
@@ -195,7 +202,7 @@ impl Model {
                     let offset = self.rewritten_offset(index, *host)?;
                     let epoch = replica.chain.epoch_at(offset)?;
                     let end = leader.epoch_end(epoch);
-                    (end > offset && leader.epoch_at(end - 1) == Some(epoch)).then_some(offset)
+                    if end > offset && leader.epoch_at(end - 1) == Some(epoch) { Some(offset) } else { None }
                 })
             }
             _ => None,
@@ -213,7 +220,8 @@ impl Model {
         }
         let rewritten_from =
             |chain: &HashChain| log.appends_by_epoch.get(&chain.epoch_at(offset)?)?.rewritten_from;
-        chains.into_iter().filter_map(rewritten_from).any(|from| from <= offset).then_some(offset)
+        let is_rewritten = chains.into_iter().filter_map(rewritten_from).any(|from| from <= offset);
+        is_rewritten.then_some(offset)
     }
 
     /// Returns whether the committed metadata may be that of an earlier `serve` process, which ZooKeeper reports
@@ -257,8 +265,10 @@ impl Model {
     /// Returns why a replica that has lost records is in the ISR without having fetched them again, if ZooKeeper
     /// mode allows that.
     pub fn unnoticed_restart(&self, log: &LogModel, host: HostId) -> Option<UnnoticedRestart> {
-        let (state, node) =
-            (&self.zookeeper.mode, self.node_of(host).filter(|_| self.config.is_zookeeper_mode())?);
+        if !self.config.is_zookeeper_mode() {
+            return None;
+        }
+        let (state, node) = (&self.zookeeper.mode, self.node_of(host)?);
         let crash = log.replica(host)?.lost.as_ref()?.event;
         let expansion = state.expansions.get(&(self.index_of(&log.id)?, node)).copied().unwrap_or_default();
         let restart = state.noticed.get(&node).copied().filter(|noticed| *noticed > crash);
@@ -270,12 +280,14 @@ impl Model {
         let registered = state.registrations.get(&node).into_iter().flatten().find(|at| **at > crash);
         let was_found = !self.cluster.is_zookeeper_mode()
             || registered.is_some_and(|at| read_until.is_none_or(|until| *at < until));
-        match () {
-            () if self.has_applied_stale_request(node, crash) => Some(UnnoticedRestart::StaleRequest),
-            () if expansion.committed > crash => {
-                (!expansion.has_broker_epochs).then_some(UnnoticedRestart::StaleProposal)
-            }
-            () => (state.controller_event > crash && was_found).then_some(UnnoticedRestart::NewController),
+        if self.has_applied_stale_request(node, crash) {
+            Some(UnnoticedRestart::StaleRequest)
+        } else if expansion.committed > crash {
+            if expansion.has_broker_epochs { None } else { Some(UnnoticedRestart::StaleProposal) }
+        } else if state.controller_event > crash && was_found {
+            Some(UnnoticedRestart::NewController)
+        } else {
+            None
         }
     }
 }

@@ -109,8 +109,11 @@ impl ClusterState {
             let name = &self.names[instance.planned.host.0 as usize];
             let exit = instance.error.as_ref().map(|error| format!("{name} has exited: {error}"));
             exit.or_else(|| {
-                (instance.planned.finishes && !instance.has_finished)
-                    .then(|| format!("{name} has not finished"))
+                if instance.planned.finishes && !instance.has_finished {
+                    Some(format!("{name} has not finished"))
+                } else {
+                    None
+                }
             })
         });
         let tables = self.applications.chunk_by(|instance, next| instance.planned.name == next.planned.name);

@@ -413,7 +413,9 @@ impl ClusterState {
                     .iter()
                     .filter(|(_, partition)| partition.state.has_no_eligible_leader(is_on));
                 let lost: Vec<TopicPartition> = lost.map(|(partition, _)| partition.clone()).collect();
-                lost.iter().for_each(|partition| self.mark_no_eligible_leader(partition));
+                for partition in &lost {
+                    self.mark_no_eligible_leader(partition);
+                }
             }
             _ => {}
         }
@@ -443,9 +445,9 @@ impl ClusterState {
         };
         let recovered: Vec<NodeId> =
             self.absences.recovering.keys().copied().filter(|node| is_recovered(self, *node)).collect();
-        recovered.iter().for_each(|node| {
+        for node in &recovered {
             self.absences.recovering.remove(node);
-        });
+        }
     }
 
     /// Marks a partition as having no eligible leader; only an unclean election can recover it.
@@ -478,11 +480,9 @@ impl ClusterState {
     fn set_assignment(&mut self, host: HostId, assignment: VecSet<TopicPartition>) {
         let before = self.members.assignments.remove(&host).unwrap_or_default();
         for partition in before.difference(&assignment) {
-            self.positions
-                .caught_up
-                .get_mut(partition)
-                .into_iter()
-                .for_each(|readers| _ = readers.remove(&host));
+            if let Some(readers) = self.positions.caught_up.get_mut(partition) {
+                readers.remove(&host);
+            }
         }
         self.members.assignments.insert(host, assignment);
     }
@@ -515,7 +515,8 @@ impl ClusterState {
 
     fn world(&mut self, host: Option<HostId>, data: &WorldEvent) -> Change {
         if let (WorldEvent::Stopped { kind: StopKind::Crash(mode) }, Some(host)) = (data, host)
-            && let Some(node) = self.node_of(host).filter(|_| !self.is_absent(host))
+            && let Some(node) = self.node_of(host)
+            && !self.is_absent(host)
         {
             *self.absences.recovering.entry(node).or_default() |= *mode != CrashMode::Process;
         }
@@ -547,7 +548,11 @@ impl ClusterState {
             | WorldEvent::ErrorReceived(_)
             | WorldEvent::RecordsBatched { .. }
             | WorldEvent::DroppedConnectionClosed { .. } => return Change::NONE,
-            WorldEvent::Stopped { .. } => host.into_iter().for_each(|host| self.on_host_down(host)),
+            WorldEvent::Stopped { .. } => {
+                if let Some(host) = host {
+                    self.on_host_down(host);
+                }
+            }
             WorldEvent::FaultFired { id, n: 1, .. } => {
                 self.records.mark_fault(id);
                 return Change::CLIENTS.union(Change::HOSTS);

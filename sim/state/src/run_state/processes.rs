@@ -43,7 +43,10 @@ impl ClusterState {
     /// Describes what keeps a host from being [ready](Self::is_ready), if anything does.
     pub fn why_not_ready(&self, host: HostId) -> Option<String> {
         let missing = self.node_of(host).and_then(|node| self.partition_awaiting(node));
-        (!self.is_ready(host)).then(|| match missing {
+        if self.is_ready(host) {
+            return None;
+        }
+        Some(match missing {
             Some(partition) => format!("it is not in the ISR of {partition}"),
             None => "it has not joined its group".to_owned(),
         })
@@ -70,7 +73,8 @@ impl ClusterState {
             HostState::Down => Some("stays down"),
             HostState::Paused => Some("stays paused"),
             _ if self.cluster.needs_restart(host) => Some("has an offline log directory"),
-            _ => (self.cluster.is_fenced(self.node_of(host)?) == Some(true)).then_some("stays fenced"),
+            _ if self.cluster.is_fenced(self.node_of(host)?) == Some(true) => Some("stays fenced"),
+            _ => None,
         }
     }
 
@@ -136,7 +140,8 @@ impl ClusterState {
 
     /// Returns how many records a producer has sent; `None` if it has no limit, is down or was shut down.
     pub fn sent(&self, host: HostId) -> Option<u64> {
-        self.records.sent.get(&host).copied().filter(|_| self.cluster.state(host) != HostState::Down)
+        let sent = *self.records.sent.get(&host)?;
+        if self.cluster.state(host) == HostState::Down { None } else { Some(sent) }
     }
 
     /// Returns whether a client has unacknowledged or unprocessed records, or unread ones in a partition that it should read.

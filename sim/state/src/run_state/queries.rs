@@ -121,7 +121,7 @@ impl ClusterState {
 
     /// Returns the active controller. In a migration that is a KRaft controller from its takeover on.
     pub fn active_controller(&self) -> Option<NodeId> {
-        let successor = self.cluster.kraft_controller().filter(|_| self.migration().is_claimed());
+        let successor = if self.migration().is_claimed() { self.cluster.kraft_controller() } else { None };
         successor.or(self.cluster.controller()).and_then(|host| self.node_of(host))
     }
 

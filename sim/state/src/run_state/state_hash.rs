@@ -42,7 +42,9 @@ impl ClusterState {
                 (reader, clamp(offset - committed)).hash(hasher);
             }
             for starts in self.share_groups.values().filter_map(|group| group.starts.get(&partition.log)) {
-                starts.iter().for_each(|(broker, start)| (broker, clamp(start - committed)).hash(hasher));
+                for (broker, start) in starts.iter() {
+                    (broker, clamp(start - committed)).hash(hasher);
+                }
             }
         }
         for (client, records) in &self.records.in_flight {

@@ -186,9 +186,15 @@ impl Operator {
             {
                 return self.on_outcome(StepOutcome::Retry, now, out);
             }
-            Destination::Coordinator(node) => self.cluster.ready(node, now, out).then_some(node),
+            Destination::Coordinator(node) => {
+                if self.cluster.ready(node, now, out) {
+                    Some(node)
+                } else {
+                    None
+                }
+            }
             Destination::Broker(node) if self.cluster.metadata().nodes().contains(&node) => {
-                self.cluster.ready(node, now, out).then_some(node)
+                if self.cluster.ready(node, now, out) { Some(node) } else { None }
             }
             Destination::Broker(_) => {
                 self.cluster.request_update();
@@ -222,7 +228,8 @@ impl Operator {
     /// response requested since then.
     fn is_partition_deleted(&mut self, is_missing: bool, now: Instant) -> bool {
         let (Some(work), version) = (&mut self.work, self.cluster.metadata().version()) else { return false };
-        work.missing_since = is_missing.then(|| work.missing_since.unwrap_or((now, version)));
+        work.missing_since =
+            if is_missing { Some(work.missing_since.unwrap_or((now, version))) } else { None };
         work.missing_since
             .is_some_and(|(since, then)| now - since >= MISSING_PARTITION_TIMEOUT && version > then + 1)
     }
@@ -281,7 +288,9 @@ impl Operator {
             StepOutcome::Retry | StepOutcome::Overridden => {
                 work.step -= usize::from(progress == StepOutcome::Overridden && work.step > 0);
                 work.is_retry = true;
-                work.group_call.iter_mut().for_each(|call| call.coordinator = None);
+                if let Some(call) = &mut work.group_call {
+                    call.coordinator = None;
+                }
                 work.failures = work.failures.saturating_add(1);
                 work.retry_at = now + self.retry.after(work.failures, &mut self.rng);
                 self.cluster.request_update();

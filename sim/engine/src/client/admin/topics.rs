@@ -114,7 +114,9 @@ impl Admin {
         let retry = config.retry();
         let settings = super::cluster_settings(&config, name);
         let mut cluster = Cluster::new(settings, bootstrap, seed);
-        topics.iter().for_each(|topic| cluster.add_topic(&topic.name));
+        for topic in topics.iter() {
+            cluster.add_topic(&topic.name);
+        }
         Admin {
             cluster,
             expected_brokers: brokers,
@@ -212,7 +214,13 @@ impl Admin {
             {
                 return self.retry_commit(now);
             }
-            Some(node) => self.cluster.ready(node, now, out).then_some(node),
+            Some(node) => {
+                if self.cluster.ready(node, now, out) {
+                    Some(node)
+                } else {
+                    None
+                }
+            }
         };
         if let Some(node) = node {
             self.is_in_flight = true;

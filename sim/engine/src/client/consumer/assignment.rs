@@ -38,7 +38,9 @@ impl Consumer {
     pub fn unassign(&mut self, number: i32) {
         self.fetch_from(number, None);
         self.positions.remove(&number);
-        self.assigned.iter_mut().for_each(|assigned| assigned.retain(|other| *other != number));
+        if let Some(assigned) = &mut self.assigned {
+            assigned.retain(|other| *other != number);
+        }
     }
 
     /// Returns whether a partition has neither a committed offset nor a reset policy.

@@ -58,20 +58,28 @@ impl Consumer {
     pub fn poll(&mut self, limit: usize, now: Instant, out: &mut Outputs) -> Vec<Polled> {
         let (mut polled, mut left) = (Vec::new(), limit);
         let mut paused = Vec::new();
-        while let Some(number) = self.fetched.front().copied().filter(|_| left > 0) {
+        while left > 0
+            && let Some(number) = self.fetched.front().copied()
+        {
             let waiting = self.waiting_fetches(number);
             let is_paused = self.positions.get(&number).is_some_and(|position| position.is_paused);
             if !is_paused {
                 let delivered = self.deliver(number, left, now, out);
                 left -= delivered.as_ref().map_or(0, |delivered| delivered.count);
-                delivered.into_iter().for_each(|delivered| add(&mut polled, delivered));
+                if let Some(delivered) = delivered {
+                    add(&mut polled, delivered);
+                }
             }
             if is_paused || self.waiting_fetches(number) < waiting.max(1) {
                 self.fetched.pop_front();
             }
-            paused.extend(is_paused.then_some(number));
+            if is_paused {
+                paused.push(number);
+            }
         }
-        paused.into_iter().rev().for_each(|number| self.fetched.push_front(number));
+        for number in paused.into_iter().rev() {
+            self.fetched.push_front(number);
+        }
         polled
     }
 

@@ -142,7 +142,10 @@ impl Consumer {
     /// Returns the next offset to deliver from a partition, if it has a position.
     pub fn position(&self, partition: i32) -> Option<Offset> {
         let position = self.positions.get(&partition)?;
-        matches!(position.stage, Stage::Fetch | Stage::Validate).then_some(position.offset)
+        if !matches!(position.stage, Stage::Fetch | Stage::Validate) {
+            return None;
+        }
+        Some(position.offset)
     }
 
     /// Returns the number of Fetch responses that contained corrupt data.
@@ -212,7 +215,7 @@ impl Consumer {
             let (is_due, stage) = (position.is_due(now), position.stage);
             let is_fetched = is_due && stage == Stage::Fetch && !position.is_paused;
             let leader = self.cluster.metadata().leader(&self.topic_partition(number)).map(|(node, _)| node);
-            let source = leader.filter(|_| is_fetched);
+            let source = if is_fetched { leader } else { None };
             let source = source.map(|leader| self.select_read_replica(number, leader, now));
             self.fetch_from(number, source);
             match leader {

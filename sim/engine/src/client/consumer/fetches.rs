@@ -34,7 +34,9 @@ impl NodeFetchState {
     fn set_entry(&mut self, number: i32, requested: Option<(TopicId, RequestedPosition, FetchPartition)>) {
         let topic_id = requested.as_ref().map(|(topic_id, ..)| *topic_id);
         let before = self.requested.get(&number).map(|(topic_id, _)| *topic_id);
-        if let Some(before) = before.filter(|_| before != topic_id) {
+        if before != topic_id
+            && let Some(before) = before
+        {
             self.session.set_partition((before, number), None);
             self.requested.remove(&number);
             self.awaiting_response.remove(&number);

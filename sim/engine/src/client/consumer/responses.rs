@@ -197,7 +197,9 @@ impl Consumer {
             }
         }
         self.handle_omitted(node, out);
-        redirected.into_iter().for_each(|number| self.recheck_leader(number));
+        for number in redirected {
+            self.recheck_leader(number);
+        }
     }
 
     /// Clears the preferred read replica, so that the partition is read from its leader. Returns whether
@@ -219,7 +221,9 @@ impl Consumer {
             if fetch_state.requested.get(&number).is_some_and(|(_, requested)| self.is_current(requested)) {
                 // The position may be newer than the last reported end offset.
                 let position = self.positions.get_mut(&number);
-                position.into_iter().for_each(|position| position.end = end.unwrap_or(position.end));
+                if let Some(position) = position {
+                    position.end = end.unwrap_or(position.end);
+                }
                 self.record_caught_up(number, out);
             }
         }

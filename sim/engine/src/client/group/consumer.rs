@@ -184,7 +184,9 @@ impl GroupConsumer {
         }
         self.coordinator.pump(self.membership.response_timeout(), now, out);
         if !self.coordinator.knows_brokers() {
-            self.readers.values_mut().for_each(Consumer::forget_brokers);
+            for reader in self.readers.values_mut() {
+                reader.forget_brokers();
+            }
         }
         if !self.coordinator.is_known() {
             self.membership.on_coordinator_lost();
@@ -199,7 +201,9 @@ impl GroupConsumer {
             self.auto_commit(now, out);
         }
         self.offsets.pump(&self.membership, &mut self.coordinator, now, out);
-        self.readers.values_mut().for_each(|reader| reader.pump(now, out));
+        for reader in self.readers.values_mut() {
+            reader.pump(now, out);
+        }
     }
 
     fn behaviour(&self) -> ClientBehaviour {
@@ -235,15 +239,17 @@ impl GroupConsumer {
             RequestTag::OffsetFetch { attempt, at } => {
                 // Offsets fetched in an earlier generation may be stale: another member may have committed
                 // since.
-                let response = response.filter(|_| attempt == self.membership.attempt);
+                let response = if attempt == self.membership.attempt { response } else { None };
                 let response = response.and_then(|response| match response {
                     Response::OffsetFetch(response) => Some(&**response),
                     _ => None,
                 });
                 match self.offsets.on_fetch_response(&self.group, (completed.node, at), response, out) {
-                    Ok(found) => found
-                        .into_iter()
-                        .for_each(|(partition, position)| self.start(&partition, position, out)),
+                    Ok(found) => {
+                        for (partition, position) in found {
+                            self.start(&partition, position, out);
+                        }
+                    }
                     Err(error) => {
                         self.membership.on_error_code(ApiKey::OffsetFetch, error, &mut self.coordinator, now)
                     }
@@ -289,14 +295,18 @@ impl GroupConsumer {
                 polled.extend(some);
             }
         }
-        polled.iter().for_each(|records| _ = self.unconsumed.remove(&records.partition));
+        for records in polled.iter() {
+            self.unconsumed.remove(&records.partition);
+        }
         self.busy_since = (!polled.is_empty()).then_some(now);
         if !polled.is_empty() && commit_point == CommitPoint::BeforeProcessing {
             self.commit_at = now;
             self.auto_commit(now, out);
         }
         self.pump(now, out);
-        self.readers.values_mut().for_each(|reader| reader.fetch(now, out));
+        for reader in self.readers.values_mut() {
+            reader.fetch(now, out);
+        }
         polled
     }
 
@@ -395,11 +405,11 @@ impl GroupConsumer {
             match (self.owned.contains(partition), is_paused) {
                 (true, true) => _ = self.paused.insert(partition.clone(), false),
                 (true, false) => _ = self.paused.remove(partition),
-                (false, _) => self
-                    .paused
-                    .get_mut(partition)
-                    .into_iter()
-                    .for_each(|is_forgotten| *is_forgotten = !is_paused),
+                (false, _) => {
+                    if let Some(is_forgotten) = self.paused.get_mut(partition) {
+                        *is_forgotten = !is_paused;
+                    }
+                }
             }
         }
         if let Some(reader) = self.readers.get_mut(&partition.topic) {
@@ -501,13 +511,14 @@ impl GroupConsumer {
             partitions,
         });
         let revoked: Vec<TopicPartition> = self.owned.difference(&assignment.partitions).cloned().collect();
-        revoked.iter().for_each(|partition| self.stop(partition));
+        for partition in &revoked {
+            self.stop(partition);
+        }
         // Revoked partitions can go to other members once this one has acknowledged the revocation (KIP-429).
         self.membership.on_assignment_applied(!revoked.is_empty(), now);
-        assignment
-            .partitions
-            .difference(&self.owned)
-            .for_each(|partition| self.offsets.look_up(partition.clone()));
+        for partition in assignment.partitions.difference(&self.owned) {
+            self.offsets.look_up(partition.clone());
+        }
         (self.owned, self.has_assignment) = (assignment.partitions, true);
         self.remember_metadata();
         // A timer runs regardless of rebalances.
@@ -590,8 +601,10 @@ impl GroupConsumer {
     }
 
     fn poll_deadline(&self) -> Option<Instant> {
-        let since =
-            self.busy_since.filter(|_| self.behaviour().heartbeats == Heartbeats::UntilPollInterval)?;
+        if self.behaviour().heartbeats != Heartbeats::UntilPollInterval {
+            return None;
+        }
+        let since = self.busy_since?;
         Some(since + self.config.max_poll_interval)
     }
 
@@ -600,7 +613,7 @@ impl GroupConsumer {
         let is_member = self.membership.stage == Stage::Stable;
         let own = [
             (is_member && self.config.enable_auto_commit).then_some(self.commit_at),
-            is_member.then(|| self.poll_deadline()).flatten(),
+            if is_member { self.poll_deadline() } else { None },
             self.membership.next_deadline(),
             self.membership.session_deadline(),
             self.final_commit_deadline,
@@ -633,6 +646,8 @@ impl GroupConsumer {
         });
         self.commit_at = commit_at;
         self.coordinator.idle_timers(idle);
-        self.readers.values_mut().for_each(|reader| reader.idle_timers(self.busy_since.is_some(), idle));
+        for reader in self.readers.values_mut() {
+            reader.idle_timers(self.busy_since.is_some(), idle);
+        }
     }
 }

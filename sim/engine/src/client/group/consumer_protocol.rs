@@ -91,7 +91,9 @@ impl HeartbeatState {
 
 fn by_topic(partitions: &Partitions) -> Vec<TopicPartitions> {
     let mut topics: VecMap<TopicId, Vec<i32>> = VecMap::new();
-    partitions.iter().for_each(|(topic, number)| topics.entry(*topic).or_default().push(*number));
+    for (topic, number) in partitions.iter() {
+        topics.entry(*topic).or_default().push(*number);
+    }
     let topics = topics.into_iter();
     topics.map(|(id, all)| TopicPartitions::default().with_topic_id(id).with_partitions(all)).collect()
 }
@@ -268,7 +270,9 @@ impl Membership {
     /// Resets the assignment and heartbeat state after the membership is lost.
     pub(super) fn reset_heartbeat_state(&mut self) {
         if let Some(remote) = &mut self.remote {
-            remote.tasks.iter_mut().for_each(StreamsMembership::forget);
+            if let Some(tasks) = &mut remote.tasks {
+                tasks.forget();
+            }
             let (id, tasks) = (remote.id.clone(), remote.tasks.take());
             *remote = HeartbeatState { id, interval: remote.interval, tasks, ..HeartbeatState::new(0) };
         }

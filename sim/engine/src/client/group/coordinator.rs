@@ -73,7 +73,9 @@ impl Coordinator {
         let mut cluster =
             Cluster::new(ClusterSettings::of_member(config, &member.client_id), bootstrap, seed);
         cluster.report_bootstrap(config.bootstrap_servers.is_some());
-        member.topics.iter().for_each(|topic| cluster.add_topic(topic));
+        for topic in &member.topics {
+            cluster.add_topic(topic);
+        }
         cluster.allow_topic_creation(config.allow_auto_create_topics);
         cluster.provide_metadata();
         Coordinator {
@@ -226,10 +228,9 @@ impl Coordinator {
 
     /// Sets the topics that the member assigns as the leader: those that any member subscribes to.
     pub fn set_group_topics(&mut self, topics: Vec<Arc<str>>) {
-        topics
-            .iter()
-            .filter(|topic| !self.topics.contains(topic))
-            .for_each(|topic| self.cluster.add_topic(topic));
+        for topic in topics.iter().filter(|topic| !self.topics.contains(topic)) {
+            self.cluster.add_topic(topic);
+        }
         self.topics = topics;
     }
 

@@ -87,7 +87,7 @@ impl GroupConsumer {
     /// Sets the subscription user data, in case the next poll joins the group.
     pub fn set_user_data(&mut self, user_data: impl FnOnce() -> Bytes) {
         let may_join = self.membership.needs_rejoin(&self.coordinator) || self.membership.has_new_assignment;
-        if let Some(custom) = self.membership.custom.as_mut().filter(|_| may_join) {
+        if may_join && let Some(custom) = self.membership.custom.as_mut() {
             custom.user_data = user_data();
         }
     }
@@ -150,7 +150,10 @@ impl GroupConsumer {
     /// Returns the member's identity in the current generation; `None` while it is joining.
     pub fn stable_metadata(&self) -> Option<GroupMetadata> {
         let Membership { stage, generation, member_id, member, .. } = &self.membership;
-        (*stage == Stage::Stable).then(|| GroupMetadata {
+        if *stage != Stage::Stable {
+            return None;
+        }
+        Some(GroupMetadata {
             group: member.group.clone(),
             generation: *generation,
             member_id: member_id.clone(),

@@ -154,7 +154,10 @@ impl Membership {
     pub fn session_deadline(&self) -> Option<Instant> {
         let applies =
             self.member.library.is_librdkafka() && self.remote.is_none() && self.stage == Stage::Stable;
-        applies.then(|| self.confirmed_at + self.config.session_timeout)
+        if !applies {
+            return None;
+        }
+        Some(self.confirmed_at + self.config.session_timeout)
     }
 
     /// Treats the partitions as lost once [`Membership::session_deadline`] has passed.

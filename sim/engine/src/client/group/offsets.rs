@@ -240,9 +240,9 @@ fn commit_request(
 
 fn fetch_request(member: &Membership, pending: &VecSet<TopicPartition>) -> OffsetFetchRequest {
     let mut topics: VecMap<&Arc<str>, Vec<i32>> = VecMap::new();
-    pending
-        .iter()
-        .for_each(|partition| topics.entry(&partition.topic).or_default().push(partition.partition));
+    for partition in pending.iter() {
+        topics.entry(&partition.topic).or_default().push(partition.partition);
+    }
     let topics = topics.into_iter().map(|(topic, partitions)| {
         OffsetFetchRequestTopics::default()
             .with_name(TopicName(text(topic)))

@@ -161,9 +161,11 @@ impl Membership {
             return self.start_custom_assignment(response);
         }
         let assignor = protocol.as_deref().and_then(Assignor::find);
-        let assignments = match assignor.filter(|_| leads && !response.skip_assignment) {
-            Some(assignor) => self.compute_assignment(assignor, response, coordinator),
-            None => MemberAssignments::new(),
+        let assignments = match assignor {
+            Some(assignor) if leads && !response.skip_assignment => {
+                self.compute_assignment(assignor, response, coordinator)
+            }
+            _ => MemberAssignments::new(),
         };
         let assignments =
             assignments.into_iter().map(|(id, partitions)| (id, assignment(&partitions))).collect();
@@ -196,7 +198,9 @@ impl Membership {
         self.persisted_id = self.member_id.clone();
         self.last_assignment =
             MemberAssignment { generation: self.generation, partitions: assigned(&response.assignment) };
-        self.custom.iter_mut().for_each(|custom| custom.encoded_assignment = response.assignment.clone());
+        if let Some(custom) = &mut self.custom {
+            custom.encoded_assignment = response.assignment.clone();
+        }
         self.has_new_assignment = true;
         self.heartbeat_at = now + self.config.heartbeat_interval;
         self.stage = Stage::Stable;

@@ -69,7 +69,9 @@ pub(super) fn assign(claims: &Claims<'_>, counts: &VecMap<Arc<str>, i32>) -> Vec
     {
         let owners: Vec<usize> =
             (0..members.len()).filter(|m| claims.has(*m, &partition) && wants(*m, &partition)).collect();
-        owners.iter().for_each(|owner| assignments[*owner].push(partition.clone()));
+        for owner in &owners {
+            assignments[*owner].push(partition.clone());
+        }
         if owners.is_empty() {
             free.push(partition);
         }

@@ -102,7 +102,11 @@ impl StreamsMembership {
             let parts = self.topology.subtopologies.iter().filter(|part| part.id == *id);
             let sources = parts.flat_map(|part| part.sources());
             let known = |topic: &Arc<str>| {
-                (counts.get(topic)? > number).then(|| TopicPartition::new(topic.clone(), *number))
+                if counts.get(topic)? > number {
+                    Some(TopicPartition::new(topic.clone(), *number))
+                } else {
+                    None
+                }
             };
             sources.map(known).collect::<Option<Vec<_>>>()
         });
@@ -143,14 +147,17 @@ impl GroupConsumer {
     pub fn set_task_offsets(&mut self, offsets: impl FnOnce() -> Vec<TaskOffset>) {
         let may_send = self.membership.needs_rejoin(&self.coordinator) || self.membership.has_new_assignment;
         let state = self.membership.remote.as_mut().and_then(|remote| remote.tasks.as_mut());
-        if let Some(state) = state.filter(|_| may_send) {
+        if may_send && let Some(state) = state {
             state.offsets = offsets();
         }
     }
 
     /// Returns the task assignment that the next poll will apply, with the tasks' source partitions.
     pub fn next_tasks(&self) -> Option<(TaskAssignmentResult, VecSet<TopicPartition>)> {
-        let state = self.streams_membership().filter(|_| self.membership.has_new_assignment)?;
+        if !self.membership.has_new_assignment {
+            return None;
+        }
+        let state = self.streams_membership()?;
         Some((state.target.clone()?, self.membership.last_assignment.partitions.clone()))
     }
 

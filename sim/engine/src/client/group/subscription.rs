@@ -116,9 +116,9 @@ fn named<'a>(topic: &str, numbers: &'a [i32]) -> impl Iterator<Item = TopicParti
 
 fn by_topic(partitions: &VecSet<TopicPartition>) -> VecMap<Arc<str>, Vec<i32>> {
     let mut topics: VecMap<Arc<str>, Vec<i32>> = VecMap::new();
-    partitions
-        .iter()
-        .for_each(|partition| topics.entry(partition.topic.clone()).or_default().push(partition.partition));
+    for partition in partitions.iter() {
+        topics.entry(partition.topic.clone()).or_default().push(partition.partition);
+    }
     topics
 }
 
@@ -132,7 +132,9 @@ fn sticky_data(last: &MemberAssignment) -> Bytes {
         data.put_i16(topic.len() as i16);
         data.put_slice(topic.as_bytes());
         data.put_i32(numbers.len() as i32);
-        numbers.into_iter().for_each(|number| data.put_i32(number));
+        for number in numbers {
+            data.put_i32(number);
+        }
     }
     data.put_i32(last.generation);
     data.freeze()
@@ -142,7 +144,10 @@ fn read_sticky_data(mut data: Bytes) -> Option<MemberAssignment> {
     let mut partitions = VecSet::new();
     for _ in 0..data.try_get_i32().ok()? {
         let length = usize::try_from(data.try_get_i16().ok()?).ok()?;
-        let name = (length <= data.remaining()).then(|| data.split_to(length))?;
+        if length > data.remaining() {
+            return None;
+        }
+        let name = data.split_to(length);
         let topic: Arc<str> = Arc::from(std::str::from_utf8(&name).ok()?);
         for _ in 0..data.try_get_i32().ok()? {
             partitions.insert(TopicPartition::new(topic.clone(), data.try_get_i32().ok()?));

@@ -116,7 +116,9 @@ impl Assignment {
         let last = members.iter().map(|member| &member.last).max_by_key(|last| last.version);
         let mut next = last.cloned().unwrap_or_default();
         next.version = generation.max(next.version + 1);
-        members.iter().for_each(|member| next.apply_results(member, config));
+        for member in members.iter() {
+            next.apply_results(member, config);
+        }
         let mut present: Vec<NodeKey> = members.iter().map(|member| member.node.clone()).collect();
         present.sort();
         present.dedup();
@@ -166,8 +168,12 @@ impl Assignment {
     pub fn jobs_of(&self, node: &NodeKey, config: &MirrorConfig) -> Vec<Job> {
         let Some(place) = self.nodes.iter().position(|other| other == node) else { return Vec::new() };
         let mut jobs = vec![(0, Job::SourceConnector)];
-        jobs.extend(config.emits_heartbeats.then_some((0, Job::HeartbeatTask)));
-        jobs.extend(config.emits_checkpoints.then_some((1, Job::CheckpointConnector)));
+        if config.emits_heartbeats {
+            jobs.push((0, Job::HeartbeatTask));
+        }
+        if config.emits_checkpoints {
+            jobs.push((1, Job::CheckpointConnector));
+        }
         jobs.extend(
             self.groups
                 .tasks(config)

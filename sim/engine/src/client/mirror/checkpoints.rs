@@ -52,7 +52,8 @@ impl Stores {
     ) -> Option<Offset> {
         let downstream = match self.syncs.get(partition) {
             Some(kept) => kept.translate(upstream, &context.defects)?,
-            None => context.defects.has(Defect::CheckpointWithoutSync).then_some(upstream)?,
+            None if context.defects.has(Defect::CheckpointWithoutSync) => upstream,
+            None => return None,
         };
         let checkpoints = self.checkpoints.entry(group.clone()).or_default();
         let is_new = checkpoints
@@ -73,10 +74,11 @@ pub(super) async fn run_connector(context: &Context, worker: &WorkerHandle) {
     while refresh_groups(context, &mut source, worker).await.is_err() {
         context.sleep(MAX_BACKOFF).await;
     }
-    while let Some(interval) =
-        context.config.refreshes_groups.then_some(context.config.refresh_groups_interval)
-    {
-        context.sleep(interval).await;
+    if !context.config.refreshes_groups {
+        return;
+    }
+    loop {
+        context.sleep(context.config.refresh_groups_interval).await;
         _ = refresh_groups(context, &mut source, worker).await;
     }
 }
@@ -159,8 +161,11 @@ async fn read_stores(context: Context, groups: Vec<String>, stores: Shared<Store
         stores.is_loaded = true;
     });
     let is_syncing = context.config.syncs_group_offsets;
-    let _group_sync =
-        is_syncing.then(|| context.spawn(|context| sync_groups(context, groups, stores.clone())));
+    let _group_sync = if is_syncing {
+        Some(context.spawn(|context| sync_groups(context, groups, stores.clone())))
+    } else {
+        None
+    };
     loop {
         context.wait(reader.next_deadline()).await;
         stores.with(|stores| stores.add_syncs(reader.poll()));

@@ -132,8 +132,10 @@ impl<K: Serialize, V: Serialize> TopicWriter<K, V> {
         let mut acknowledged = Vec::new();
         for event in self.producer.out.history.drain(..) {
             if let HistoryEvent::Acked { values, .. } | HistoryEvent::Failed { values, .. } = &event {
-                let finished = values.iter().filter_map(|id| self.in_flight.remove(&id.0));
-                acknowledged.extend(finished.filter(|_| matches!(event, HistoryEvent::Acked { .. })));
+                let finished: Vec<_> = values.iter().filter_map(|id| self.in_flight.remove(&id.0)).collect();
+                if matches!(event, HistoryEvent::Acked { .. }) {
+                    acknowledged.extend(finished);
+                }
             }
         }
         acknowledged

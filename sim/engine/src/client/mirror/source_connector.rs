@@ -50,7 +50,8 @@ pub(super) async fn run(context: &Context, worker: &WorkerHandle) {
     while connector.refresh(worker).await.is_err() {
         context.sleep(MAX_BACKOFF).await;
     }
-    let mut refresh_at = config.refreshes_topics.then(|| context.now() + config.refresh_topics_interval);
+    let mut refresh_at =
+        if config.refreshes_topics { Some(context.now() + config.refresh_topics_interval) } else { None };
     let mut sync_at = config.syncs_topic_configs.then(|| context.now());
     while let Some(due) = refresh_at.into_iter().chain(sync_at).min() {
         context.sleep_until(due).await;

@@ -111,8 +111,11 @@ pub(super) async fn fence_all(context: &Context) {
 
 /// Creates a task's producer. In exactly-once mode that fences the last one and ends its transaction.
 async fn create_producer(context: &Context, task: usize) -> TaskResult<Client<Producer>> {
-    let id =
-        context.config.is_exactly_once.then(|| MirrorConfig::transactional_id(&context.source.alias, task));
+    let id = if context.config.is_exactly_once {
+        Some(MirrorConfig::transactional_id(&context.source.alias, task))
+    } else {
+        None
+    };
     let mut producer = context.producer(&context.target, context.config.producer.clone(), id.as_deref());
     producer.call(Producer::pump);
     while producer.inner.transaction() == Some(TransactionStage::Starting) {
@@ -168,9 +171,9 @@ impl<'a> SourceTask<'a> {
             .iter()
             .map(|partition| (partition.clone(), stored.get(&key_of(partition)).copied()))
             .collect();
-        partitions
-            .chunk_by(|left, right| left.0.topic == right.0.topic)
-            .for_each(|topic| own.add_topic(topic));
+        for topic in partitions.chunk_by(|left, right| left.0.topic == right.0.topic) {
+            own.add_topic(topic);
+        }
         partitions.retain(|(partition, _)| !config.is_heartbeats_topic(&partition.topic));
         context.report(MirrorEvent::TaskStarted { task: task as u32, partitions });
         Ok(own)
@@ -353,7 +356,9 @@ impl<'a> SourceTask<'a> {
     fn handle_producers(&mut self) {
         self.producer.handle_input(Producer::next_deadline, Producer::step);
         let mut events = std::mem::take(&mut self.producer.out.history);
-        events.drain(..).for_each(|event| self.on_producer_event(event));
+        for event in events.drain(..) {
+            self.on_producer_event(event);
+        }
         self.producer.out.history = events;
         self.error = self.error.take().or_else(|| error_of(&self.producer));
         if self.flush_at <= self.context.now() {
@@ -449,7 +454,9 @@ impl<'a> SourceTask<'a> {
                 ),
             }
         }
-        self.uncommitted.drain(..).for_each(|(index, pair)| self.syncs.on_copied(index, pair));
+        for (index, pair) in self.uncommitted.drain(..) {
+            self.syncs.on_copied(index, pair);
+        }
         self.syncs.flush();
     }
 
@@ -459,10 +466,11 @@ impl<'a> SourceTask<'a> {
         self.syncs.flush();
         let Some(writer) = &mut self.positions else { return };
         for own in &mut self.partitions {
-            let unacknowledged = own
-                .submitted
-                .back()
-                .filter(|_| self.context.defects.has(Defect::PositionBeforeAcknowledgement));
+            let unacknowledged = if self.context.defects.has(Defect::PositionBeforeAcknowledgement) {
+                own.submitted.back()
+            } else {
+                None
+            };
             if let Some(offset) = unacknowledged.map(|last| last.upstream).or(own.unstored.take()) {
                 writer.write(key_of(&own.source), offset);
             }

@@ -280,7 +280,8 @@ impl Accumulator {
     ) -> Option<ProducerBatch> {
         let (_, id) = *self.by_age.first().filter(|(created_at, _)| now - *created_at >= age)?;
         let batch = self.batches.get_mut(&id)?;
-        let Some(oldest) = is_by_record.then(|| batch.take_oldest()).flatten() else {
+        let oldest = if is_by_record { batch.take_oldest() } else { None };
+        let Some(oldest) = oldest else {
             return self.remove(id);
         };
         self.by_age.pop_first();

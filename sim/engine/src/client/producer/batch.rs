@@ -146,7 +146,10 @@ impl ProducerBatch {
 
     /// Adds copies of the last record, each with the next id at the start of its value.
     pub(super) fn repeat(&mut self, record: NewRecord, count: usize) {
-        let Some(mut value) = record.value.filter(|_| count > 0).map(<[u8]>::to_vec) else { return };
+        if count == 0 {
+            return;
+        }
+        let Some(mut value) = record.value.map(<[u8]>::to_vec) else { return };
         let first = record.id.0 + 1;
         value[..8].copy_from_slice(&first.to_be_bytes());
         self.builder.reserve((self.memory as usize).saturating_sub(self.size_bytes));
@@ -183,7 +186,10 @@ impl ProducerBatch {
     /// Removes the records of the oldest [`EXPIRY_SCAN_INTERVAL`] and returns them as a batch. Returns `None` if the
     /// batch has been sent or has no later records.
     pub(super) fn take_oldest(&mut self) -> Option<ProducerBatch> {
-        let (count, start) = *self.intervals.first().filter(|_| self.attempts == 0)?;
+        if self.attempts != 0 {
+            return None;
+        }
+        let (count, start) = *self.intervals.first()?;
         let bytes = self.builder.clone().build();
         let whole = Batch::parse(&bytes).ok()?;
         let mut oldest = ProducerBatch::new(self.id, self.partition.clone(), 0, self.created_at);

@@ -78,11 +78,15 @@ impl Producer {
                     }
                 }
             }
-            Ok(_) => sent.iter().for_each(|sent_batch| {
-                self.on_request_failed(sent_batch.batch, RequestFailure::Malformed, now, out)
-            }),
+            Ok(_) => {
+                for sent_batch in sent.iter() {
+                    self.on_request_failed(sent_batch.batch, RequestFailure::Malformed, now, out);
+                }
+            }
             Err(reason) => {
-                sent.iter().for_each(|sent_batch| self.on_request_failed(sent_batch.batch, reason, now, out))
+                for sent_batch in sent.iter() {
+                    self.on_request_failed(sent_batch.batch, reason, now, out);
+                }
             }
         }
     }
@@ -121,7 +125,8 @@ impl Producer {
             Some(error) => {
                 if let Some(batch) = self.accumulator.get_mut(id) {
                     batch.is_uncertain |= !is_rejected_before_append(error);
-                    if let Some(own) = batch.identity.filter(|_| error == ErrorCode::OutOfOrderSequenceNumber)
+                    if error == ErrorCode::OutOfOrderSequenceNumber
+                        && let Some(own) = batch.identity
                     {
                         let identity = (own.producer_id, own.producer_epoch, own.base_sequence);
                         let (partition, first) = (batch.partition.clone(), batch.values[0]);
@@ -175,7 +180,7 @@ impl Producer {
         // A batch that expired while in flight has already been removed.
         let Some(batch) = self.accumulator.get_mut(id) else { return };
         let reuses_sequences = self.library.behaviour().reuses_sequences;
-        if let Some(sequences) = self.sequences.as_mut().filter(|_| reuses_sequences) {
+        if reuses_sequences && let Some(sequences) = self.sequences.as_mut() {
             sequences.take_back(batch);
         }
         batch.uncounted_attempts +=
@@ -240,7 +245,10 @@ impl Producer {
             || self.config.retries < UNLIMITED_RETRIES
             || self.library.behaviour().reuses_sequences
             || error == ErrorCode::MessageTooLarge;
-        let Some(batch) = self.accumulator.get(id).filter(|_| matters) else { return };
+        if !matters {
+            return;
+        }
+        let Some(batch) = self.accumulator.get(id) else { return };
         let (partition, records) =
             (batch.partition.clone(), (batch.values[0], batch.values[batch.values.len() - 1]));
         out.history.push(HistoryEvent::Retried { partition, records, error: error.into() });

@@ -62,7 +62,9 @@ impl Partitioner {
         if topic.partitions.is_empty() {
             return None;
         }
-        if let Some(hash) = self.hash.filter(|_| key.is_some() || self.hashes_keyless) {
+        if (key.is_some() || self.hashes_keyless)
+            && let Some(hash) = self.hash
+        {
             let key = key.unwrap_or_default();
             let hashed =
                 if self.keeps_sign_bit && hash == KeyHash::Murmur2 { murmur2(key) } else { hash.of(key) };

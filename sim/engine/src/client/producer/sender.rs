@@ -341,7 +341,10 @@ impl Producer {
     /// Returns the buffered records that no broker can have appended. Records of a transaction are left out,
     /// because they share its outcome.
     pub fn unsent_records(&self) -> Vec<Value> {
-        self.accumulator.unsent().filter(|_| self.transactions.is_none()).collect()
+        if self.transactions.is_some() {
+            return Vec::new();
+        }
+        self.accumulator.unsent().collect()
     }
 
     /// Leaves it to [`Producer::check_queue`] to limit the buffered records.

@@ -36,7 +36,10 @@ fn rows<const N: usize>(table: &str) -> impl Iterator<Item = [&str; N]> {
 pub fn measured_errors(kind: &str) -> Vec<(ApiKey, ErrorCode)> {
     let codes: BTreeMap<String, ErrorCode> = error_codes().map(|code| (error_name(code), code)).collect();
     let parse = |[client, request, error, _, _]: [&str; 5]| {
-        let code = codes.get(error).filter(|_| client == kind)?;
+        if client != kind {
+            return None;
+        }
+        let code = codes.get(error)?;
         Some((*REJECTABLE.iter().find(|api| format!("{api:?}") == request)?, *code))
     };
     rows(MEASURED).filter_map(parse).collect()

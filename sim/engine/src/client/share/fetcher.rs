@@ -108,7 +108,9 @@ impl Fetcher {
             Cluster::new(ClusterSettings::of_member(&config.consumer, &member.client_id), bootstrap, seed);
         cluster.use_external_metadata();
         cluster.set_first_connection_id(FIRST_CONNECTION);
-        member.topics.iter().for_each(|topic| cluster.add_topic(topic));
+        for topic in &member.topics {
+            cluster.add_topic(topic);
+        }
         Fetcher {
             cluster,
             group: member.group.clone(),
@@ -207,7 +209,9 @@ impl Fetcher {
         if leaders.contains(&None) {
             self.cluster.request_update();
         }
-        leaders.iter().flatten().for_each(|node| _ = self.sessions.entry(*node).or_default());
+        for node in leaders.iter().flatten() {
+            self.sessions.entry(*node).or_default();
+        }
         if self.config.modes.is_record_limit && self.wants_records && !self.turn.1 {
             let usable =
                 || leaders.iter().flatten().copied().filter(|node| !self.cluster.is_unavailable(*node, now));
@@ -360,14 +364,16 @@ impl Fetcher {
                 queued.extend(gaps.into_iter().map(|offset| (offset, GAP)));
             }
             self.wants_records &= batches.is_empty();
-            for range in fetched.acquired_records.iter().filter(|_| self.is_renewing) {
-                record(
-                    ShareMemberEvent::Hidden {
-                        log: log.clone(),
-                        offsets: (range.first_offset, range.last_offset),
-                    },
-                    out,
-                );
+            if self.is_renewing {
+                for range in &fetched.acquired_records {
+                    record(
+                        ShareMemberEvent::Hidden {
+                            log: log.clone(),
+                            offsets: (range.first_offset, range.last_offset),
+                        },
+                        out,
+                    );
+                }
             }
             self.buffer.extend(
                 batches.into_iter().map(|records| (node, ShareRecords { log: log.clone(), records })),
@@ -443,7 +449,7 @@ impl Fetcher {
 
     pub fn next_deadline(&self, now: Instant) -> Option<Instant> {
         let retries = self.sessions.values().map(|session| session.retry_at).filter(|at| *at > now).min();
-        let commit = self.commit_deadline.filter(|_| self.is_committing());
+        let commit = if self.is_committing() { self.commit_deadline } else { None };
         earliest(earliest(retries, commit), self.cluster.next_deadline())
     }
 }

@@ -36,7 +36,9 @@ pub(super) fn read(fetched: &FetchedPartition) -> (Vec<Vec<(Offset, Value)>>, Ve
                 }
             }
         }
-        lists.extend((!records.is_empty()).then_some(records));
+        if !records.is_empty() {
+            lists.push(records);
+        }
     }
     gaps.extend(acquired);
     (lists, gaps)

@@ -70,7 +70,9 @@ impl PendingAssignment {
     ) -> PendingAssignment {
         let changelogs =
             application.tasks(&application.partitions).flat_map(|task| application.changelogs(task));
-        changelogs.for_each(|(_, changelog)| ends.look_up(changelog));
+        for (_, changelog) in changelogs {
+            ends.look_up(changelog);
+        }
         round.members.sort_by_cached_key(|member| {
             let Subscription { instance, thread, .. } = decode_user_data(member);
             (instance, thread)
@@ -98,7 +100,11 @@ impl PendingAssignment {
         let tasks = application.tasks(&partitions).map(|task| {
             let end: Option<i64> =
                 application.changelogs(task).map(|(_, changelog)| Some(ends.get(&changelog)?.0)).sum();
-            let end = end.or((now >= self.until).then_some(UNKNOWN_END_OFFSET))?;
+            let end = match end {
+                Some(end) => end,
+                None if now >= self.until => UNKNOWN_END_OFFSET,
+                None => return None,
+            };
             Some((task, application.changelogs(task).next().map(|_| end)))
         });
         let (assignments, is_warming) = assign(application, &tasks.collect::<Option<_>>()?, members);

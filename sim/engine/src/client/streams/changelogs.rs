@@ -96,7 +96,9 @@ impl ChangelogReader {
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         let history_len = out.history.len();
         self.ends.pump(now, out);
-        self.readers.values_mut().for_each(|reader| reader.fetch(now, out));
+        for reader in self.readers.values_mut() {
+            reader.fetch(now, out);
+        }
         out.history.truncate(history_len);
     }
 

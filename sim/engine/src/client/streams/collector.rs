@@ -114,7 +114,8 @@ impl RecordCollector {
                 out,
             );
             let is_cut_off = sent == Err(SendError::NoMetadata) && !self.producer.knows_brokers();
-            self.lacks_brokers_since = is_cut_off.then(|| self.lacks_brokers_since.unwrap_or(now));
+            self.lacks_brokers_since =
+                if is_cut_off { Some(self.lacks_brokers_since.unwrap_or(now)) } else { None };
             if let Err(error) = sent {
                 result = Err(error);
                 break;

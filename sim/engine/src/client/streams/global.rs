@@ -83,7 +83,9 @@ impl GlobalThread {
         for delivery in read {
             record_event(received(&delivery), out);
             let (partition, rows) = delivery;
-            rows.iter().for_each(|((next, _), row)| self.apply(&partition, *next, row, stores));
+            for ((next, _), row) in rows.iter() {
+                self.apply(&partition, *next, row, stores);
+            }
         }
         self.report(now, stores, out);
         self.reader.pump(now, out);

@@ -108,7 +108,9 @@ impl StreamInstance {
                 now,
             )));
         }
-        (0..self.threads.len()).for_each(|index| self.step_thread(index, now, Input::TimerDue, disk, out));
+        for index in 0..self.threads.len() {
+            self.step_thread(index, now, Input::TimerDue, disk, out);
+        }
     }
 
     fn step_thread(
@@ -119,11 +121,10 @@ impl StreamInstance {
         disk: &mut dyn Disk,
         out: &mut Outputs,
     ) {
-        let Some(thread) =
-            self.threads.get_mut(index).and_then(Option::as_mut).filter(|_| out.failed_thread.is_none())
-        else {
+        if out.failed_thread.is_some() {
             return;
-        };
+        }
+        let Some(thread) = self.threads.get_mut(index).and_then(Option::as_mut) else { return };
         let shared = &mut Shared { disk, directory: &mut self.directory, global_stores: &self.global_stores };
         thread.step(now, input, shared, &mut self.outputs);
         if self.forward_outputs(self.specs[index].host, index as u8, out) {
@@ -190,8 +191,9 @@ impl Machine for StreamInstance {
             },
             None => {
                 self.step_global_thread(now, &input, out);
-                (0..self.threads.len())
-                    .for_each(|index| self.step_thread(index, now, input.clone(), disk, out));
+                for index in 0..self.threads.len() {
+                    self.step_thread(index, now, input.clone(), disk, out);
+                }
             }
         }
         if self.threads.is_empty() && !is_shutdown {

@@ -146,7 +146,9 @@ impl PullClient {
 
     /// Forgets the connection to an instance, and stops waiting for its responses.
     fn disconnect(&mut self, instance: HostId) -> Option<ConnectionId> {
-        self.pending.values_mut().for_each(|pending| _ = pending.awaited.remove(&instance));
+        for pending in self.pending.values_mut() {
+            pending.awaited.remove(&instance);
+        }
         self.connections.remove(&instance)
     }
 
@@ -233,7 +235,9 @@ impl Machine for PullClient {
         }
         if self.send_at <= now {
             self.send_at = now + self.config.interval;
-            (0..self.config.partitions.len()).for_each(|query| self.begin(query, now, out));
+            for query in 0..self.config.partitions.len() {
+                self.begin(query, now, out);
+            }
         }
         for (id, pending) in std::mem::take(&mut self.pending) {
             if let Some(pending) = self.advance(id, pending, now, out) {

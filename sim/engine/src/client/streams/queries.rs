@@ -70,7 +70,9 @@ pub(super) fn respond<'a>(
                 (Some(role), QueryAccess::AllStores) => role,
                 (Some(StoreRole::Active), _) if tasks.are_all_running() => StoreRole::Active,
                 _ => {
-                    response.not_running.extend(local.is_active().then_some(partition));
+                    if local.is_active() {
+                        response.not_running.push(partition);
+                    }
                     continue;
                 }
             };

@@ -217,12 +217,17 @@ impl TaskManager {
         }
         self.restore_at.get_or_insert(now + Duration::from_secs(1));
         let share = self.application.data.restore_rate.div_ceil(tasks.len() as u64);
-        for task in tasks.into_iter().filter(|_| is_due) {
-            if task.is_active() {
-                record_event(StreamEvent::Restoring { task: task.id, bytes: task.state.missing_bytes }, out);
+        if is_due {
+            for task in tasks {
+                if task.is_active() {
+                    record_event(
+                        StreamEvent::Restoring { task: task.id, bytes: task.state.missing_bytes },
+                        out,
+                    );
+                }
+                task.state.missing_bytes = task.state.missing_bytes.saturating_sub(share);
+                task.state.checkpoint(true);
             }
-            task.state.missing_bytes = task.state.missing_bytes.saturating_sub(share);
-            task.state.checkpoint(true);
         }
     }
 
@@ -257,9 +262,8 @@ impl TaskManager {
     pub fn retry_locks(&mut self, now: Instant, shared: &mut Shared<'_>) {
         let (application, is_due) = (&*self.application, self.lock_at.take_if(|at| *at <= now).is_some());
         for task in self.all.values_mut().filter(|task| !task.has_lock) {
-            let Some(state) =
-                is_due.then(|| shared.directory.lock(application, task.id, shared.disk)).flatten()
-            else {
+            let state = if is_due { shared.directory.lock(application, task.id, shared.disk) } else { None };
+            let Some(state) = state else {
                 self.lock_at.get_or_insert(now + LOCK_BACKOFF);
                 continue;
             };
@@ -296,13 +300,19 @@ impl TaskManager {
                 _ if !task.is_active() => None,
                 _ if let Some(timeout) = init_timeout => Some((BlockingCall::InitTransactions, timeout)),
                 Role::Running => {
-                    task.awaits_offsets(consumer).then_some((BlockingCall::CommittedOffsets, api_timeout))
+                    if task.awaits_offsets(consumer) {
+                        Some((BlockingCall::CommittedOffsets, api_timeout))
+                    } else {
+                        None
+                    }
                 }
-                _ => (application.changelogs(task.id).any(|(_, changelog)| ends.get(&changelog).is_none()))
-                    .then_some((BlockingCall::EndOffsets, api_timeout)),
+                _ if application.changelogs(task.id).any(|(_, changelog)| ends.get(&changelog).is_none()) => {
+                    Some((BlockingCall::EndOffsets, api_timeout))
+                }
+                _ => None,
             };
             let call = task.timer.wait_for(call, now)?;
-            task.time_out(call, application, now, out).then_some((task.id, call))
+            if task.time_out(call, application, now, out) { Some((task.id, call)) } else { None }
         })
     }
 
@@ -312,7 +322,11 @@ impl TaskManager {
         let has_work = |task: &&mut LocalTask| task.queues.iter().any(|queue| queue.uncommitted.is_some());
         let mut committing = self.all.values_mut().filter(has_work);
         committing.find_map(|task| {
-            task.time_out(BlockingCall::Commit, &self.application, now, out).then_some(task.id)
+            if task.time_out(BlockingCall::Commit, &self.application, now, out) {
+                Some(task.id)
+            } else {
+                None
+            }
         })
     }
 
@@ -335,7 +349,9 @@ impl TaskManager {
         for (changelog, rows) in read {
             let Some((task, store)) = application.task_of(&changelog) else { continue };
             let Some(local) = self.all.get_mut(&task) else { continue };
-            rows.iter().for_each(|(_, row)| local.state.restore(application, store, row));
+            for (_, row) in rows.iter() {
+                local.state.restore(application, store, row);
+            }
             local.state.offsets.extend(rows.last().map(|((next, _), _)| (store, *next)));
             local.state.checkpoint(true);
             match &mut local.role {
@@ -357,13 +373,15 @@ impl TaskManager {
             let reached = |(store, changelog): (_, TopicPartition)| {
                 let (end, by) = self.changelogs.ends.get(&changelog)?;
                 let is_read = self.changelogs.position(store, changelog.partition)? >= end;
-                is_read.then_some(StreamEvent::RestoredTo { changelog, end, by })
+                if is_read { Some(StreamEvent::RestoredTo { changelog, end, by }) } else { None }
             };
             if let Role::Restoring { restored } = task.role
                 && task.state.missing_bytes == 0
                 && let Some(ends) = application.changelogs(task.id).map(reached).collect::<Option<Vec<_>>>()
             {
-                ends.into_iter().for_each(|end| record_event(end, out));
+                for end in ends {
+                    record_event(end, out);
+                }
                 task.set_role(Role::Running, application, &mut self.changelogs);
                 record_event(StreamEvent::Running { task: task.id, restored }, out);
                 task.record_store_digests(application, out);
@@ -424,7 +442,9 @@ impl TaskManager {
 
     /// Passes the output of all tasks to the collector.
     pub fn emit(&mut self, collector: &mut RecordCollector) {
-        self.all.values_mut().for_each(|task| task.emit(&self.application, collector));
+        for task in self.all.values_mut() {
+            task.emit(&self.application, collector);
+        }
     }
 
     /// Flushes the store caches.
@@ -454,7 +474,9 @@ impl TaskManager {
     /// Completes a commit (`postCommit`).
     pub fn committed(&mut self) {
         for task in self.all.values_mut().filter(|task| task.role == Role::Running) {
-            task.queues.iter_mut().for_each(|queue| queue.uncommitted = None);
+            for queue in &mut task.queues {
+                queue.uncommitted = None;
+            }
             task.note_commit(&self.application);
             if task.timer.awaited.is_none() {
                 task.timer.reset();
@@ -473,7 +495,9 @@ impl TaskManager {
 
     /// Writes the stores to disk.
     pub fn save(&mut self, disk: &mut dyn Disk) {
-        self.all.values_mut().for_each(|task| task.state.save(disk));
+        for task in self.all.values_mut() {
+            task.state.save(disk);
+        }
     }
 }
 
@@ -553,7 +577,9 @@ impl LocalTask {
     fn begin(&mut self, role: Role, application: &Application, changelogs: &mut ChangelogReader) {
         self.set_role(role, application, changelogs);
         if self.is_active() {
-            application.changelogs(self.id).for_each(|(_, changelog)| changelogs.ends.look_up(changelog));
+            for (_, changelog) in application.changelogs(self.id) {
+                changelogs.ends.look_up(changelog);
+            }
         }
     }
 
@@ -577,13 +603,17 @@ impl LocalTask {
     fn set_role(&mut self, role: Role, application: &Application, changelogs: &mut ChangelogReader) {
         let has_lock = self.has_lock;
         let follows = |role: Role| has_lock && matches!(role, Role::Standby { .. } | Role::Restoring { .. });
-        for (store, changelog) in
-            application.changelogs(self.id).filter(|_| follows(role) != follows(self.role))
-        {
-            self.state
-                .offsets
-                .extend(changelogs.position(store, changelog.partition).map(|next| (store, next)));
-            changelogs.follow(store, changelog.partition, follows(role).then(|| self.state.offset(store)));
+        if follows(role) != follows(self.role) {
+            for (store, changelog) in application.changelogs(self.id) {
+                self.state
+                    .offsets
+                    .extend(changelogs.position(store, changelog.partition).map(|next| (store, next)));
+                changelogs.follow(
+                    store,
+                    changelog.partition,
+                    follows(role).then(|| self.state.offset(store)),
+                );
+            }
         }
         self.role = role;
     }
@@ -625,12 +655,14 @@ impl LocalTask {
     fn record_store_digests(&mut self, application: &Application, out: &mut Outputs) {
         let (is_standby, claims) =
             (!self.is_active(), application.config.is_exactly_once || self.state.is_restored_only);
-        for (store, changelog) in application.changelogs(self.id).filter(|_| claims) {
-            let digest = self.state.task.stores.entry(store).or_default().digest();
-            record_event(
-                StreamEvent::Holds { changelog, offset: self.state.offset(store), digest, is_standby },
-                out,
-            );
+        if claims {
+            for (store, changelog) in application.changelogs(self.id) {
+                let digest = self.state.task.stores.entry(store).or_default().digest();
+                record_event(
+                    StreamEvent::Holds { changelog, offset: self.state.offset(store), digest, is_standby },
+                    out,
+                );
+            }
         }
     }
 }

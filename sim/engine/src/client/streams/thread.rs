@@ -164,7 +164,10 @@ impl StreamThread {
             }
         }
         let is_fatal = has_failed && stage.is_none();
-        timeout.filter(|_| !is_fatal).or(has_failed.then_some(Failure::Other))
+        if timeout.is_some() && !is_fatal {
+            return timeout;
+        }
+        has_failed.then_some(Failure::Other)
     }
 
     /// Drops all active tasks and all uncommitted work.
@@ -254,9 +257,8 @@ impl StreamThread {
         let revokes_tasks = assignment.as_ref().is_some_and(|(given, _)| self.tasks.loses_any(given));
         let member = self.consumer.stable_metadata();
         if has_work
-            && let Some(member) = member
-                .clone()
-                .filter(|_| self.commit_at <= now || revokes_tasks || self.shutdown_reason.is_some())
+            && (self.commit_at <= now || revokes_tasks || self.shutdown_reason.is_some())
+            && let Some(member) = member.clone()
         {
             if !self.flushes_late() {
                 self.tasks.flush(&mut self.collector, now);
@@ -274,7 +276,9 @@ impl StreamThread {
         if let Some(member) = &member {
             self.record_joined(member.generation, assignment.as_ref().map(|(given, _)| given), out);
         }
-        if let Some((given, partitions)) = assignment.filter(|_| member.is_some()) {
+        if let Some((given, partitions)) = assignment
+            && member.is_some()
+        {
             self.tasks.assign(&given, &partitions, shared, out);
             let probe_at = given.is_warming.then(|| now + self.application.config.probing_interval);
             self.probe_at = given.rejoins.then_some(now).or(probe_at);
@@ -332,8 +336,11 @@ impl StreamThread {
         self.tasks.resume(&mut self.consumer, out);
         self.consumer.set_user_data(|| {
             let (instance, index) = self.place.clone();
-            let thread =
-                (self.application.config.threads > 1).then(|| (index, self.tasks.assigned().collect()));
+            let thread = if self.application.config.threads > 1 {
+                Some((index, self.tasks.assigned().collect()))
+            } else {
+                None
+            };
             encode_user_data(&Subscription {
                 instance,
                 progress: self.tasks.progress(shared.directory),

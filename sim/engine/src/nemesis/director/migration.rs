@@ -28,7 +28,9 @@ impl Director {
         match self.with_operator(view, control, |operator, cx| operator.request(index, &action, cx)) {
             Request::Accepted { cancelled } => {
                 self.triggers[index].fired += 1;
-                cancelled.into_iter().for_each(|fault| self.complete_migration(fault, control.now()));
+                for fault in cancelled {
+                    self.complete_migration(fault, control.now());
+                }
                 self.advance_migration(view, control);
             }
             Request::Needless => self.triggers[index].missed = Some(UnfiredReason::NoEffect),
@@ -53,7 +55,9 @@ impl Director {
                 suggestion: "repairing the metadata by hand".to_owned(),
             });
             let fault = self.with_operator(view, control, Migration::abandon);
-            fault.into_iter().for_each(|fault| self.complete_migration(fault, control.now()));
+            if let Some(fault) = fault {
+                self.complete_migration(fault, control.now());
+            }
         }
         self.record_healed(control.now());
     }

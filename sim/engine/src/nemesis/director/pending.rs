@@ -147,7 +147,10 @@ impl Director {
             // The ordinary deadline allows for the other kinds.
             _ => return None,
         };
-        (deadline > now).then_some(deadline)
+        if deadline <= now {
+            return None;
+        }
+        Some(deadline)
     }
 
     /// Extends a settle phase that has reached its deadline, if everything has recovered that no item can delay.

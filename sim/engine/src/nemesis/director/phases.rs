@@ -175,7 +175,10 @@ impl Director {
         };
         let is_over = |index: usize| self.triggers[index].is_over && !self.operator.pending.contains(&index);
         let all_over = scripted.all(|(index, _)| is_over(index) && !is_held(index));
-        all_over.then(|| self.last_resolved.map_or(phase_start, |at| at.max(phase_start)))
+        if !all_over {
+            return None;
+        }
+        Some(self.last_resolved.map_or(phase_start, |at| at.max(phase_start)))
     }
 
     pub(super) fn end_run(&mut self, view: &ClusterView, control: &mut dyn Control) {

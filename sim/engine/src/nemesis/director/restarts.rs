@@ -45,7 +45,9 @@ impl Director {
                 self.on_failure(host, now);
             }
             EventData::World(WorldEvent::Stopped { .. }) => {
-                self.supervisors.get_mut(&host).into_iter().for_each(|supervisor| supervisor.on_stop())
+                if let Some(supervisor) = self.supervisors.get_mut(&host) {
+                    supervisor.on_stop();
+                }
             }
             EventData::Client(
                 HistoryEvent::Polled { .. }
@@ -54,7 +56,11 @@ impl Director {
                 | HistoryEvent::Stream(StreamEvent::RoundEnded { .. })
                 | HistoryEvent::Share(ShareMemberEvent::Polled { .. } | ShareMemberEvent::Processed { .. })
                 | HistoryEvent::Acked { .. },
-            ) => self.supervisors.get_mut(&host).into_iter().for_each(|supervisor| supervisor.on_progress()),
+            ) => {
+                if let Some(supervisor) = self.supervisors.get_mut(&host) {
+                    supervisor.on_progress();
+                }
+            }
             _ => {}
         }
     }
@@ -77,7 +83,10 @@ impl Director {
         let last_chance = self.settle_start().map(|start| start.max(self.settle.progressed_at) + timeout);
         let is_removed =
             self.active_faults.is_standby(host) || self.active_faults.is_stopped_permanently(host);
-        let Some(supervisor) = self.supervisors.get_mut(&host).filter(|_| !is_removed) else { return };
+        if is_removed {
+            return;
+        }
+        let Some(supervisor) = self.supervisors.get_mut(&host) else { return };
         supervisor.on_failure(now, last_chance);
         self.active_faults.leave_to_supervisor(host);
         if let Some(exit) = self.exits.last_of(host) {
@@ -104,8 +113,10 @@ impl Director {
 
     /// Runs the probes and restarts that are due.
     pub(super) fn supervise(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) {
-        let hosts: Vec<HostId> =
-            self.supervisors.keys().copied().filter(|_| self.first_run.is_some()).collect();
+        if self.first_run.is_none() {
+            return;
+        }
+        let hosts: Vec<HostId> = self.supervisors.keys().copied().collect();
         for host in hosts {
             self.note_start(host, now, control);
             let state = control.state(host);
@@ -154,7 +165,9 @@ impl Director {
             what: format!("the liveness probe kills {name}"),
             targets: vec![host],
         });
-        self.supervisors.get_mut(&host).into_iter().for_each(|supervisor| supervisor.kill = Some(n));
+        if let Some(supervisor) = self.supervisors.get_mut(&host) {
+            supervisor.kill = Some(n);
+        }
         self.on_failure(host, now);
     }
 }

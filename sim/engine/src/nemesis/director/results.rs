@@ -91,9 +91,12 @@ impl Director {
                 Some(_) => Some(UnfiredReason::Rejected),
                 None if absent_client.is_some() => Some(UnfiredReason::NoTarget),
                 None if self.migration.is_pending(index) => Some(UnfiredReason::Unfinished),
-                None => (self.operator.pending.contains(&index)
-                    && self.stuck_reassignment(&fault.action, view).is_none())
-                .then_some(UnfiredReason::Unfinished),
+                None if self.operator.pending.contains(&index)
+                    && self.stuck_reassignment(&fault.action, view).is_none() =>
+                {
+                    Some(UnfiredReason::Unfinished)
+                }
+                None => None,
             };
             let did = watch.fired > 0 && !is_empty && failure.is_none();
             if did || watch.is_withdrawn || (fault.is_chaos && !(self.is_inert && watch.attempts > 0)) {

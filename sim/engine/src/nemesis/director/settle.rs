@@ -92,7 +92,7 @@ impl Director {
                 false => HostFailure::Exit { error: exit.error.clone() },
             });
             let is_given_up = self.supervisors.get(&host).is_some_and(|supervisor| supervisor.has_given_up());
-            let failure = failure.or(is_given_up.then_some(HostFailure::Crash));
+            let failure = if failure.is_none() && is_given_up { Some(HostFailure::Crash) } else { failure };
             self.pending_events.push(WorldEvent::OutOfService { host, failure });
         }
     }

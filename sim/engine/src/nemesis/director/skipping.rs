@@ -58,7 +58,10 @@ impl Director {
             && (self.first_run.is_none() || view.is_read_up_to(&earlier));
         let leader =
             |partition: &TopicPartition| Some((partition.clone(), view.partition(partition)?.leader?));
-        earlier.keys().map(leader).collect::<Option<Leaders>>().filter(|_| is_steady)
+        if !is_steady {
+            return None;
+        }
+        earlier.keys().map(leader).collect()
     }
 
     /// Decides whether steady state may be skipped in the wait from `now` until the next timed action.
@@ -70,7 +73,7 @@ impl Director {
         let (phase, length) = (self.current()?, end - now);
         let is_timed = phase.kind != PhaseKind::Settle && !matches!(phase.end, PhaseEnd::Until { .. });
         let batching =
-            (is_timed && length >= Batching::MIN_STEADY_TIME).then(|| Batching::of(&self.plan)).flatten();
+            if is_timed && length >= Batching::MIN_STEADY_TIME { Batching::of(&self.plan) } else { None };
         let is_allowed = (batching.is_some()
             || phase.kind == PhaseKind::Run && length >= Plan::MIN_QUIET_TIME)
             && !self.awaits_node_event()
@@ -79,7 +82,10 @@ impl Director {
             && self.plan.external_hosts.is_empty()
             && !may_time_out(&self.plan)
             && !may_wait_for_fetch(&self.plan);
-        is_allowed.then_some(SkipWindow { quiet_since: now, end, batching })
+        if !is_allowed {
+            return None;
+        }
+        Some(SkipWindow { quiet_since: now, end, batching })
     }
 
     /// Returns whether a fault or a condition waits for a node event, which may be one of steady state.

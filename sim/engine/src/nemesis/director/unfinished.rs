@@ -90,9 +90,12 @@ impl Director {
         let assignors = |host: HostId| {
             let config =
                 &self.plan.members.iter().find(|member| member.host == host)?.config.typed().consumer;
-            (!config.is_assigned_by_broker()).then_some(&config.assignors)
+            if config.is_assigned_by_broker() { None } else { Some(&config.assignors) }
         };
-        let own = assignors(host).filter(|_| is_refused)?;
+        if !is_refused {
+            return None;
+        }
+        let own = assignors(host)?;
         let old = rolling.unfinished().filter(|old| view.is_ready(*old) && view.is_in_service(*old)).find(
             |old| assignors(*old).is_some_and(|others| !others.iter().any(|assignor| own.contains(assignor))),
         )?;
@@ -114,8 +117,11 @@ impl Director {
         self.plan.members.iter().find_map(|member| {
             let (number, n, _) = member.work()?.slow_record?;
             let producer = self.plan.producers.iter().find(|producer| producer.number == number)?;
-            (producer.interval_us.saturating_mul(n) > now.0 - self.first_run?.0)
-                .then_some(member.group.as_str())
+            if producer.interval_us.saturating_mul(n) > now.0 - self.first_run?.0 {
+                Some(member.group.as_str())
+            } else {
+                None
+            }
         })
     }
 

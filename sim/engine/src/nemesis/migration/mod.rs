@@ -184,8 +184,11 @@ impl Migration {
             self.last_progress = now;
         }
         let timeout = WAIT_TIMEOUT + Duration::from_micros(procedure.action.gap.0);
-        self.deadline =
-            (cx.view.is_metadata_lost() && result.is_err()).then_some(self.last_progress + timeout);
+        self.deadline = if cx.view.is_metadata_lost() && result.is_err() {
+            Some(self.last_progress + timeout)
+        } else {
+            None
+        };
         if procedure.steps.is_empty() {
             return Some(procedure.fault);
         }
@@ -228,7 +231,9 @@ impl Migration {
                 let migration = (!of.action.keep_migration_znode).then_some(DeletedZnode::Migration);
                 let delete = std::iter::once(DeletedZnode::Controller).chain(migration).collect();
                 let task = ZnodeTask { fault: id, n, controller_epoch: None, delete };
-                cx.plan.operator.into_iter().for_each(|host| cx.control.deliver(host, task.to_input()));
+                if let Some(host) = cx.plan.operator {
+                    cx.control.deliver(host, task.to_input());
+                }
                 self.is_editing_znodes = true;
             }
             _ => _ = self.advance_roll(step, of, cx),
@@ -287,7 +292,9 @@ impl Migration {
         // A broker that misses the deletion of /controller runs for election only when it restarts.
         if step == MigrationStep::RollZooKeeper && stuck.is_none() && cx.awaits_election(host) {
             let due = self.last_progress + ELECTION_TIMEOUT;
-            (cx.control.now() >= due).then_some(()).ok_or(Wait::Until(due))?;
+            if cx.control.now() < due {
+                return Err(Wait::Until(due));
+            }
         } else if stuck.is_none() {
             self.check_next_restart(step, &of.action, cx)?;
         }
@@ -355,7 +362,10 @@ impl Migration {
 
     /// Returns the next time at which something is due.
     pub fn wake(&self) -> Option<Instant> {
-        match self.wait.filter(|_| self.is_busy())? {
+        if !self.is_busy() {
+            return None;
+        }
+        match self.wait? {
             Wait::Until(at) | Wait::WriteBehind(Some(at)) => Some(at),
             _ => self.deadline,
         }
@@ -367,9 +377,9 @@ impl Migration {
         let (_, step, _) = describe(*procedure.steps.front()?, &procedure.action, plan);
         let awaited = match (self.wait?, view.driver_state()) {
             (Wait::Until(_), _) => "the next restart".to_owned(),
-            (Wait::Node(host), _) => match view.why_not_ready(host).filter(|_| view.is_in_service(host)) {
-                Some(why) => format!("{} ({why})", plan.host_name(host)),
-                None => format!("{} to be in service", plan.host_name(host)),
+            (Wait::Node(host), _) => match view.why_not_ready(host) {
+                Some(why) if view.is_in_service(host) => format!("{} ({why})", plan.host_name(host)),
+                _ => format!("{} to be in service", plan.host_name(host)),
             },
             (Wait::Ensemble, _) => "a ZooKeeper quorum".to_owned(),
             (Wait::Controller, _) | (Wait::Driver, None) => "an active controller".to_owned(),

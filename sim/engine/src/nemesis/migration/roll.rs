@@ -103,7 +103,9 @@ impl Roll {
 
     /// Changes the config files of all nodes. Each takes the new mode at its next start.
     pub fn configure_all(&self, cx: &mut Context<'_>) {
-        self.hosts.iter().for_each(|host| cx.control.configure(*host, self.mode));
+        for host in &self.hosts {
+            cx.control.configure(*host, self.mode);
+        }
     }
 
     /// Changes a node's config files, and asks it to shut down.

@@ -189,7 +189,9 @@ fn a_cluster_settles_only_when_every_transaction_is_complete() {
 fn only_an_unwritable_partition_of_its_own_keeps_the_transaction_of_a_mirror_from_completing() {
     let is_awaited = |state, topic, unwritable| {
         let mut fixture = Fixture::new(Vec::new());
-        (0..2).for_each(|partition| fixture.lead_in(TRANSACTION_STATE_TOPIC, partition, 1, &[1]));
+        for partition in 0..2 {
+            fixture.lead_in(TRANSACTION_STATE_TOPIC, partition, 1, &[1]);
+        }
         let mut blocked = plan::trace::Blocked::default();
         blocked.unwritable.insert(TopicPartition::new(topic, unwritable));
         fixture.view.state.set_blocked([blocked.clone(), blocked]);

@@ -95,7 +95,9 @@ impl BackendFiles {
 
     pub(super) fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
         self.paths.retain(|_, known| known != to);
-        self.paths.values_mut().filter(|known| *known == from).for_each(|known| *known = to.to_owned());
+        for known in self.paths.values_mut().filter(|known| *known == from) {
+            *known = to.to_owned();
+        }
         self.backend.rename(from, to)
     }
 

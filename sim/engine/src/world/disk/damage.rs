@@ -41,8 +41,10 @@ impl BatchLocation {
             false if is_internal => return None,
             false => HEADER_BYTES,
         };
-        (from < self.batch.bytes.len())
-            .then_some(self.position + from..self.position + self.batch.bytes.len())
+        if from >= self.batch.bytes.len() {
+            return None;
+        }
+        Some(self.position + from..self.position + self.batch.bytes.len())
     }
 }
 
@@ -65,7 +67,9 @@ pub(super) fn damage(
     match mode {
         DiskMode::Torn => bytes[at..].fill(0),
         DiskMode::Misdirected => {
-            bytes.iter_mut().zip(&other.batch.bytes).for_each(|(own, alien)| *own = *alien)
+            for (own, alien) in bytes.iter_mut().zip(&other.batch.bytes) {
+                *own = *alien;
+            }
         }
         _ => bytes[at] ^= 1 << rng.gen_range(0..8),
     }

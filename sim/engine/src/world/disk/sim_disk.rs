@@ -67,7 +67,9 @@ impl SimDisk {
     pub(crate) fn reseed(&mut self, seed: Seed, host: u32) {
         let fresh = SimDisk::new(seed, host, self.write.clone(), self.fsync.clone());
         (self.latency_rng, self.loss_rng) = (fresh.latency_rng, fresh.loss_rng);
-        self.store.iter_mut().for_each(|store| store.reseed(seed, host));
+        if let Some(store) = &mut self.store {
+            store.reseed(seed, host);
+        }
     }
 
     /// Gives the machine access to an object store.
@@ -80,10 +82,14 @@ impl SimDisk {
         self.backend = Some(BackendFiles::new(backend, matches!(stored, StoredFiles::Lengths(_))));
         match stored {
             StoredFiles::Lengths(files) => {
-                files.into_iter().for_each(|(path, len)| self.memory.preload_external(path, len))
+                for (path, len) in files {
+                    self.memory.preload_external(path, len);
+                }
             }
             StoredFiles::Contents(files) => {
-                files.into_iter().for_each(|(path, bytes)| self.memory.preload(path, bytes))
+                for (path, bytes) in files {
+                    self.memory.preload(path, bytes);
+                }
             }
         }
     }
@@ -143,13 +149,13 @@ impl SimDisk {
 
     /// Corrupts a batch or wipes a log directory while the machine is off.
     pub(crate) fn damage(&mut self, dir: Option<LogDir>, mode: DiskMode) -> Option<WorldEvent> {
-        let data = match dir.filter(|_| mode == DiskMode::Wipe) {
-            Some(dir) => {
+        let data = match dir {
+            Some(dir) if mode == DiskMode::Wipe => {
                 let logs = self.logs_in(dir);
                 self.memory.wipe(|path| LogDir::of(path) == dir);
                 Some(WorldEvent::LogDirWiped { logs })
             }
-            None => super::damage::damage(&mut self.memory, dir, mode, &mut self.loss_rng),
+            _ => super::damage::damage(&mut self.memory, dir, mode, &mut self.loss_rng),
         };
         self.rewrite_backend();
         data
@@ -185,7 +191,10 @@ impl SimDisk {
     /// directory.
     fn dir_of(&self, file: FileId) -> LogDir {
         let matters = self.impairments.values().any(|(only, _)| only.is_some());
-        matters.then(|| self.memory.path_of(file)).flatten().map_or(LogDir::FIRST, LogDir::of)
+        if !matters {
+            return LogDir::FIRST;
+        }
+        self.memory.path_of(file).map_or(LogDir::FIRST, LogDir::of)
     }
 
     /// Checks whether the active faults allow writing this many bytes to a log directory.
@@ -285,7 +294,9 @@ impl SimDisk {
         let write = self.write.sample(&mut self.latency_rng);
         let latency = write.saturating_add(self.fsync.sample(&mut self.latency_rng));
         let delay = self.sync_delay_us(dir);
-        self.hung.extend((delay >= HANG_US).then_some((token, latency, dir)));
+        if delay >= HANG_US {
+            self.hung.push((token, latency, dir));
+        }
         // While a fault is active it determines when the sync completes, and the backend's result is ignored.
         let backend_token = if self.impairments.is_empty() { token } else { SyncToken(u64::MAX) };
         match self.backend.as_mut().map(|backend| forward(backend, backend_token)) {

@@ -68,7 +68,9 @@ impl Exporter {
                 node.groups().into_iter().filter(|(id, ..)| seen.insert(id.clone()))
             {
                 scrape.add_for(Metric::GroupMembers, Subject::Group(group.clone()), members);
-                offsets.into_iter().for_each(|offsets| scrape_group(&group, offsets, &ends, &mut scrape));
+                if let Some(offsets) = offsets {
+                    scrape_group(&group, offsets, &ends, &mut scrape);
+                }
             }
         }
         Some(scrape)

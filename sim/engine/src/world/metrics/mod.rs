@@ -133,7 +133,8 @@ impl Core {
     }
 
     fn responding_node(&self, host: HostId) -> Option<&Node> {
-        self.hosts.get(host.0 as usize)?.machine.as_ref()?.as_node().filter(|_| self.can_be_scraped(host))
+        let node = self.hosts.get(host.0 as usize)?.machine.as_ref()?.as_node()?;
+        if self.can_be_scraped(host) { Some(node) } else { None }
     }
 
     fn can_be_scraped(&self, host: HostId) -> bool {

@@ -47,7 +47,9 @@ impl SimNet {
         self.external.hosts.insert(client_id.into(), host);
         let all = self.external.connections.iter();
         let own = all.filter(|(_, (_, known))| known.as_deref() == Some(client_id.as_bytes()));
-        Vec::from_iter(own.map(|(id, _)| *id)).into_iter().for_each(|id| self.move_external(id, host));
+        for id in Vec::from_iter(own.map(|(id, _)| *id)) {
+            self.move_external(id, host);
+        }
     }
 
     fn move_external(&mut self, id: ConnectionId, to: u32) {

@@ -61,7 +61,9 @@ impl SimNet {
     /// Counts a host's connection as in use during `skipped_us` of skipped steady state.
     pub(crate) fn keep_in_use(&mut self, host: u32, id: ConnectionId, skipped_us: u64) {
         if let Some(slot) = self.find(host, id) {
-            self.connections[slot as usize].idle.active_at.iter_mut().for_each(|at| *at += skipped_us);
+            for at in &mut self.connections[slot as usize].idle.active_at {
+                *at += skipped_us;
+            }
         }
     }
 
@@ -145,20 +147,27 @@ impl SimNet {
     /// probes that get no response.
     fn close_time(&self, connection: &Connection, end: usize) -> Option<u64> {
         let IdleLimits { close_after_us, keepalive_us } = self.limits(connection, end);
-        let probes = keepalive_us.filter(|_| connection.idle.is_dropped);
+        let probes = if connection.idle.is_dropped { keepalive_us } else { None };
         let limit =
             probes.map(|us| us.saturating_add(PROBE_TIME_US)).into_iter().chain(close_after_us).min()?;
         let is_open = connection.ends[end].state != EndState::Closed;
-        is_open.then(|| connection.idle.active_at[end].saturating_add(limit))
+        if !is_open {
+            return None;
+        }
+        Some(connection.idle.active_at[end].saturating_add(limit))
     }
 
     /// Returns when the network drops the connection if it stays idle.
     fn drop_time(&self, connection: &Connection) -> Option<u64> {
-        let (timeout, idle) =
-            (self.idle.drop_after_us.filter(|_| !self.keeps_idle_connections)?, &connection.idle);
+        if self.keeps_idle_connections {
+            return None;
+        }
+        let (timeout, idle) = (self.idle.drop_after_us?, &connection.idle);
         let is_kept_alive = self.limits(connection, CLIENT).keepalive_us.is_some_and(|us| us < timeout);
-        (!idle.is_dropped && !is_kept_alive && !connection.is_over())
-            .then(|| idle.active_at[CLIENT].max(idle.active_at[BROKER]).saturating_add(timeout))
+        if idle.is_dropped || is_kept_alive || connection.is_over() {
+            return None;
+        }
+        Some(idle.active_at[CLIENT].max(idle.active_at[BROKER]).saturating_add(timeout))
     }
 
     /// Returns whether an end can close the connection now, without losing a request that the client writes

@@ -309,7 +309,9 @@ mod tests {
     #[test]
     fn requests_without_responses_do_not_pile_up() {
         let mut pending_requests = PendingRequests::default();
-        (0..5_000).for_each(|id| pending_requests.on_request(&request(0, id)));
+        for id in 0..5_000 {
+            pending_requests.on_request(&request(0, id));
+        }
         assert_eq!(pending_requests.pending.len(), MAX_PENDING_REQUESTS);
         assert_eq!(pending_requests.api_of(&response(4_999)), Some(0));
     }

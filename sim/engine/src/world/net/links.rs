@@ -83,7 +83,9 @@ impl Links {
     /// Switches every link to the random streams of this seed.
     pub(crate) fn reseed(&mut self, seed: Seed) {
         self.seed = seed;
-        self.links.iter_mut().for_each(|link| (link.rng, link.delay_rng) = (None, None));
+        for link in &mut self.links {
+            (link.rng, link.delay_rng) = (None, None);
+        }
     }
 
     /// Samples the latency of one transmission; `None` if it is lost or the link is partitioned.

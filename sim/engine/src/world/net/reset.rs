@@ -24,7 +24,7 @@ impl SimNet {
                     && to.contains(&host(1 - end))
                     && connection.ends[*end].state == EndState::Open
             };
-            let end = (0..2).find(is_it).filter(|_| connection.phase == Phase::Established);
+            let end = if connection.phase == Phase::Established { (0..2).find(is_it) } else { None };
             let Some(end) = end else { continue };
             count += 1;
             if notifies_peer {

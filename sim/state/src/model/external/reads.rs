@@ -81,7 +81,10 @@ impl GroupProgress {
     /// Lowers the committed offset to one that a reader has gone back to, if it may count records that are gone.
     fn rewind(&mut self, to: Offset, log: usize, model: &Model) {
         let has_reused_offsets = self.former_position.is_some() || !model.log(log).forks.is_empty();
-        if let Some((committed, _)) = self.committed.as_mut().filter(|_| has_reused_offsets && to >= 0) {
+        if has_reused_offsets
+            && to >= 0
+            && let Some((committed, _)) = self.committed.as_mut()
+        {
             *committed = to.min(*committed);
         }
     }
@@ -193,7 +196,9 @@ impl ExternalReads {
                 ClientReads { host, passed: RangeSet::default(), delivered: RangeSet::default() }
             });
         reads.passed.insert_range(fetched.offsets.start, fetched.offsets.end);
-        fetched.delivered.iter().for_each(|range| reads.delivered.insert_range(range.start, range.end));
+        for range in &fetched.delivered {
+            reads.delivered.insert_range(range.start, range.end);
+        }
         for group in self.groups_of(client, log) {
             group.on_fetched(fetched);
         }
@@ -249,7 +254,9 @@ impl ExternalReads {
         let (mut passed, mut is_read_committed) = (RangeSet::default(), false);
         for (client, level) in group.readers.iter().flat_map(|client| [(client, false), (client, true)]) {
             let Some(reads) = self.clients.get(&(log, client.clone(), level)) else { continue };
-            reads.passed.ranges().for_each(|range| passed.insert_range(range.start, range.end));
+            for range in reads.passed.ranges() {
+                passed.insert_range(range.start, range.end);
+            }
             is_read_committed |= level;
         }
         (passed, is_read_committed)

@@ -124,23 +124,21 @@ struct Append {
 
 impl Append {
     fn is_in(&self, chain: &HashChain) -> bool {
-        match self.hash.filter(|_| chain.is_anchored()) {
-            Some(hash) => chain.has_hash_at(self.placed.end(), hash),
-            None => chain.epoch_at(self.placed.end() - 1) == Some(self.epoch),
+        match self.hash {
+            Some(hash) if chain.is_anchored() => chain.has_hash_at(self.placed.end(), hash),
+            _ => chain.epoch_at(self.placed.end() - 1) == Some(self.epoch),
         }
     }
 
     /// Returns whether the batch is in the log of the present leader, or was until it was deleted or compacted.
     fn has_lasted(&self, log: &LogModel, model: &Model) -> bool {
         let leader = model.final_leader(log).and_then(|node| log.replica(model.host_of(node)?));
-        match leader.filter(|_| !log.is_deleted) {
-            Some(leader) => {
+        match leader {
+            Some(leader) if !log.is_deleted => {
                 self.is_in(&leader.chain)
                     || self.placed.base < leader.start.max(log.compacted.end) && self.is_in(&log.committed)
             }
-            None => {
-                self.is_in(&log.committed) || log.appends_by_epoch.keys().all(|epoch| *epoch <= self.epoch)
-            }
+            _ => self.is_in(&log.committed) || log.appends_by_epoch.keys().all(|epoch| *epoch <= self.epoch),
         }
     }
 
@@ -225,7 +223,9 @@ impl ExternalWrites {
             }
             ExternalEvent::Failed { batch, error } => {
                 // Without a response, the request may still arrive.
-                error.iter().for_each(|_| self.forget(batch));
+                if error.is_some() {
+                    self.forget(batch);
+                }
                 if !batch.producer.is_idempotent {
                     self.mark_unprotected(batch);
                 }
@@ -236,7 +236,9 @@ impl ExternalWrites {
                     .values_mut()
                     .flatten()
                     .filter(|write| write.batch.connection == *connection);
-                own.for_each(|write| write.closed_at = Some(event.at));
+                for write in own {
+                    write.closed_at = Some(event.at);
+                }
             }
             _ => {}
         }
@@ -343,8 +345,12 @@ impl ExternalWrites {
             overtaken
         });
         self.reported.on_kept(log, placed);
-        duplicated.into_iter().for_each(|part| part.add_to(&mut self.duplicated, model));
-        reordered.into_iter().for_each(|part| part.add_to(&mut self.reordered, model));
+        for part in duplicated {
+            part.add_to(&mut self.duplicated, model);
+        }
+        for part in reordered {
+            part.add_to(&mut self.reordered, model);
+        }
         self.appended += placed.batch.record_count();
         self.expected += if producer.acks == Acks::None { placed.batch.record_count() } else { 0 };
     }
@@ -383,10 +389,14 @@ impl ExternalWrites {
     }
 
     pub(super) fn finish(&mut self, model: &Model) {
-        model.all_logs().for_each(|(log, _)| self.resolve_below(log, Offset::MAX, model));
+        for (log, _) in model.all_logs() {
+            self.resolve_below(log, Offset::MAX, model);
+        }
         self.add_moved_duplicates(model);
         for (log, acknowledged) in std::mem::take(&mut self.acknowledged) {
-            acknowledged.iter().for_each(|ack| self.add_missing(log, ack, model));
+            for ack in &acknowledged {
+                self.add_missing(log, ack, model);
+            }
         }
         let in_flight = std::mem::take(&mut self.in_flight).into_values().flatten();
         for InFlight { batch, sent, closed_at } in
@@ -427,6 +437,8 @@ impl ExternalWrites {
             known.insert_range(run.start, run.end);
             missing
         });
-        missing.into_iter().for_each(|part| Affected { former_leader, ..part }.add_to(&mut self.lost, model));
+        for part in missing {
+            Affected { former_leader, ..part }.add_to(&mut self.lost, model);
+        }
     }
 }

@@ -194,13 +194,13 @@ impl SiteModel {
             target = self.target_log(flow, partition);
             if let Some(history) = flow.partitions.get(partition) {
                 add_reads(&mut records, history);
-                records
-                    .values_mut()
-                    .filter(|record| record.acked_at.is_none())
-                    .for_each(|record| self.correct_log(record));
+                for record in records.values_mut().filter(|record| record.acked_at.is_none()) {
+                    self.correct_log(record);
+                }
                 unknown_copies = self.add_copies(&mut records, flow, history, target);
             }
-            if let Some(target) = target.filter(|_| self.shorter_retention(flow, &partition.topic).is_some())
+            if let Some(target) = target
+                && self.shorter_retention(flow, &partition.topic).is_some()
             {
                 for record in records
                     .values_mut()
@@ -218,7 +218,7 @@ impl SiteModel {
             record.waiting_since = compacted_since.or(record.acked_at);
             let is_compacted =
                 record.copies.is_empty() && self.log(record.log).is_compacted_at(record.offset);
-            compacted_since = record.waiting_since.filter(|_| is_compacted);
+            compacted_since = if is_compacted { record.waiting_since } else { None };
         }
         let label = (cluster > 0).then(|| self.name(cluster).to_owned());
         CopiedPartition {
@@ -239,8 +239,11 @@ impl SiteModel {
         let sent_to = logs
             .find(|log| log.is_deleted && log.history.sent_without_acks.contains_key(&value))
             .map(|log| log.key);
-        record.log =
-            sent_to.filter(|_| read_from.value_at(record.offset) != Some(value)).unwrap_or(record.log);
+        if let Some(sent_to) = sent_to
+            && read_from.value_at(record.offset) != Some(value)
+        {
+            record.log = sent_to;
+        }
     }
 
     fn acked_records(&self, cluster: usize, partition: &TopicPartition, with_copies: bool) -> Records {
@@ -276,7 +279,9 @@ impl SiteModel {
                 record.lost_copies.push(copy.at..log.truncated_at(offset, copy.at).unwrap_or(copy.at));
             } else if is_visible(copy.log, offset) {
                 record.copied_at.get_or_insert(copy.at);
-                record.copies.extend(log.value_at(offset).is_none().then_some(offset));
+                if log.value_at(offset).is_none() {
+                    record.copies.push(offset);
+                }
             }
         }
         let mut unknown = Vec::new();
@@ -288,7 +293,9 @@ impl SiteModel {
                 None => unknown.push(held.offset),
             }
         }
-        records.values_mut().for_each(|record| record.copies.sort_unstable());
+        for record in records.values_mut() {
+            record.copies.sort_unstable();
+        }
         unknown
     }
 }

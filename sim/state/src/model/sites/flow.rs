@@ -106,7 +106,10 @@ impl FlowPartition {
 
     /// Returns the error and the event with which the partition's task has failed, unless another task has taken over.
     pub fn failure(&self) -> Option<&(String, ContributingEvent)> {
-        self.passes.last()?.failure.as_ref().filter(|_| self.passes.iter().all(|pass| !pass.is_running()))
+        if self.passes.iter().any(|pass| pass.is_running()) {
+            return None;
+        }
+        self.passes.last()?.failure.as_ref()
     }
 }
 
@@ -174,9 +177,9 @@ impl Flow {
         if state == TransactionState::PrepareAbort && at - began >= self.config().producer.transaction_timeout
         {
             let passes = self.partitions.values_mut().flat_map(|partition| &mut partition.passes);
-            passes
-                .filter(|pass| pass.is_running() && pass.task == task)
-                .for_each(|pass| pass.is_timed_out = true);
+            for pass in passes.filter(|pass| pass.is_running() && pass.task == task) {
+                pass.is_timed_out = true;
+            }
         }
     }
 

@@ -118,7 +118,9 @@ impl MovableGroup {
     }
 
     pub(super) fn resume(&mut self, now: Instant) {
-        self.resumptions.extend(std::mem::take(&mut self.is_resuming).then_some(now));
+        if std::mem::take(&mut self.is_resuming) {
+            self.resumptions.push(now);
+        }
     }
 
     /// Notes that an operator moves the group's offset, so that it must read the records from there on again.
@@ -212,7 +214,9 @@ impl SiteModel {
         time: Instant,
     ) -> Option<Offset> {
         let last = self.commits_of(cluster, group, partition).iter().rfind(|commit| commit.at <= time)?;
-        last.offset.filter(|_| self.log(last.log).history.deleted_at.is_none_or(|at| at > time))
+        let offset = last.offset?;
+        let is_deleted = self.log(last.log).history.deleted_at.is_some_and(|at| at <= time);
+        if is_deleted { None } else { Some(offset) }
     }
 
     /// Returns the changes of a group's offset, oldest first.

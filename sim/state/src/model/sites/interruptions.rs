@@ -155,7 +155,10 @@ impl Interruptions {
                 since = since.max(period.end);
             }
         }
-        (self.now.saturating_since(since) > needed).then(|| since + needed)
+        if self.now.saturating_since(since) <= needed {
+            return None;
+        }
+        Some(since + needed)
     }
 
     /// Returns the [deadline](Self::deadline) of a periodic admin call to every selected broker. A call to one that

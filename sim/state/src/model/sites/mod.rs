@@ -259,8 +259,12 @@ impl SiteModel {
 
     /// Notes that the current failover starts the producers.
     pub fn start_producers(&mut self, now: Instant) {
-        self.failovers.last_mut().into_iter().for_each(|last| last.producers_started = Some(now));
-        self.producers.values_mut().for_each(MovableProducer::on_failover);
+        if let Some(last) = self.failovers.last_mut() {
+            last.producers_started = Some(now);
+        }
+        for producer in self.producers.values_mut() {
+            producer.on_failover();
+        }
     }
 
     /// Notes that the current failover starts the groups on this cluster.

@@ -34,7 +34,9 @@ impl MovableProducer {
             HistoryEvent::Refused { bytes: None, .. } => _ = self.waiting_since.get_or_insert(now),
             HistoryEvent::Acked { .. } => {
                 self.waiting_since = (self.in_flight > 0 || is_transactional).then_some(now);
-                self.resumptions.extend(std::mem::take(&mut self.is_resuming).then_some(now));
+                if std::mem::take(&mut self.is_resuming) {
+                    self.resumptions.push(now);
+                }
             }
             // Unlike a timeout, a rejection shows that the cluster responds.
             HistoryEvent::Failed { setting: None, .. }

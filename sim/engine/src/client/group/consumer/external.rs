@@ -29,10 +29,9 @@ impl GroupConsumer {
             self.released.insert(partition.clone());
             self.stored.remove(partition);
             self.offsets.cancel_look_up(partition);
-            self.readers
-                .get_mut(&partition.topic)
-                .into_iter()
-                .for_each(|reader| reader.unassign(partition.partition));
+            if let Some(reader) = self.readers.get_mut(&partition.topic) {
+                reader.unassign(partition.partition);
+            }
         }
         self.pump(now, out);
     }

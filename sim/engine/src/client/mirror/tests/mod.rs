@@ -108,7 +108,9 @@ impl Sites {
             programs.push(Box::new(flow(name, source, &config)));
         }
         let mut sites = Sites { bench: Bench::new(programs), config };
-        (NODE..=CLIENT).for_each(|machine| sites.bench.crash(machine));
+        for machine in NODE..=CLIENT {
+            sites.bench.crash(machine);
+        }
         sites.pass(3);
         sites.create(topic_configs);
         sites

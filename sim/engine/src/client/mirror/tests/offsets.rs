@@ -13,7 +13,9 @@ const COMMITTED: [Offset; 8] = [10_000, 50_000, 70_000, 90_000, 99_000, 99_900, 
 /// Commits each of [`COMMITTED`] for a new group after an offset flush, and returns the offsets on B.
 fn translate_all(sites: &mut Sites) -> [Offset; 8] {
     sites.pass(60);
-    COMMITTED.into_iter().for_each(|offset| sites.commit(A, &format!("g{offset}"), offset));
+    for offset in COMMITTED {
+        sites.commit(A, &format!("g{offset}"), offset);
+    }
     sites.pass(7);
     COMMITTED.map(|offset| sites.committed(B, &format!("g{offset}")).unwrap())
 }
@@ -42,7 +44,9 @@ fn compare_translations(file: &str) -> usize {
                 .map(move |n| OffsetPair { upstream: upstream + n * step, downstream: downstream + n * step })
         });
         let mut kept = KeptSyncs::new(syncs.next().unwrap());
-        syncs.for_each(|sync| kept.add(sync));
+        for sync in syncs {
+            kept.add(sync);
+        }
         for (committed, expected) in map(translations) {
             let translated = kept.translate(committed.parse().unwrap(), &Default::default());
             assert_eq!(translated.unwrap_or(-1).to_string(), expected, "{committed} after {runs}");
@@ -59,7 +63,9 @@ fn compare_translations(file: &str) -> usize {
 fn two_replaced_syncs_explain_the_measured_translations() {
     let sync = |offset| OffsetPair { upstream: offset, downstream: offset };
     let mut kept = KeptSyncs::new(sync(0));
-    (1..10).chain(12..991).map(|n| n * 101).chain([99_999]).for_each(|offset| kept.add(sync(offset)));
+    for offset in (1..10).chain(12..991).map(|n| n * 101).chain([99_999]) {
+        kept.add(sync(offset));
+    }
     let translated =
         COMMITTED.into_iter().chain([95_000]).filter_map(|x| kept.translate(x, &Default::default()));
     assert_eq!(Vec::from_iter(translated), [1, 1, 51_915, 77_771, 98_779, 99_890, 99_990, 100_000, 93_931]);

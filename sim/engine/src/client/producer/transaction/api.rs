@@ -165,7 +165,9 @@ impl Producer {
     /// Ends the transaction and records its outcome, which is `None` if the producer cannot know it.
     pub(super) fn finish(&mut self, is_committed: Option<bool>, out: &mut Outputs) {
         let Some(transactions) = &mut self.transactions else { return };
-        if let Some((group, offsets)) = transactions.finish().filter(|_| is_committed == Some(true)) {
+        if let Some((group, offsets)) = transactions.finish()
+            && is_committed == Some(true)
+        {
             out.history.push(HistoryEvent::OffsetsCommitted { group, offsets });
         }
         out.history.push(HistoryEvent::TransactionEnded { is_committed });

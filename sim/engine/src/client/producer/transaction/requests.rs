@@ -102,7 +102,9 @@ impl TransactionManager {
                 .with_producer_epoch(epoch)
                 .into(),
             (Step::AddPartitions, _) => {
-                self.pending_partitions.values_mut().for_each(|is_requested| *is_requested = true);
+                for is_requested in self.pending_partitions.values_mut() {
+                    *is_requested = true;
+                }
                 let topics = by_topic(
                     self.pending_partitions.keys().map(|partition| (partition, partition.partition)),
                 );
@@ -134,7 +136,9 @@ impl TransactionManager {
 
 fn by_topic<'a, T>(all: impl Iterator<Item = (&'a TopicPartition, T)>) -> VecMap<&'a Arc<str>, Vec<T>> {
     let mut topics: VecMap<&Arc<str>, Vec<T>> = VecMap::new();
-    all.for_each(|(partition, value)| topics.entry(&partition.topic).or_default().push(value));
+    for (partition, value) in all {
+        topics.entry(&partition.topic).or_default().push(value);
+    }
     topics
 }
 

@@ -103,7 +103,7 @@ impl Producer {
             (Step::AddPartitions, _) => {
                 transactions.is_begun = true;
                 let added = |(partition, is_requested): (&TopicPartition, &bool)| {
-                    is_requested.then(|| partition.clone())
+                    if *is_requested { Some(partition.clone()) } else { None }
                 };
                 transactions.added.extend(transactions.pending_partitions.iter().filter_map(added));
                 transactions.pending_partitions.retain(|_, is_requested| !*is_requested);
@@ -113,7 +113,9 @@ impl Producer {
                 if transactions.stage == TransactionStage::Aborting {
                     transactions.offsets = None;
                 }
-                transactions.offsets.iter_mut().for_each(|offsets| offsets.is_group_added = true);
+                if let Some(offsets) = &mut transactions.offsets {
+                    offsets.is_group_added = true;
+                }
             }
             (Step::CommitOffsets, _) => {
                 let accepted = |offsets: PendingOffsets| {

@@ -217,7 +217,10 @@ impl TransactionManager {
             None => {}
         }
         let is_ending = self.stage != Open && is_flushed;
-        is_ending.then_some(Step::End { is_committed: self.stage == Committing })
+        if !is_ending {
+            return None;
+        }
+        Some(Step::End { is_committed: self.stage == Committing })
     }
 
     /// Returns the outcome to assume without a response: aborted, or unknown if a commit was requested.
@@ -241,7 +244,10 @@ impl TransactionManager {
     /// Returns when sending the pending offsets times out.
     pub fn offsets_deadline(&self, max_block: Duration) -> Option<Instant> {
         let is_waiting = matches!(self.stage, TransactionStage::Open | TransactionStage::Committing);
-        self.offsets.as_ref().filter(|_| is_waiting).map(|offsets| offsets.since + max_block)
+        if !is_waiting {
+            return None;
+        }
+        self.offsets.as_ref().map(|offsets| offsets.since + max_block)
     }
 
     /// Returns the end of the current backoff, if any.

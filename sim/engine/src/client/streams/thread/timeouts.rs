@@ -41,8 +41,11 @@ impl StreamThread {
             return true;
         }
         self.is_initialising &= self.collector.producer.transaction() == Some(TransactionStage::Starting);
-        let init_timeout =
-            self.is_initialising.then(|| self.application.producer.max_block.max(INIT_BACKOFF));
+        let init_timeout = if self.is_initialising {
+            Some(self.application.producer.max_block.max(INIT_BACKOFF))
+        } else {
+            None
+        };
         let expired = self.tasks.time_starts(init_timeout, &self.consumer, self.now, out);
         expired.map(|(task, call)| self.fail(Some(task), call, shared, out)).is_some()
     }
