@@ -77,7 +77,10 @@ impl PullTracker {
         if let EventData::World(WorldEvent::FaultFired { .. }) = event.data {
             self.first_fault_at.get_or_insert(event.at);
         }
-        let Some(host) = event.host.filter(|_| !config.plan.pull_clients.is_empty()) else { return };
+        if config.plan.pull_clients.is_empty() {
+            return;
+        }
+        let Some(host) = event.host else { return };
         let is_input = |partition: &TopicPartition| {
             config
                 .plan
@@ -90,7 +93,9 @@ impl PullTracker {
                 if is_input(&log.partition) =>
             {
                 let known = self.high_watermarks.entry(log.partition.clone()).or_default();
-                known.extend(known.last().is_none_or(|(last, _)| last < to).then_some((*to, event.at)));
+                if known.last().is_none_or(|(last, _)| last < to) {
+                    known.push((*to, event.at));
+                }
             }
             (EventData::World(WorldEvent::Stopped { kind }), Some((_, spec))) if *kind != StopKind::End => {
                 self.on_tasks_lost(host, spec)
@@ -135,7 +140,9 @@ impl PullTracker {
             }
             HistoryEvent::Stream(StreamEvent::PullServed(served)) => {
                 let id = (served.id, model.config().process_of(host), served.task.1);
-                thread.uncommitted.extend(served.is_uncommitted.then_some(id));
+                if served.is_uncommitted {
+                    thread.uncommitted.push(id);
+                }
                 let (inputs, role, is_uncommitted) =
                     (self.inputs(host, served, name, spec), served.role, served.is_uncommitted);
                 self.responses
@@ -180,7 +187,9 @@ impl PullTracker {
             let mut commit = commits.last().cloned().unwrap_or_default();
             let written =
                 thread.written.iter().filter(|(changelog, _)| spec.task_of(changelog) == Some(task));
-            written.for_each(|(changelog, end)| raise(&mut commit.changelog_ends, changelog, *end));
+            for (changelog, end) in written {
+                raise(&mut commit.changelog_ends, changelog, *end);
+            }
             raise(&mut commit.inputs, partition, *offset);
             commits.push(commit);
         }
@@ -188,8 +197,12 @@ impl PullTracker {
 
     fn on_tasks_lost(&mut self, host: HostId, spec: &StreamSpec) {
         let lost = self.threads.remove(&host).unwrap_or_default().uncommitted;
-        for id in lost.iter().filter(|_| spec.is_exactly_once) {
-            self.responses.get_mut(id).into_iter().for_each(|response| response.is_rolled_back = true);
+        if spec.is_exactly_once {
+            for id in &lost {
+                if let Some(response) = self.responses.get_mut(id) {
+                    response.is_rolled_back = true;
+                }
+            }
         }
     }
 
@@ -207,11 +220,11 @@ impl PullTracker {
             commit.changelog_ends.get(&served.changelog).is_none_or(|end| *end <= served.offset)
         };
         let applied = commits[..commits.partition_point(is_applied)].last().map(|commit| &commit.inputs);
-        let own = self
-            .threads
-            .get(&host)
-            .map(|thread| &thread.positions)
-            .filter(|_| served.role == StoreRole::Active);
+        let own = if served.role == StoreRole::Active {
+            self.threads.get(&host).map(|thread| &thread.positions)
+        } else {
+            None
+        };
         let sources = spec.topology.subtopologies[served.task.0 as usize].sources.iter().map(|topic| {
             let partition =
                 TopicPartition::new(spec.topology.topics[*topic].name.clone(), served.task.1 as i32);
@@ -240,13 +253,15 @@ impl PullTracker {
         for (name, mut queries) in std::mem::take(&mut self.queries) {
             sort_by_key(&mut queries, |query| (query.index, query.sent_at));
             let mut measured = PullQueries::default();
-            for series in queries.chunk_by(|one, next| one.index == next.index) {
+            for series in queries.chunk_by(|query, next| query.index == next.index) {
                 // The startup is no outage. It ends with the first result or the first fault, if there is either.
                 let is_after_startup = |query: &Query| {
                     query.result.is_ok() || self.first_fault_at.is_some_and(|at| at <= query.sent_at)
                 };
                 let series = &series[series.iter().position(is_after_startup).unwrap_or(0)..];
-                series.iter().for_each(|query| self.count(query, &name, &mut measured, model));
+                for query in series.iter() {
+                    self.count(query, &name, &mut measured, model);
+                }
                 let text = &model.config().streams[&name].topology.script.pulls[series[0].index].text;
                 measured.outages.extend(outages(series, text));
             }
@@ -260,12 +275,12 @@ impl PullTracker {
         let responses = || query.result.iter().flatten().filter_map(|id| self.responses.get(id));
         measured.sent += 1;
         measured.failed += u64::from(query.result.is_err());
-        measured.from_standby += u64::from(responses().any(|one| one.role != StoreRole::Active));
-        measured.uncommitted += u64::from(responses().any(|one| one.is_uncommitted));
-        measured.rolled_back += u64::from(responses().any(|one| one.is_rolled_back));
+        measured.from_standby += u64::from(responses().any(|response| response.role != StoreRole::Active));
+        measured.uncommitted += u64::from(responses().any(|response| response.is_uncommitted));
+        measured.rolled_back += u64::from(responses().any(|response| response.is_rolled_back));
         let is_read_committed = model.config().groups[name].is_read_committed;
         let staleness =
-            responses().map(|one| self.staleness(one, is_read_committed, model).as_micros() as u64);
+            responses().map(|response| self.staleness(response, is_read_committed, model).as_micros() as u64);
         measured.max_staleness_us = staleness.fold(measured.max_staleness_us, u64::max);
     }
 }
@@ -278,7 +293,7 @@ fn raise(offsets: &mut Offsets, partition: &TopicPartition, to: Offset) {
 /// Returns the periods in which every attempt of one query failed. `series` is in the order of sending. A period ends
 /// with the next successful query, or else with the last query.
 fn outages(series: &[Query], text: &str) -> Vec<PullQueryOutage> {
-    let runs = Vec::from_iter(series.chunk_by(|one, next| one.result.is_ok() == next.result.is_ok()));
+    let runs = Vec::from_iter(series.chunk_by(|query, next| query.result.is_ok() == next.result.is_ok()));
     let outages = runs.iter().enumerate().filter_map(|(n, run)| {
         let reasons = run.iter().filter_map(|query| query.result.as_ref().err());
         let mut reasons = Vec::from_iter(reasons.map(PullFailure::to_string));
@@ -287,12 +302,10 @@ fn outages(series: &[Query], text: &str) -> Vec<PullQueryOutage> {
         let (since, until) =
             (run[0].sent_at, runs.get(n + 1).map_or(&run[run.len() - 1], |next| &next[0]).sent_at);
         let (query, reason) = (text.to_owned(), reasons.join(", and then "));
-        run[0].result.is_err().then(|| PullQueryOutage {
-            query,
-            t_us: since.0,
-            duration_us: until.0.saturating_sub(since.0),
-            reason,
-        })
+        if run[0].result.is_ok() {
+            return None;
+        }
+        Some(PullQueryOutage { query, t_us: since.0, duration_us: until.0.saturating_sub(since.0), reason })
     });
     outages.collect()
 }

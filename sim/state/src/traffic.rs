@@ -29,7 +29,8 @@ impl Traffic {
         let sides = Vec::from_iter(action.targets().into_iter().map(Traffic::at));
         match sides[..] {
             [Some(Traffic::Nodes), Some(Traffic::Nodes)] => Some(Traffic::Nodes),
-            _ => sides.contains(&Some(Traffic::Clients)).then_some(Traffic::Clients),
+            _ if sides.contains(&Some(Traffic::Clients)) => Some(Traffic::Clients),
+            _ => None,
         }
     }
 
@@ -38,7 +39,7 @@ impl Traffic {
         match target {
             Target::Client(_) | Target::Members(_) | Target::Clients => Some(Traffic::Clients),
             Target::Random { of, .. } | Target::Minus(of, _) | Target::Intersection(of, _) => Traffic::at(of),
-            Target::Union(one, other) => Traffic::at(one).filter(|own| Traffic::at(other) == Some(*own)),
+            Target::Union(left, right) => Traffic::at(left).filter(|own| Traffic::at(right) == Some(*own)),
             Target::Bound(_) => None,
             _ => Some(Traffic::Nodes),
         }

@@ -28,8 +28,11 @@ impl SlowRecordsSeen {
         events: &[HistoryEvent],
     ) -> Option<(u32, u64, Micros)> {
         let (producer, n, _) = work.slow_record?;
-        polled.iter().find_map(|one| offset_of((producer, n), one, events))?;
-        work.slow_record.filter(|_| !work.is_slow_once || self.insert((group.clone(), producer, n)))
+        polled.iter().find_map(|records| offset_of((producer, n), records, events))?;
+        if work.is_slow_once && !self.insert((group.clone(), producer, n)) {
+            return None;
+        }
+        work.slow_record
     }
 
     /// Returns whether a share group begins to process this record for the first time.

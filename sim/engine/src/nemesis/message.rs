@@ -46,7 +46,8 @@ pub(super) fn intercept(
 /// them exit.
 fn without_verifiers(plan: &Plan, hosts: Option<Vec<HostId>>) -> Vec<HostId> {
     let mut hosts = hosts.unwrap_or_else(|| (0..plan.hosts.len() as u32).map(HostId).collect());
-    hosts.retain(|host| !plan.consumers.iter().any(|one| one.is_verifier && one.host == *host));
+    hosts
+        .retain(|host| !plan.consumers.iter().any(|consumer| consumer.is_verifier && consumer.host == *host));
     hosts
 }
 
@@ -64,7 +65,9 @@ pub(super) fn answer_with_error(injection: &mut Injection<'_>, fault: &ErrorFaul
 /// miss all changes meanwhile.
 pub(super) fn metadata_lag(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
     let (controllers, mut apis) = (injection.plan.controllers(), Vec::new());
-    apis.extend((!controllers.is_empty()).then_some(ApiKey::Fetch));
+    if !controllers.is_empty() {
+        apis.push(ApiKey::Fetch);
+    }
     if injection.plan.is_zookeeper_mode() {
         apis.extend([ApiKey::LeaderAndIsr, ApiKey::UpdateMetadata, ApiKey::StopReplica]);
     }

@@ -214,7 +214,9 @@ impl Client {
     }
 
     fn unassign(&mut self, keeps: impl Fn(usize) -> bool) {
-        self.reads.iter_mut().filter(|(log, _)| !keeps(**log)).for_each(|(_, read)| read.position = None);
+        for (_, read) in self.reads.iter_mut().filter(|(log, _)| !keeps(**log)) {
+            read.position = None;
+        }
     }
 }
 
@@ -279,14 +281,15 @@ impl Model {
 
     /// Returns a member of the group whose last processed poll exceeded `max.poll.interval.ms`.
     pub fn slow_poll<'a>(&self, group: &'a GroupSpec) -> Option<&'a SlowPoll> {
-        group.slow_polls.iter().find(|slow| self.client(slow.host).processing_time >= slow.limit)
+        group.processing.slow_polls.iter().find(|slow| self.client(slow.host).processing_time >= slow.limit)
     }
 
     /// Returns a member whose last poll exceeded `max.poll.interval.ms` or `transaction.timeout.ms`, as it
     /// will when the records are delivered again.
     pub fn repeated_slow_poll<'a>(&self, group: &'a GroupSpec) -> Option<&'a SlowPoll> {
-        let transactions = group.slow_transactions.iter().filter(|slow| self.is_always_aborted(slow));
-        let mut all = group.slow_polls.iter().chain(transactions);
+        let transactions =
+            group.transform.slow_transactions.iter().filter(|slow| self.is_always_aborted(slow));
+        let mut all = group.processing.slow_polls.iter().chain(transactions);
         all.find(|slow| {
             slow.repeats && self.client(slow.host).repeated_processing_time(self.now()) >= slow.limit
         })
@@ -305,15 +308,19 @@ impl Model {
     /// says. It learns only at its next poll that it has lost its partitions (KIP-62).
     pub fn exceeds_poll_interval(&self, host: HostId, group: &GroupSpec) -> bool {
         let client = self.client(host);
-        let own = group.slow_polls.iter().find(|slow| slow.host == host && client.is_processing);
+        let own = group.processing.slow_polls.iter().find(|slow| slow.host == host && client.is_processing);
         own.is_some_and(|slow| {
-            (slow.limit..=group.max_processing_time).contains(&(self.now() - client.polled_at))
+            (slow.limit..=group.processing.max_time).contains(&(self.now() - client.polled_at))
         })
     }
 
     /// Returns a member that [exceeds its poll interval](Self::exceeds_poll_interval) because of its records.
     pub fn overlong_poll<'a>(&self, group: &'a GroupSpec) -> Option<&'a SlowPoll> {
-        group.slow_polls.iter().find(|slow| slow.repeats && self.exceeds_poll_interval(slow.host, group))
+        group
+            .processing
+            .slow_polls
+            .iter()
+            .find(|slow| slow.repeats && self.exceeds_poll_interval(slow.host, group))
     }
 
     /// Returns `transactional.id.expiration.ms` if a client has committed no transaction for that long.
@@ -339,14 +346,13 @@ impl Model {
             HistoryEvent::Acked { partition, base_offset, values, is_idempotent, .. } => {
                 step.sent_at = client.resolve(partition, values, event.at);
                 client.indeterminate.remove(partition);
-                if let Some((base, value)) =
-                    base_offset.zip(values.last().copied()).filter(|_| *is_idempotent)
-                {
+                if *is_idempotent && let Some((base, value)) = base_offset.zip(values.last().copied()) {
                     let (log, offset) =
-                        (self.newest.get(partition).copied(), base + values.len() as Offset - 1);
+                        (self.log_index.newest.get(partition).copied(), base + values.len() as Offset - 1);
                     client.acked.insert(partition.clone(), Acked { value, log, offset });
                 }
-                if let Some(base) = base_offset.filter(|_| !is_idempotent)
+                if !is_idempotent
+                    && let Some(base) = *base_offset
                     && let Some(log) = self.log_of(partition)
                     && matches!(self.event_view(event), EventView::Unchanged)
                 {
@@ -354,7 +360,8 @@ impl Model {
                 }
             }
             HistoryEvent::Failed { partition, values, is_definite, .. } => {
-                let deleted = self.newest.get(partition).copied().filter(|log| self.logs[*log].is_deleted);
+                let deleted =
+                    self.log_index.newest.get(partition).copied().filter(|log| self.logs[*log].is_deleted);
                 client.failed_in_deleted_log = deleted.or(client.failed_in_deleted_log);
                 client.fail(partition, values, *is_definite, event.at, step)
             }
@@ -362,7 +369,9 @@ impl Model {
                 let retries = client.retries.entry(partition.clone()).or_default();
                 step.retries = retries.iter().filter(|earlier| *earlier == records).count() as u32;
                 let writer = self.config.producer_of(records.0);
-                retries.extend(writer.is_none_or(|one| one.limits.counts_retry(*error)).then_some(*records));
+                if writer.is_none_or(|writer| writer.limits.counts_retry(*error)) {
+                    retries.push(*records);
+                }
                 step.sent_at = client.sent_at(partition, records.0);
                 if let (Some(ErrorCode::MessageTooLarge), Some(at)) = (error.code(), step.sent_at) {
                     client.splits.entry(partition.clone()).or_default().push((records.1, at));
@@ -442,8 +451,10 @@ impl Model {
         host: HostId,
         partition: &TopicPartition,
     ) -> Option<(usize, &mut ReadProgress)> {
-        let log =
-            self.log_of(partition).filter(|_| matches!(self.event_view(event), EventView::Unchanged))?;
+        if !matches!(self.event_view(event), EventView::Unchanged) {
+            return None;
+        }
+        let log = self.log_of(partition)?;
         Some((log, self.clients.0[host.0 as usize].reads.entry(log).or_default()))
     }
 
@@ -464,7 +475,9 @@ impl Model {
     }
 
     fn record_delivery(&mut self, log: usize, records: &[(Offset, Value)]) {
-        for producer in self.config.producers.iter().filter(|one| !one.is_idempotent() || one.resends) {
+        for producer in
+            self.config.producers.iter().filter(|producer| !producer.is_idempotent() || producer.resends)
+        {
             let own = records.iter().filter(|(_, value)| value.load() == producer.number);
             self.logs[log].delivered.extend(own.copied());
         }

@@ -40,6 +40,8 @@ enum Until {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Disturbances {
     all: Vec<Disturbance>,
+    /// The dropped connections that clients have used, oldest first.
+    pub(super) dropped_connections: Vec<super::dropped_connections::DroppedConnection>,
     /// The time at which a controller last became active or resigned.
     controller_changed_at: Option<Instant>,
 }
@@ -51,7 +53,9 @@ impl Disturbances {
     }
 
     fn end(&mut self, until: &Until, now: Instant) {
-        self.all.iter_mut().filter(|one| one.until == *until).for_each(|one| one.until = Until::Time(now));
+        for disturbance in self.all.iter_mut().filter(|disturbance| disturbance.until == *until) {
+            disturbance.until = Until::Time(now);
+        }
     }
 
     /// Forgets the pause of a host if it has lasted for at most `limit`. Returns whether it has.
@@ -86,10 +90,9 @@ impl Disturbances {
     fn of(&self, is_needed: impl Fn(HostId) -> bool) -> impl Iterator<Item = (Instant, Option<Instant>)> {
         let applies =
             move |own: &&Disturbance| own.reach.is_empty() || own.reach.iter().any(|host| is_needed(*host));
-        self.all
-            .iter()
-            .filter(applies)
-            .map(|one| (one.from, if let Until::Time(end) = one.until { Some(end) } else { None }))
+        self.all.iter().filter(applies).map(|disturbance| {
+            (disturbance.from, if let Until::Time(end) = disturbance.until { Some(end) } else { None })
+        })
     }
 }
 
@@ -98,7 +101,9 @@ impl Model {
         if let (WorldEvent::Stopped { .. }, Some(host)) = (data, host) {
             self.end_loads(host, None);
         }
-        host.into_iter().for_each(|host| self.track_dropped_connections(host, data));
+        if let Some(host) = host {
+            self.track_dropped_connections(host, data);
+        }
         let now = self.now;
         let is_node = |host: &HostId| self.cluster.is_server(*host);
         match (data, host) {
@@ -171,7 +176,7 @@ impl Model {
         let write_behind = self.long_write_behind().map(|since| (since, None));
         self.disturbances
             .of(move |host| self.is_server(host) || clients.contains(&host))
-            .chain(dropped.map(|one| (one.from, one.to)))
+            .chain(dropped.map(|connection| (connection.from, connection.to)))
             .chain(write_behind)
     }
 
@@ -179,8 +184,10 @@ impl Model {
     /// that can delay their requests. A broker may be down. Returns `None` during a disturbance, and if the
     /// network is too slow for the configured timeouts.
     pub fn fault_free_since(&self, clients: &[HostId]) -> Option<Instant> {
-        let start = Some(Instant::ZERO).filter(|_| self.config.has_reliable_network())?;
-        self.disturbances_of(clients).try_fold(start, |latest, (_, end)| Some(latest.max(end?)))
+        if !self.config.has_reliable_network() {
+            return None;
+        }
+        self.disturbances_of(clients).try_fold(Instant::ZERO, |latest, (_, end)| Some(latest.max(end?)))
     }
 
     /// Like [`Model::fault_free_since`], for only the hosts that a partition [needs](Model::is_needed_by).

@@ -126,7 +126,7 @@ impl Model {
         let log = &mut self.logs[index];
         match role {
             AppendRole::Follower => log.align_below_log_start(host),
-            AppendRole::Leader(_) => log.record_leader_append(event.at),
+            AppendRole::Leader(_) => log.progress.record_leader_append(event.at),
         }
         let mut chain = std::mem::take(&mut log.replica_mut(host).chain);
         let (mut before, epoch) = (chain.end(), chain.last_epoch());
@@ -167,7 +167,8 @@ impl Model {
                 let above = appends.batches.partition_point(|appended| appended.end() <= base);
                 if let Some(known) = appends.batches.get(above) {
                     let is_resumed = appends.resumes_at.take() == Some(base);
-                    step.matches_leader = (!is_resumed).then_some(known.base == base && known.hash == hash);
+                    step.matches_leader =
+                        if is_resumed { None } else { Some(known.base == base && known.hash == hash) };
                     appends.batches.truncate(above);
                 }
                 let records = u32::try_from(batch.last_offset + 1 - base).unwrap_or(0);
@@ -184,7 +185,7 @@ impl Model {
                 });
             }
             AppendRole::Follower => {
-                if let Some(appends) = log.appends_by_epoch.get(&batch.leader_epoch).filter(|_| is_anchored) {
+                if is_anchored && let Some(appends) = log.appends_by_epoch.get(&batch.leader_epoch) {
                     // Merged batches are compared where the last of them ends.
                     let matches = appends.ending_at(end).map(|appended| appended.hash == hash);
                     step.matches_leader = matches.or((end > log.summary.end).then_some(false));
@@ -198,7 +199,7 @@ impl Model {
         // A log that ends at an offset that was no batch boundary has been reset to start there (KIP-107).
         let is_merged = log
             .replica(host)
-            .is_some_and(|one| to < one.chain.merged_end() && one.chain.batch_boundary(to) < to);
+            .is_some_and(|replica| to < replica.chain.merged_end() && replica.chain.batch_boundary(to) < to);
         let is_at_boundary =
             is_merged || log.replica(host).is_none_or(|replica| replica.chain.batch_boundary(to) == to);
         let is_reset = matches!(
@@ -207,7 +208,8 @@ impl Model {
                 | TruncationReason::MovedToTieredStorage
                 | TruncationReason::Snapshot
         ) || !is_at_boundary;
-        let rebuilt = (is_reset || is_merged).then(|| HashChain::starting_at(to, [&log.committed]));
+        let rebuilt =
+            if is_reset || is_merged { Some(HashChain::starting_at(to, [&log.committed])) } else { None };
         let replica = log.replica_mut(host);
         replica.remember_truncation(replica.chain.clone());
         match rebuilt {
@@ -274,14 +276,14 @@ impl Model {
         step: &mut Step,
     ) {
         let log = &mut self.logs[index];
-        let is_last = epoch == log.started_epoch && log.unclean_election.is_none();
+        let is_last = epoch == log.takeover.started_epoch && log.unclean_election.is_none();
         // The partition may have lost its next leader already.
         let successor = log.last_leader.and_then(|leader| self.cluster.host_of(leader));
         let LogModel { replicas, committed, .. } = log;
         let Some(Replica { chain, .. }) = replicas.get(&host) else { return };
         let shared = successor
             .and_then(|host| replicas.get(&host))
-            .map_or(0, |one| one.chain.divergence_offset(chain));
+            .map_or(0, |replica| replica.chain.divergence_offset(chain));
         if chain.contains(committed) && (is_last || shared >= to) {
             committed.extend_from(chain, to);
         }
@@ -319,8 +321,11 @@ impl Model {
             || epoch < log.newest_epoch && self.cluster.is_zookeeper_broker(host))
             && (epoch..=log.newest_epoch).all(|epoch| log.leaders.get(&epoch).copied() == node);
         let LogModel { replicas, committed, .. } = log;
-        let Some(replica) = replicas.get(&host).filter(|_| is_newest) else { return };
-        let loss = (!replica.chain.contains(committed)).then(|| {
+        if !is_newest {
+            return;
+        }
+        let Some(replica) = replicas.get(&host) else { return };
+        let loss = if !replica.chain.contains(committed) {
             let (from, to) = (replica.chain.divergence_offset(committed), committed.end());
             let last_epoch = committed.last_epoch().unwrap_or(epoch - 1);
             let is_merged = from < committed.merged_end();
@@ -329,8 +334,10 @@ impl Model {
                 // The new leader's log begins within a batch of the old one, or ends within merged batches.
                 *committed = HashChain::starting_at(from, is_merged.then_some(&replica.chain));
             }
-            CommittedLoss { log: index, host, epoch, from, to, last_epoch }
-        });
+            Some(CommittedLoss { log: index, host, epoch, from, to, last_epoch })
+        } else {
+            None
+        };
         // The new leader may never report again what it learned to be committed as a follower.
         committed.extend_from(&replica.chain, replica.high_watermark);
         step.fork =

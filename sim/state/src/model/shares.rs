@@ -173,7 +173,7 @@ impl Load {
                 for (_, batch @ StateBatch { state, delivery_count, .. }) in records {
                     let keeps_lock = write.is_some() || *state == RecordState::Acquired;
                     self.update(batch_offsets(batch), step, |old| {
-                        let lock = old.and_then(|old| old.lock).filter(|_| keeps_lock);
+                        let lock = if keeps_lock { old.and_then(|old| old.lock) } else { None };
                         Some(InFlight { state: *state, delivery_count: *delivery_count, lock, write: *write })
                     });
                 }
@@ -240,12 +240,12 @@ impl SharePartition {
                 }
             }
             ShareChange::Written { write, error } => {
-                step.stored = self.pending.remove(&(host, *write)).filter(|_| error.is_none());
+                let pending = self.pending.remove(&(host, *write));
+                step.stored = if error.is_none() { pending } else { None };
                 for stored in step.stored.iter().filter(|stored| !stored.offsets.is_empty()) {
-                    stored
-                        .offsets
-                        .iter()
-                        .for_each(|range| self.acknowledged.insert_range(range.start, range.end));
+                    for range in &stored.offsets {
+                        self.acknowledged.insert_range(range.start, range.end);
+                    }
                     self.acknowledgements.push(stored.clone());
                 }
             }
@@ -254,7 +254,9 @@ impl SharePartition {
             | ShareChange::Renewed { .. }
             | ShareChange::DeadLettered { .. } => {}
         }
-        self.loads.get_mut(&host).into_iter().for_each(|load| load.apply(change, event.at, &mut step));
+        if let Some(load) = self.loads.get_mut(&host) {
+            load.apply(change, event.at, &mut step);
+        }
         step
     }
 
@@ -263,7 +265,10 @@ impl SharePartition {
         if trigger == Trigger::Expiry {
             self.expired_locks += batch_offsets(batch).count() as u64;
         }
-        let offsets = Some(batch_offsets(batch)).filter(|_| batch.state > RecordState::Acquired)?;
+        if batch.state <= RecordState::Acquired {
+            return None;
+        }
+        let offsets = batch_offsets(batch);
         self.completed.insert_range(offsets.start, offsets.end);
         let set = match trigger {
             Trigger::Accept => &mut self.accepted,
@@ -272,7 +277,10 @@ impl SharePartition {
             _ => return None,
         };
         set.insert_range(offsets.start, offsets.end);
-        matches!(trigger, Trigger::Accept | Trigger::Reject).then_some(offsets)
+        if !matches!(trigger, Trigger::Accept | Trigger::Reject) {
+            return None;
+        }
+        Some(offsets)
     }
 
     /// Returns the stored acknowledgements of some offsets, each with the first range that they have in common.
@@ -281,10 +289,12 @@ impl SharePartition {
         offsets: Range<Offset>,
     ) -> impl Iterator<Item = (&Acknowledgement, Range<Offset>)> {
         let is_any = !self.acknowledged.overlaps(offsets.start, offsets.end).is_empty();
-        self.acknowledgements.iter().take_while(move |_| is_any).filter_map(move |one| {
-            let mut common =
-                one.offsets.iter().map(|own| own.start.max(offsets.start)..own.end.min(offsets.end));
-            Some((one, common.find(|range| !range.is_empty())?))
+        self.acknowledgements.iter().take_while(move |_| is_any).filter_map(move |acknowledgement| {
+            let mut common = acknowledgement
+                .offsets
+                .iter()
+                .map(|own| own.start.max(offsets.start)..own.end.min(offsets.end));
+            Some((acknowledgement, common.find(|range| !range.is_empty())?))
         })
     }
 }
@@ -299,7 +309,7 @@ impl crate::CheckerConfig {
     pub fn share_group_of(&self, host: HostId) -> Option<(&Arc<str>, &PlannedShareMember)> {
         self.share_groups
             .iter()
-            .find_map(|(id, group)| Some((id, group.members.iter().find(|one| one.host == host)?)))
+            .find_map(|(id, group)| Some((id, group.members.iter().find(|member| member.host == host)?)))
     }
 }
 
@@ -344,7 +354,7 @@ impl Model {
             self.config.share_groups.get(&key.0).is_some_and(|spec| spec.reset_policy() == "earliest");
         let first_start = self.shares.partitions.get(key).and_then(|partition| partition.first_start);
         // `failover-reads-all` covers what was deleted before a group has moved here.
-        if is_earliest && self.arrivals.contains_key(&*key.0) {
+        if is_earliest && self.group_moves.arrivals.contains_key(&*key.0) {
             return first_start.or(Some(0));
         }
         if is_earliest || self.is_added_share_partition(key) {
@@ -389,8 +399,11 @@ impl Model {
         };
         let Some(key) = self.share_key(host, log) else { return };
         let partition = self.shares.partitions.entry(key.clone()).or_default();
-        let insert =
-            |set: &mut RangeSet| offset_runs(records).for_each(|run| set.insert_range(run.start, run.end));
+        let insert = |set: &mut RangeSet| {
+            for run in offset_runs(records) {
+                set.insert_range(run.start, run.end);
+            }
+        };
         match event {
             ShareMemberEvent::Processed { outcome: Outcome::Accepted, .. } => {
                 for (from, to) in
@@ -400,7 +413,7 @@ impl Model {
                 }
                 insert(&mut partition.processed);
                 let values = self.shares.processed_values.entry(key.0).or_default();
-                for run in records.chunk_by(|one, next| one.1.0.wrapping_add(1) == next.1.0) {
+                for run in records.chunk_by(|record, next| record.1.0.wrapping_add(1) == next.1.0) {
                     values.insert_range(run[0].1.0 as i64, run[0].1.0 as i64 + run.len() as i64);
                 }
             }

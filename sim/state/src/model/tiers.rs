@@ -116,7 +116,7 @@ pub fn agreeing(segment: &RemoteSegment, chain: &HashChain) -> Range<Offset> {
             let first = offsets.start.max(chain.start());
             let end =
                 if chain.epoch_end(epoch - 1) <= first { chain.epoch_end(epoch).max(first) } else { first };
-            (end < offsets.end).then_some(end)
+            if end < offsets.end { Some(end) } else { None }
         },
     );
     start..divergence.unwrap_or(segment.offsets.end)
@@ -126,8 +126,9 @@ impl LogModel {
     /// Returns the parts of `offsets` above the log start offset whose records in `chain` no readable segment has.
     pub fn not_uploaded(&self, chain: &HashChain, offsets: Range<Offset>) -> Vec<Range<Offset>> {
         let readable = self.remote.segments.values().filter(|known| known.is_readable());
-        let mut covered =
-            Vec::from_iter(readable.map(|one| agreeing(&one.segment, chain)).filter(|own| !own.is_empty()));
+        let mut covered = Vec::from_iter(
+            readable.map(|known| agreeing(&known.segment, chain)).filter(|own| !own.is_empty()),
+        );
         sort_by_key(&mut covered, |own| own.start);
         let (mut gaps, mut next) = (Vec::new(), offsets.start.max(self.start).max(chain.start()));
         for own in covered.into_iter().chain(std::iter::once(offsets.end..offsets.end)) {
@@ -141,7 +142,8 @@ impl LogModel {
 impl Model {
     /// Returns the offsets that a partition's leader has neither on its disk nor in the object store.
     pub fn offsets_in_no_tier(&self, log: &LogModel) -> Vec<Range<Offset>> {
-        let leader = self.leader_of(log).and_then(|host| log.replica(host)).filter(|_| !log.is_deleted);
+        let leader =
+            if log.is_deleted { None } else { self.leader_of(log).and_then(|host| log.replica(host)) };
         leader
             .map(|leader| log.not_uploaded(&leader.chain, leader.start..leader.local_start))
             .unwrap_or_default()

@@ -36,8 +36,17 @@ struct Expansion {
     has_broker_epochs: bool,
 }
 
+/// The parts of the model that only a cluster with ZooKeeper needs.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ZooKeeperMode {
+pub(super) struct ZooKeeperModel {
+    mode: ZooKeeperMode,
+    pub(super) resent_writes: super::resent_writes::ResentWrites,
+    pub(super) refused_replicas: super::stray_logs::RefusedReplicas,
+    pub(super) partial_metadata: super::partial_metadata::PartialMetadata,
+}
+
+#[derive(Debug, Clone, Default)]
+struct ZooKeeperMode {
     /// The event at which a controller last became active.
     controller_event: u64,
     /// The highest controller epoch in a request that a broker has applied, and the event of the first such
@@ -70,7 +79,7 @@ impl Model {
         self.track_partial_metadata(event, data);
         self.track_stray_logs(event, data);
         step.diverged_at = self.divergence(event, data, step);
-        let state = &mut self.zookeeper_mode;
+        let state = &mut self.zookeeper.mode;
         state.noticed.extend(step.started_serving.map(|broker| (broker, event.event)));
         match data {
             Observation::ControllerActive { active: true, .. } if is_zookeeper_broker => {
@@ -91,7 +100,9 @@ impl Model {
                 if *controller_epoch > state.first_request.0 {
                     state.first_request = (*controller_epoch, event.event);
                 }
-                state.informed.extend(event.host.filter(|_| *api == "UpdateMetadata"));
+                if *api == "UpdateMetadata" {
+                    state.informed.extend(event.host);
+                }
                 if let Some(broker) = step.started_serving {
                     self.on_broker_registered(broker);
                 }
@@ -113,16 +124,18 @@ impl Model {
                 }
             }
             Observation::HighWatermark { leader: Some(view), to, .. } => {
-                step.log
-                    .into_iter()
-                    .for_each(|index| self.on_leader_commit(event, index, view.leader_epoch, *to));
+                if let Some(index) = step.log {
+                    self.on_leader_commit(event, index, view.leader_epoch, *to);
+                }
             }
             // A restarted leader continues its epoch, so no change of the partition marks the end of its
             // outage.
             Observation::BecameLeader { leader_epoch, .. } => {
                 let resumed = step.log.map(|index| &mut self.logs[index]);
-                let resumed = resumed.filter(|log| log.resumed_epoch == *leader_epoch);
-                resumed.into_iter().for_each(|log| log.resumed_at = event.at);
+                let resumed = resumed.filter(|log| log.takeover.resumed_epoch == *leader_epoch);
+                if let Some(log) = resumed {
+                    log.progress.resumed_at = event.at;
+                }
             }
             Observation::ZooKeeper(_) => {
                 step.is_quorum_incomplete = self.cluster.ensemble().has_lost_commits()
@@ -132,7 +145,7 @@ impl Model {
     }
 
     fn on_state_written(&mut self, change: &PartitionStep) {
-        let (log, mode) = (&mut self.logs[change.log], &mut self.zookeeper_mode);
+        let (log, mode) = (&mut self.logs[change.log], &mut self.zookeeper.mode);
         let Some((before, state)) = change.before.as_ref().zip(log.partition.as_ref()) else { return };
         if state.leader_epoch > before.leader_epoch
             && !state.removing.is_empty()
@@ -149,8 +162,11 @@ impl Model {
 
     /// Records the released ISR members that lack what the leader of `epoch`, which may be stale, has committed.
     fn on_leader_commit(&mut self, event: &TraceEvent, index: usize, epoch: LeaderEpoch, to: Offset) {
-        let released =
-            self.zookeeper_mode.released.get(&(index, epoch)).filter(|_| self.cluster.is_zookeeper_mode());
+        let released = if self.cluster.is_zookeeper_mode() {
+            self.zookeeper.mode.released.get(&(index, epoch))
+        } else {
+            None
+        };
         for node in released.cloned().unwrap_or_default() {
             let (Some(host), log) = (self.host_of(node), &self.logs[index]) else { continue };
             let both = log.replica(host).zip(event.host.and_then(|leader| log.replica(leader)));
@@ -186,7 +202,7 @@ impl Model {
                     let offset = self.rewritten_offset(index, *host)?;
                     let epoch = replica.chain.epoch_at(offset)?;
                     let end = leader.epoch_end(epoch);
-                    (end > offset && leader.epoch_at(end - 1) == Some(epoch)).then_some(offset)
+                    if end > offset && leader.epoch_at(end - 1) == Some(epoch) { Some(offset) } else { None }
                 })
             }
             _ => None,
@@ -197,14 +213,15 @@ impl Model {
     /// restarted leader wrote when it continued its epoch. Leader epochs cannot reveal that difference.
     fn rewritten_offset(&self, index: usize, follower: HostId) -> Option<Offset> {
         let log = &self.logs[index];
-        let chains = [&log.replica(follower)?.chain, &log.replica(log.newest_leader?)?.chain];
+        let chains = [&log.replica(follower)?.chain, &log.replica(log.takeover.newest_leader?)?.chain];
         let offset = chains[0].divergence_offset(chains[1]);
         if chains.iter().any(|chain| chain.end() <= offset || !chain.is_anchored()) {
             return None;
         }
         let rewritten_from =
             |chain: &HashChain| log.appends_by_epoch.get(&chain.epoch_at(offset)?)?.rewritten_from;
-        chains.into_iter().filter_map(rewritten_from).any(|from| from <= offset).then_some(offset)
+        let is_rewritten = chains.into_iter().filter_map(rewritten_from).any(|from| from <= offset);
+        is_rewritten.then_some(offset)
     }
 
     /// Returns whether the committed metadata may be that of an earlier `serve` process, which ZooKeeper reports
@@ -212,26 +229,26 @@ impl Model {
     pub fn may_replay_earlier_run(&self) -> bool {
         self.config.has_external_clients
             && self.cluster.is_zookeeper_mode()
-            && self.zookeeper_mode.controller_event == 0
+            && self.zookeeper.mode.controller_event == 0
     }
 
     /// Returns whether a broker has been sent metadata since the last change that the controller announces.
     pub(super) fn is_informed(&self, host: HostId) -> bool {
-        self.zookeeper_mode.informed.contains(&host)
+        self.zookeeper.mode.informed.contains(&host)
     }
 
     /// Returns whether the ZooKeeper controller may still treat a broker as live whose znode is gone. It learns of
     /// the deletion through a watch, and may first have to find a working server, which takes up to a session.
     pub fn may_seem_live(&self, broker: NodeId) -> bool {
         let bound = self.config.broker_session_timeout + self.nodes_clock_loss() + CONTROLLER_DELAY;
-        let expired_at = self.zookeeper_mode.expired_at.get(&broker);
+        let expired_at = self.zookeeper.mode.expired_at.get(&broker);
         expired_at.is_some_and(|at| self.now - *at <= bound || !self.is_fault_free_for(bound, &[]))
     }
 
     /// Returns whether the controller has learned that a broker's session has ended. It then removes the
     /// broker from the ISRs in several writes, but neither adds nor elects it.
     pub fn is_known_dead(&self, broker: NodeId) -> bool {
-        self.zookeeper_mode.known_dead.contains(&broker)
+        self.zookeeper.mode.known_dead.contains(&broker)
     }
 
     /// Returns the replicas that a leader may no longer know, although ZooKeeper still lists them. Once all
@@ -239,7 +256,7 @@ impl Model {
     /// with a new leader epoch. Source: `KafkaController.onPartitionReassignment`, steps B3 to B7.
     pub fn released_replicas(&self, log: usize) -> &[NodeId] {
         let Some(state) = &self.logs[log].partition else { return &[] };
-        let released = self.zookeeper_mode.released.get(&(log, state.leader_epoch));
+        let released = self.zookeeper.mode.released.get(&(log, state.leader_epoch));
         released
             .filter(|nodes| self.cluster.is_zookeeper_mode() && **nodes == state.removing)
             .map_or(&[], Vec::as_slice)
@@ -248,8 +265,10 @@ impl Model {
     /// Returns why a replica that has lost records is in the ISR without having fetched them again, if ZooKeeper
     /// mode allows that.
     pub fn unnoticed_restart(&self, log: &LogModel, host: HostId) -> Option<UnnoticedRestart> {
-        let (state, node) =
-            (&self.zookeeper_mode, self.node_of(host).filter(|_| self.config.is_zookeeper_mode())?);
+        if !self.config.is_zookeeper_mode() {
+            return None;
+        }
+        let (state, node) = (&self.zookeeper.mode, self.node_of(host)?);
         let crash = log.replica(host)?.lost.as_ref()?.event;
         let expansion = state.expansions.get(&(self.index_of(&log.id)?, node)).copied().unwrap_or_default();
         let restart = state.noticed.get(&node).copied().filter(|noticed| *noticed > crash);
@@ -261,12 +280,14 @@ impl Model {
         let registered = state.registrations.get(&node).into_iter().flatten().find(|at| **at > crash);
         let was_found = !self.cluster.is_zookeeper_mode()
             || registered.is_some_and(|at| read_until.is_none_or(|until| *at < until));
-        match () {
-            () if self.has_applied_stale_request(node, crash) => Some(UnnoticedRestart::StaleRequest),
-            () if expansion.committed > crash => {
-                (!expansion.has_broker_epochs).then_some(UnnoticedRestart::StaleProposal)
-            }
-            () => (state.controller_event > crash && was_found).then_some(UnnoticedRestart::NewController),
+        if self.has_applied_stale_request(node, crash) {
+            Some(UnnoticedRestart::StaleRequest)
+        } else if expansion.committed > crash {
+            if expansion.has_broker_epochs { None } else { Some(UnnoticedRestart::StaleProposal) }
+        } else if state.controller_event > crash && was_found {
+            Some(UnnoticedRestart::NewController)
+        } else {
+            None
         }
     }
 }
@@ -275,7 +296,8 @@ impl LogModel {
     /// Notes which batches the leader of an epoch no longer has when it begins to lead in it again.
     pub(super) fn resume_epoch(&mut self, host: HostId, epoch: LeaderEpoch) {
         let end = self.replica(host).map_or(0, |replica| replica.chain.end());
-        let Some(appends) = self.appends_by_epoch.get_mut(&epoch).filter(|one| one.leader == host) else {
+        let Some(appends) = self.appends_by_epoch.get_mut(&epoch).filter(|appends| appends.leader == host)
+        else {
             return;
         };
         if appends.batches.last().is_some_and(|batch| batch.end() > end) {

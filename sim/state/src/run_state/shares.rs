@@ -37,13 +37,13 @@ impl ClusterState {
 
     pub(super) fn on_share_member_event(&mut self, host: HostId, event: &ShareMemberEvent) -> Change {
         match event {
-            ShareMemberEvent::Assigned { .. } => _ = self.has_joined.insert(host, true),
+            ShareMemberEvent::Assigned { .. } => _ = self.members.has_joined.insert(host, true),
             ShareMemberEvent::Polled { records, .. } => {
-                *self.in_flight.entry(host).or_default() += records.len() as u64
+                *self.records.in_flight.entry(host).or_default() += records.len() as u64
             }
             ShareMemberEvent::Processed { records, .. } => {
                 self.progress_count += 1;
-                self.resolved(host, records.len() as u64);
+                self.records.resolve(host, records.len() as u64);
             }
             ShareMemberEvent::Closing
             | ShareMemberEvent::Hidden { .. }
@@ -83,11 +83,11 @@ impl ClusterState {
             let awaited = self.expected.keys().filter(move |partition| {
                 group.planned.subscribes_to(&partition.topic)
                     && !blocked.unreadable.contains(*partition)
-                    && !blocked.reads.iter().any(|(name, one)| name == id && one == *partition)
+                    && !blocked.reads.iter().any(|(name, unread)| name == id && unread == *partition)
             });
             awaited
-                .filter(move |one| self.is_finished(group, one, blocked) != Some(true))
-                .map(move |one| (id, one))
+                .filter(move |partition| self.is_finished(group, partition, blocked) != Some(true))
+                .map(move |partition| (id, partition))
         })
     }
 

@@ -142,7 +142,10 @@ impl Consumer {
     /// Returns the next offset to deliver from a partition, if it has a position.
     pub fn position(&self, partition: i32) -> Option<Offset> {
         let position = self.positions.get(&partition)?;
-        matches!(position.stage, Stage::Fetch | Stage::Validate).then_some(position.offset)
+        if !matches!(position.stage, Stage::Fetch | Stage::Validate) {
+            return None;
+        }
+        Some(position.offset)
     }
 
     /// Returns the number of Fetch responses that contained corrupt data.
@@ -212,7 +215,7 @@ impl Consumer {
             let (is_due, stage) = (position.is_due(now), position.stage);
             let is_fetched = is_due && stage == Stage::Fetch && !position.is_paused;
             let leader = self.cluster.metadata().leader(&self.topic_partition(number)).map(|(node, _)| node);
-            let source = leader.filter(|_| is_fetched);
+            let source = if is_fetched { leader } else { None };
             let source = source.map(|leader| self.select_read_replica(number, leader, now));
             self.fetch_from(number, source);
             match leader {
@@ -300,8 +303,8 @@ impl Consumer {
     }
 
     fn mark_in_flight(&mut self, requested: &[RequestedPosition]) {
-        for one in requested {
-            if let Some(position) = self.positions.get_mut(&one.partition) {
+        for asked in requested {
+            if let Some(position) = self.positions.get_mut(&asked.partition) {
                 position.is_in_flight = true;
             }
         }
@@ -322,19 +325,19 @@ impl Consumer {
         if requested.is_empty() {
             return;
         }
-        let timestamp = |one: &RequestedPosition| match self.config.auto_offset_reset {
-            _ if self.keeps_position(one.partition) => EARLIEST,
-            OffsetReset::ByDuration(age) if !self.positions[&one.partition].is_all_too_old => {
+        let timestamp = |asked: &RequestedPosition| match self.config.auto_offset_reset {
+            _ if self.keeps_position(asked.partition) => EARLIEST,
+            OffsetReset::ByDuration(age) if !self.positions[&asked.partition].is_all_too_old => {
                 (now.as_unix_ms() - age.as_millis() as i64).max(0)
             }
             OffsetReset::ByDuration(_) | OffsetReset::Latest => LATEST,
             OffsetReset::Earliest | OffsetReset::None => EARLIEST,
         };
-        let partitions = requested.iter().map(|one| {
+        let partitions = requested.iter().map(|asked| {
             ListOffsetsPartition::default()
-                .with_partition_index(one.partition)
-                .with_current_leader_epoch(one.leader.1)
-                .with_timestamp(timestamp(one))
+                .with_partition_index(asked.partition)
+                .with_current_leader_epoch(asked.leader.1)
+                .with_timestamp(timestamp(asked))
         });
         let topic =
             ListOffsetsTopic::default().with_name(self.topic_name()).with_partitions(partitions.collect());
@@ -358,11 +361,11 @@ impl Consumer {
         if requested.is_empty() {
             return;
         }
-        let partitions = requested.iter().map(|one| {
+        let partitions = requested.iter().map(|asked| {
             OffsetForLeaderPartition::default()
-                .with_partition(one.partition)
-                .with_current_leader_epoch(one.leader.1)
-                .with_leader_epoch(self.positions.get(&one.partition).map_or(-1, |p| p.offset_epoch))
+                .with_partition(asked.partition)
+                .with_current_leader_epoch(asked.leader.1)
+                .with_leader_epoch(self.positions.get(&asked.partition).map_or(-1, |p| p.offset_epoch))
         });
         let topic = OffsetForLeaderTopic::default()
             .with_topic(self.topic_name())

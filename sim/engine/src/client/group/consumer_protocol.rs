@@ -91,7 +91,9 @@ impl HeartbeatState {
 
 fn by_topic(partitions: &Partitions) -> Vec<TopicPartitions> {
     let mut topics: VecMap<TopicId, Vec<i32>> = VecMap::new();
-    partitions.iter().for_each(|(topic, number)| topics.entry(*topic).or_default().push(*number));
+    for (topic, number) in partitions.iter() {
+        topics.entry(*topic).or_default().push(*number);
+    }
     let topics = topics.into_iter();
     topics.map(|(id, all)| TopicPartitions::default().with_topic_id(id).with_partitions(all)).collect()
 }
@@ -224,11 +226,11 @@ impl Membership {
         let Some(remote) = &mut self.remote else { return };
         let acknowledged = remote.in_flight.take();
         let (error_code, epoch, interval_ms) = match &result {
-            Ok(Response::ConsumerGroupHeartbeat(one)) => {
-                (one.error_code, one.member_epoch, one.heartbeat_interval_ms)
+            Ok(Response::ConsumerGroupHeartbeat(body)) => {
+                (body.error_code, body.member_epoch, body.heartbeat_interval_ms)
             }
-            Ok(Response::StreamsGroupHeartbeat(one)) => {
-                (one.error_code, one.member_epoch, one.heartbeat_interval_ms)
+            Ok(Response::StreamsGroupHeartbeat(body)) => {
+                (body.error_code, body.member_epoch, body.heartbeat_interval_ms)
             }
             _ => {
                 remote.acknowledged = None;
@@ -268,7 +270,9 @@ impl Membership {
     /// Resets the assignment and heartbeat state after the membership is lost.
     pub(super) fn reset_heartbeat_state(&mut self) {
         if let Some(remote) = &mut self.remote {
-            remote.tasks.iter_mut().for_each(StreamsMembership::forget);
+            if let Some(tasks) = &mut remote.tasks {
+                tasks.forget();
+            }
             let (id, tasks) = (remote.id.clone(), remote.tasks.take());
             *remote = HeartbeatState { id, interval: remote.interval, tasks, ..HeartbeatState::new(0) };
         }

@@ -50,7 +50,8 @@ pub(super) async fn run(context: &Context, worker: &WorkerHandle) {
     while connector.refresh(worker).await.is_err() {
         context.sleep(MAX_BACKOFF).await;
     }
-    let mut refresh_at = config.refreshes_topics.then(|| context.now() + config.refresh_topics_interval);
+    let mut refresh_at =
+        if config.refreshes_topics { Some(context.now() + config.refresh_topics_interval) } else { None };
     let mut sync_at = config.syncs_topic_configs.then(|| context.now());
     while let Some(due) = refresh_at.into_iter().chain(sync_at).min() {
         context.sleep_until(due).await;
@@ -116,10 +117,10 @@ pub(super) async fn describe_configs(
         let body = body!(DescribeConfigs, response);
         let result = only(&body.results)?;
         check(result.error_code)?;
-        let configs = result.configs.iter().filter(|one| !one.read_only && !one.is_sensitive);
+        let configs = result.configs.iter().filter(|config| !config.read_only && !config.is_sensitive);
         Ok(configs
-            .filter_map(|one| {
-                Some((one.name.to_string(), one.value.as_ref()?.to_string(), one.config_source))
+            .filter_map(|config| {
+                Some((config.name.to_string(), config.value.as_ref()?.to_string(), config.config_source))
             })
             .collect())
     };

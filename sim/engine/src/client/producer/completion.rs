@@ -71,17 +71,23 @@ impl Producer {
                     })
                     .collect();
                 self.apply_leader_hints(&response);
-                for one in sent {
-                    match by_partition.get(&(one.topic_id, one.partition)) {
-                        Some(entry) => self.complete_batch(one, entry, now, out),
-                        None => self.on_request_failed(one.batch, RequestFailure::Malformed, now, out),
+                for sent_batch in sent {
+                    match by_partition.get(&(sent_batch.topic_id, sent_batch.partition)) {
+                        Some(entry) => self.complete_batch(sent_batch, entry, now, out),
+                        None => self.on_request_failed(sent_batch.batch, RequestFailure::Malformed, now, out),
                     }
                 }
             }
-            Ok(_) => sent
-                .iter()
-                .for_each(|one| self.on_request_failed(one.batch, RequestFailure::Malformed, now, out)),
-            Err(reason) => sent.iter().for_each(|one| self.on_request_failed(one.batch, reason, now, out)),
+            Ok(_) => {
+                for sent_batch in sent.iter() {
+                    self.on_request_failed(sent_batch.batch, RequestFailure::Malformed, now, out);
+                }
+            }
+            Err(reason) => {
+                for sent_batch in sent.iter() {
+                    self.on_request_failed(sent_batch.batch, reason, now, out);
+                }
+            }
         }
     }
 
@@ -119,7 +125,8 @@ impl Producer {
             Some(error) => {
                 if let Some(batch) = self.accumulator.get_mut(id) {
                     batch.is_uncertain |= !is_rejected_before_append(error);
-                    if let Some(own) = batch.identity.filter(|_| error == ErrorCode::OutOfOrderSequenceNumber)
+                    if error == ErrorCode::OutOfOrderSequenceNumber
+                        && let Some(own) = batch.identity
                     {
                         let identity = (own.producer_id, own.producer_epoch, own.base_sequence);
                         let (partition, first) = (batch.partition.clone(), batch.values[0]);
@@ -173,7 +180,7 @@ impl Producer {
         // A batch that expired while in flight has already been removed.
         let Some(batch) = self.accumulator.get_mut(id) else { return };
         let reuses_sequences = self.library.behaviour().reuses_sequences;
-        if let Some(sequences) = self.sequences.as_mut().filter(|_| reuses_sequences) {
+        if reuses_sequences && let Some(sequences) = self.sequences.as_mut() {
             sequences.take_back(batch);
         }
         batch.uncounted_attempts +=
@@ -238,7 +245,10 @@ impl Producer {
             || self.config.retries < UNLIMITED_RETRIES
             || self.library.behaviour().reuses_sequences
             || error == ErrorCode::MessageTooLarge;
-        let Some(batch) = self.accumulator.get(id).filter(|_| matters) else { return };
+        if !matters {
+            return;
+        }
+        let Some(batch) = self.accumulator.get(id) else { return };
         let (partition, records) =
             (batch.partition.clone(), (batch.values[0], batch.values[batch.values.len() - 1]));
         out.history.push(HistoryEvent::Retried { partition, records, error: error.into() });
@@ -283,7 +293,7 @@ impl Producer {
         if let Some(transactions) = &mut self.transactions {
             transactions.fail_batch();
             transactions.config_error =
-                transactions.config_error.or(Some(error).filter(|one| is_config_error(*one)));
+                transactions.config_error.or(Some(error).filter(|error| is_config_error(*error)));
         }
         if let Some(sequences) = &mut self.sequences {
             // If the retries ran out, the sequence may or may not have been used, so it must not be reused.

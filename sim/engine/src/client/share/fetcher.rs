@@ -108,7 +108,9 @@ impl Fetcher {
             Cluster::new(ClusterSettings::of_member(&config.consumer, &member.client_id), bootstrap, seed);
         cluster.use_external_metadata();
         cluster.set_first_connection_id(FIRST_CONNECTION);
-        member.topics.iter().for_each(|topic| cluster.add_topic(topic));
+        for topic in &member.topics {
+            cluster.add_topic(topic);
+        }
         Fetcher {
             cluster,
             group: member.group.clone(),
@@ -137,8 +139,8 @@ impl Fetcher {
         {
             count += batch.records.len();
             self.polled_from.insert(batch.log.clone(), node);
-            match polled.iter_mut().find(|one| one.log == batch.log) {
-                Some(one) => one.records.extend(batch.records),
+            match polled.iter_mut().find(|earlier| earlier.log == batch.log) {
+                Some(earlier) => earlier.records.extend(batch.records),
                 None => polled.push(batch),
             }
         }
@@ -177,7 +179,7 @@ impl Fetcher {
 
     pub fn is_committing(&self) -> bool {
         self.commit_deadline.is_some()
-            && self.sessions.values().any(|one| one.is_urgent || one.is_commit_in_flight)
+            && self.sessions.values().any(|session| session.is_urgent || session.is_commit_in_flight)
     }
 
     /// Begins to close the sessions. In implicit mode the records of the last poll are not accepted, and so are released.
@@ -191,7 +193,8 @@ impl Fetcher {
 
     /// Returns whether [`Fetcher::close`] was called, and all sessions have ended.
     pub fn is_closed(&self) -> bool {
-        self.is_closing && self.sessions.values().all(|one| one.epoch == INITIAL_EPOCH && !one.is_in_flight)
+        self.is_closing
+            && self.sessions.values().all(|session| session.epoch == INITIAL_EPOCH && !session.is_in_flight)
     }
 
     fn leader(&self, log: &LogId) -> Option<NodeId> {
@@ -206,7 +209,9 @@ impl Fetcher {
         if leaders.contains(&None) {
             self.cluster.request_update();
         }
-        leaders.iter().flatten().for_each(|node| _ = self.sessions.entry(*node).or_default());
+        for node in leaders.iter().flatten() {
+            self.sessions.entry(*node).or_default();
+        }
         if self.config.modes.is_record_limit && self.wants_records && !self.turn.1 {
             let usable =
                 || leaders.iter().flatten().copied().filter(|node| !self.cluster.is_unavailable(*node, now));
@@ -359,14 +364,16 @@ impl Fetcher {
                 queued.extend(gaps.into_iter().map(|offset| (offset, GAP)));
             }
             self.wants_records &= batches.is_empty();
-            for range in fetched.acquired_records.iter().filter(|_| self.is_renewing) {
-                record(
-                    ShareMemberEvent::Hidden {
-                        log: log.clone(),
-                        offsets: (range.first_offset, range.last_offset),
-                    },
-                    out,
-                );
+            if self.is_renewing {
+                for range in &fetched.acquired_records {
+                    record(
+                        ShareMemberEvent::Hidden {
+                            log: log.clone(),
+                            offsets: (range.first_offset, range.last_offset),
+                        },
+                        out,
+                    );
+                }
             }
             self.buffer.extend(
                 batches.into_iter().map(|records| (node, ShareRecords { log: log.clone(), records })),
@@ -433,7 +440,8 @@ impl Fetcher {
         (leader, epoch): (i32, LeaderEpoch),
         nodes: &[NodeEndpoint],
     ) -> bool {
-        let endpoint = nodes.iter().find(|one| one.node_id.0 == leader).map(|one| (&*one.host, one.port));
+        let endpoint =
+            nodes.iter().find(|node| node.node_id.0 == leader).map(|node| (&*node.host, node.port));
         let hint = LeaderHint::from_response(leader, epoch, endpoint);
         self.cluster.request_update();
         hint.is_some_and(|hint| self.cluster.apply_leader_hint(&log.partition, log.topic_id, &hint))
@@ -441,7 +449,7 @@ impl Fetcher {
 
     pub fn next_deadline(&self, now: Instant) -> Option<Instant> {
         let retries = self.sessions.values().map(|session| session.retry_at).filter(|at| *at > now).min();
-        let commit = self.commit_deadline.filter(|_| self.is_committing());
+        let commit = if self.is_committing() { self.commit_deadline } else { None };
         earliest(earliest(retries, commit), self.cluster.next_deadline())
     }
 }

@@ -70,7 +70,9 @@ impl PendingAssignment {
     ) -> PendingAssignment {
         let changelogs =
             application.tasks(&application.partitions).flat_map(|task| application.changelogs(task));
-        changelogs.for_each(|(_, changelog)| ends.look_up(changelog));
+        for (_, changelog) in changelogs {
+            ends.look_up(changelog);
+        }
         round.members.sort_by_cached_key(|member| {
             let Subscription { instance, thread, .. } = decode_user_data(member);
             (instance, thread)
@@ -98,7 +100,11 @@ impl PendingAssignment {
         let tasks = application.tasks(&partitions).map(|task| {
             let end: Option<i64> =
                 application.changelogs(task).map(|(_, changelog)| Some(ends.get(&changelog)?.0)).sum();
-            let end = end.or((now >= self.until).then_some(UNKNOWN_END_OFFSET))?;
+            let end = match end {
+                Some(end) => end,
+                None if now >= self.until => UNKNOWN_END_OFFSET,
+                None => return None,
+            };
             Some((task, application.changelogs(task).next().map(|_| end)))
         });
         let (assignments, is_warming) = assign(application, &tasks.collect::<Option<_>>()?, members);
@@ -148,9 +154,9 @@ fn assign(
     members: &[MemberPayload],
 ) -> (Vec<InstanceTasks>, bool) {
     let subscriptions: Vec<Subscription> = members.iter().map(decode_user_data).collect();
-    let instances = Vec::from_iter(
-        subscriptions.chunk_by(|one, next| one.thread.is_some() && one.instance == next.instance),
-    );
+    let instances = Vec::from_iter(subscriptions.chunk_by(|subscription, next| {
+        subscription.thread.is_some() && subscription.instance == next.instance
+    }));
     let progress = Vec::from_iter(instances.iter().map(|threads| {
         let mut sums = TaskOffsetSums::new();
         for (task, sum) in threads.iter().flat_map(|thread| &thread.progress) {
@@ -167,7 +173,7 @@ fn assign(
             &Vec::from_iter(instances.iter().map(|threads| threads.len())),
         );
     let of_threads = instances.iter().zip(assignments).flat_map(|(threads, tasks)| {
-        let held = threads.iter().map(|one| one.thread.clone().unwrap_or_default().1);
+        let held = threads.iter().map(|subscription| subscription.thread.clone().unwrap_or_default().1);
         tasks.divide(&Vec::from_iter(held))
     });
     (of_threads.collect(), is_warming)
@@ -180,8 +186,9 @@ fn payload(
     counts: &[u32],
 ) -> MemberPayload {
     let sources = assignment.active.iter().flat_map(|task| application.sources(*task));
-    let partitions =
-        sources.filter(|(topic, one)| (one.partition as u32) < counts[*topic]).map(|(_, one)| one);
+    let partitions = sources
+        .filter(|(topic, source)| (source.partition as u32) < counts[*topic])
+        .map(|(_, source)| source);
     MemberPayload {
         member: to.member.clone(),
         partitions: partitions.collect(),

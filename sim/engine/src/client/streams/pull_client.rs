@@ -146,7 +146,9 @@ impl PullClient {
 
     /// Forgets the connection to an instance, and stops waiting for its responses.
     fn disconnect(&mut self, instance: HostId) -> Option<ConnectionId> {
-        self.pending.values_mut().for_each(|pending| _ = pending.awaited.remove(&instance));
+        for pending in self.pending.values_mut() {
+            pending.awaited.remove(&instance);
+        }
         self.connections.remove(&instance)
     }
 
@@ -161,8 +163,13 @@ impl PullClient {
         let is_active = |partition| pending.stores.get(partition).is_some_and(|(is_active, ..)| *is_active);
         let is_complete = self.config.partitions[pending.query].iter().all(is_active);
         if !is_complete && pending.awaited.is_empty() {
-            let others =
-                self.config.instances.keys().filter(|one| !pending.asked.contains(one)).copied().collect();
+            let others = self
+                .config
+                .instances
+                .keys()
+                .filter(|instance| !pending.asked.contains(instance))
+                .copied()
+                .collect();
             self.send(id, &mut pending, others, now, out);
         }
         if !is_complete && !pending.awaited.is_empty() {
@@ -213,7 +220,7 @@ impl Machine for PullClient {
                 return out.effects.push(Effect::Halt { reason: ExitReason::ControlledShutdown });
             }
             Input::ConnectionClosed { connection } => {
-                _ = self.instance_of(connection).map(|one| self.disconnect(one))
+                _ = self.instance_of(connection).map(|instance| self.disconnect(instance))
             }
             Input::FrameReceived { connection, frame } => {
                 if let Some((instance, response)) = self.instance_of(connection).zip(decode(&frame)) {
@@ -228,7 +235,9 @@ impl Machine for PullClient {
         }
         if self.send_at <= now {
             self.send_at = now + self.config.interval;
-            (0..self.config.partitions.len()).for_each(|query| self.begin(query, now, out));
+            for query in 0..self.config.partitions.len() {
+                self.begin(query, now, out);
+            }
         }
         for (id, pending) in std::mem::take(&mut self.pending) {
             if let Some(pending) = self.advance(id, pending, now, out) {

@@ -28,7 +28,9 @@ impl Director {
         match self.with_operator(view, control, |operator, cx| operator.request(index, &action, cx)) {
             Request::Accepted { cancelled } => {
                 self.triggers[index].fired += 1;
-                cancelled.into_iter().for_each(|fault| self.complete_migration(fault, control.now()));
+                for fault in cancelled {
+                    self.complete_migration(fault, control.now());
+                }
                 self.advance_migration(view, control);
             }
             Request::Needless => self.triggers[index].missed = Some(UnfiredReason::NoEffect),
@@ -53,7 +55,9 @@ impl Director {
                 suggestion: "repairing the metadata by hand".to_owned(),
             });
             let fault = self.with_operator(view, control, Migration::abandon);
-            fault.into_iter().for_each(|fault| self.complete_migration(fault, control.now()));
+            if let Some(fault) = fault {
+                self.complete_migration(fault, control.now());
+            }
         }
         self.record_healed(control.now());
     }
@@ -68,8 +72,8 @@ impl Director {
         let Some(name) = milestone(data) else { return };
         let milestones = &mut self.operations.migration;
         // Every new leader repeats the driver's stages, and every controller reports each record.
-        let mut attempt = milestones.iter().rev().take_while(|one| one.name != "provision");
-        if matches!(data, EventData::World(_)) || attempt.all(|one| one.name != name) {
+        let mut attempt = milestones.iter().rev().take_while(|milestone| milestone.name != "provision");
+        if matches!(data, EventData::World(_)) || attempt.all(|milestone| milestone.name != name) {
             milestones.push(MigrationMilestone { name: name.to_owned(), at_us: now.0 });
         }
     }

@@ -40,12 +40,14 @@ impl Director {
                     && !self.supervisors.contains_key(&host)
                 {
                     self.failed_starts.push(host);
-                    self.is_hit = true;
+                    self.alarm.is_hit = true;
                 }
                 self.on_failure(host, now);
             }
             EventData::World(WorldEvent::Stopped { .. }) => {
-                self.supervisors.get_mut(&host).into_iter().for_each(|one| one.on_stop())
+                if let Some(supervisor) = self.supervisors.get_mut(&host) {
+                    supervisor.on_stop();
+                }
             }
             EventData::Client(
                 HistoryEvent::Polled { .. }
@@ -54,7 +56,11 @@ impl Director {
                 | HistoryEvent::Stream(StreamEvent::RoundEnded { .. })
                 | HistoryEvent::Share(ShareMemberEvent::Polled { .. } | ShareMemberEvent::Processed { .. })
                 | HistoryEvent::Acked { .. },
-            ) => self.supervisors.get_mut(&host).into_iter().for_each(|one| one.on_progress()),
+            ) => {
+                if let Some(supervisor) = self.supervisors.get_mut(&host) {
+                    supervisor.on_progress();
+                }
+            }
             _ => {}
         }
     }
@@ -74,10 +80,13 @@ impl Director {
     /// fails that was started after the settle timeout had passed without progress.
     pub(super) fn on_failure(&mut self, host: HostId, now: Instant) {
         let timeout = Duration::from_micros(self.plan.max_settle_us());
-        let last_chance = self.settle_start().map(|start| start.max(self.last_progress.1) + timeout);
+        let last_chance = self.settle_start().map(|start| start.max(self.settle.progressed_at) + timeout);
         let is_removed =
             self.active_faults.is_standby(host) || self.active_faults.is_stopped_permanently(host);
-        let Some(supervisor) = self.supervisors.get_mut(&host).filter(|_| !is_removed) else { return };
+        if is_removed {
+            return;
+        }
+        let Some(supervisor) = self.supervisors.get_mut(&host) else { return };
         supervisor.on_failure(now, last_chance);
         self.active_faults.leave_to_supervisor(host);
         if let Some(exit) = self.exits.last_of(host) {
@@ -104,12 +113,18 @@ impl Director {
 
     /// Runs the probes and restarts that are due.
     pub(super) fn supervise(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) {
-        let hosts: Vec<HostId> =
-            self.supervisors.keys().copied().filter(|_| self.first_run.is_some()).collect();
+        if self.first_run.is_none() {
+            return;
+        }
+        let hosts: Vec<HostId> = self.supervisors.keys().copied().collect();
         for host in hosts {
             self.note_start(host, now, control);
             let state = control.state(host);
-            match self.supervisors.get_mut(&host).and_then(|one| one.step(host, state, view, now)) {
+            match self
+                .supervisors
+                .get_mut(&host)
+                .and_then(|supervisor| supervisor.step(host, state, view, now))
+            {
                 Some(Action::Restart) if !self.active_faults.is_standby(host) => {
                     control.start(host);
                     self.note_start(host, now, control);
@@ -133,7 +148,7 @@ impl Director {
         self.exits.started(host, false);
         self.active_faults.started(host);
         self.record_healed(now);
-        if self.settle_start().is_some() && self.plan.producers.iter().any(|one| one.host == host) {
+        if self.settle_start().is_some() && self.plan.producers.iter().any(|producer| producer.host == host) {
             control.deliver(host, Input::ShutdownRequested);
         }
     }
@@ -150,7 +165,9 @@ impl Director {
             what: format!("the liveness probe kills {name}"),
             targets: vec![host],
         });
-        self.supervisors.get_mut(&host).into_iter().for_each(|one| one.kill = Some(n));
+        if let Some(supervisor) = self.supervisors.get_mut(&host) {
+            supervisor.kill = Some(n);
+        }
         self.on_failure(host, now);
     }
 }

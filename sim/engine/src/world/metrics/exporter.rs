@@ -68,7 +68,9 @@ impl Exporter {
                 node.groups().into_iter().filter(|(id, ..)| seen.insert(id.clone()))
             {
                 scrape.add_for(Metric::GroupMembers, Subject::Group(group.clone()), members);
-                offsets.into_iter().for_each(|offsets| scrape_group(&group, offsets, &ends, &mut scrape));
+                if let Some(offsets) = offsets {
+                    scrape_group(&group, offsets, &ends, &mut scrape);
+                }
             }
         }
         Some(scrape)
@@ -157,8 +159,8 @@ fn scrape_group(
     scrape: &mut Scrape,
 ) {
     let committed =
-        |id: &TopicPartition| offsets.get(&(id.topic.clone(), id.partition)).map(|one| one.offset);
-    for topic in ends.chunk_by(|(one, _), (other, _)| one.topic == other.topic) {
+        |id: &TopicPartition| offsets.get(&(id.topic.clone(), id.partition)).map(|commit| commit.offset);
+    for topic in ends.chunk_by(|(left, _), (right, _)| left.topic == right.topic) {
         if topic.iter().all(|(partition, _)| committed(partition).is_none()) {
             continue;
         }

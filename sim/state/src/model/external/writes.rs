@@ -61,7 +61,8 @@ impl Affected {
 
     /// Adds records to a list, joined with the last entry if they continue it.
     pub(super) fn add_to(self, list: &mut Vec<Affected>, model: &Model) {
-        let is_forked = |one: &Affected| one.location.map(|(log, at)| (log, model.log(log).is_forked_at(at)));
+        let is_forked =
+            |affected: &Affected| affected.location.map(|(log, at)| (log, model.log(log).is_forked_at(at)));
         let continues = |last: &&mut Affected| {
             (last.producer.number, last.records.end) == (self.producer.number, self.records.start)
                 && last.offsets().map(|offsets| offsets.end) == self.location.map(|(_, first)| first)
@@ -123,29 +124,27 @@ struct Append {
 
 impl Append {
     fn is_in(&self, chain: &HashChain) -> bool {
-        match self.hash.filter(|_| chain.is_anchored()) {
-            Some(hash) => chain.has_hash_at(self.placed.end(), hash),
-            None => chain.epoch_at(self.placed.end() - 1) == Some(self.epoch),
+        match self.hash {
+            Some(hash) if chain.is_anchored() => chain.has_hash_at(self.placed.end(), hash),
+            _ => chain.epoch_at(self.placed.end() - 1) == Some(self.epoch),
         }
     }
 
     /// Returns whether the batch is in the log of the present leader, or was until it was deleted or compacted.
     fn has_lasted(&self, log: &LogModel, model: &Model) -> bool {
         let leader = model.final_leader(log).and_then(|node| log.replica(model.host_of(node)?));
-        match leader.filter(|_| !log.is_deleted) {
-            Some(leader) => {
+        match leader {
+            Some(leader) if !log.is_deleted => {
                 self.is_in(&leader.chain)
                     || self.placed.base < leader.start.max(log.compacted.end) && self.is_in(&log.committed)
             }
-            None => {
-                self.is_in(&log.committed) || log.appends_by_epoch.keys().all(|epoch| *epoch <= self.epoch)
-            }
+            _ => self.is_in(&log.committed) || log.appends_by_epoch.keys().all(|epoch| *epoch <= self.epoch),
         }
     }
 
     fn has_leader_changed(&self, log: &LogModel, model: &Model) -> bool {
         self.epoch < log.newest_epoch
-            || log.last_takeover_event > self.placed.seen.0
+            || log.takeover.event > self.placed.seen.0
             || model.node_of(self.leader).is_some_and(|node| !model.is_serving(node))
     }
 }
@@ -224,15 +223,22 @@ impl ExternalWrites {
             }
             ExternalEvent::Failed { batch, error } => {
                 // Without a response, the request may still arrive.
-                error.iter().for_each(|_| self.forget(batch));
+                if error.is_some() {
+                    self.forget(batch);
+                }
                 if !batch.producer.is_idempotent {
                     self.mark_unprotected(batch);
                 }
             }
             ExternalEvent::Disconnected { connection } => {
-                let own =
-                    self.in_flight.values_mut().flatten().filter(|one| one.batch.connection == *connection);
-                own.for_each(|one| one.closed_at = Some(event.at));
+                let own = self
+                    .in_flight
+                    .values_mut()
+                    .flatten()
+                    .filter(|write| write.batch.connection == *connection);
+                for write in own {
+                    write.closed_at = Some(event.at);
+                }
             }
             _ => {}
         }
@@ -247,7 +253,7 @@ impl ExternalWrites {
 
     fn forget(&mut self, batch: &Arc<SentBatch>) {
         if let Some(in_flight) = self.in_flight.get_mut(&batch.producer.partition) {
-            in_flight.retain(|one| !Arc::ptr_eq(&one.batch, batch));
+            in_flight.retain(|write| !Arc::ptr_eq(&write.batch, batch));
         }
     }
 
@@ -267,8 +273,8 @@ impl ExternalWrites {
             return;
         };
         // Of equal batches, one that still awaits its response is more likely to be appended than a failed one.
-        let equal = in_flight.iter().enumerate().filter(|(_, one)| one.batch.crc == crc);
-        let Some((position, _)) = equal.min_by_key(|(_, one)| one.closed_at.is_some()) else { return };
+        let equal = in_flight.iter().enumerate().filter(|(_, write)| write.batch.crc == crc);
+        let Some((position, _)) = equal.min_by_key(|(_, write)| write.closed_at.is_some()) else { return };
         let sent = in_flight.remove(position).batch;
         let chain = log.replica(leader).map(|replica| &replica.chain).filter(|chain| chain.is_anchored());
         self.appends.entry(index).or_default().push(Append {
@@ -339,8 +345,12 @@ impl ExternalWrites {
             overtaken
         });
         self.reported.on_kept(log, placed);
-        duplicated.into_iter().for_each(|part| part.add_to(&mut self.duplicated, model));
-        reordered.into_iter().for_each(|part| part.add_to(&mut self.reordered, model));
+        for part in duplicated {
+            part.add_to(&mut self.duplicated, model);
+        }
+        for part in reordered {
+            part.add_to(&mut self.reordered, model);
+        }
         self.appended += placed.batch.record_count();
         self.expected += if producer.acks == Acks::None { placed.batch.record_count() } else { 0 };
     }
@@ -379,14 +389,18 @@ impl ExternalWrites {
     }
 
     pub(super) fn finish(&mut self, model: &Model) {
-        model.all_logs().for_each(|(log, _)| self.resolve_below(log, Offset::MAX, model));
+        for (log, _) in model.all_logs() {
+            self.resolve_below(log, Offset::MAX, model);
+        }
         self.add_moved_duplicates(model);
         for (log, acknowledged) in std::mem::take(&mut self.acknowledged) {
-            acknowledged.iter().for_each(|ack| self.add_missing(log, ack, model));
+            for ack in &acknowledged {
+                self.add_missing(log, ack, model);
+            }
         }
         let in_flight = std::mem::take(&mut self.in_flight).into_values().flatten();
         for InFlight { batch, sent, closed_at } in
-            in_flight.filter(|one| one.batch.producer.acks == Acks::None)
+            in_flight.filter(|write| write.batch.producer.acks == Acks::None)
         {
             if closed_at.is_none_or(|at| model.now() < at + model.config().round_trip + CLOSE_DELAY) {
                 self.undecided += batch.record_count();
@@ -423,6 +437,8 @@ impl ExternalWrites {
             known.insert_range(run.start, run.end);
             missing
         });
-        missing.into_iter().for_each(|part| Affected { former_leader, ..part }.add_to(&mut self.lost, model));
+        for part in missing {
+            Affected { former_leader, ..part }.add_to(&mut self.lost, model);
+        }
     }
 }

@@ -118,7 +118,9 @@ impl MovableGroup {
     }
 
     pub(super) fn resume(&mut self, now: Instant) {
-        self.resumptions.extend(std::mem::take(&mut self.is_resuming).then_some(now));
+        if std::mem::take(&mut self.is_resuming) {
+            self.resumptions.push(now);
+        }
     }
 
     /// Notes that an operator moves the group's offset, so that it must read the records from there on again.
@@ -212,7 +214,9 @@ impl SiteModel {
         time: Instant,
     ) -> Option<Offset> {
         let last = self.commits_of(cluster, group, partition).iter().rfind(|commit| commit.at <= time)?;
-        last.offset.filter(|_| self.log(last.log).history.deleted_at.is_none_or(|at| at > time))
+        let offset = last.offset?;
+        let is_deleted = self.log(last.log).history.deleted_at.is_some_and(|at| at <= time);
+        if is_deleted { None } else { Some(offset) }
     }
 
     /// Returns the changes of a group's offset, oldest first.
@@ -265,16 +269,17 @@ impl SiteModel {
         group: &'a MovableGroup,
     ) -> impl Iterator<Item = (usize, &'a CopiedPartition)> {
         let cluster = self.groups_at.filter(|cluster| !self.lost.contains_key(cluster));
-        self.copied.iter().enumerate().filter(move |(_, one)| {
+        self.copied.iter().enumerate().filter(move |(_, copied)| {
             let leads_there = |flow: &Flow| {
-                (flow.planned.from, Some(flow.planned.to)) == (one.cluster, cluster)
-                    && flow.topics.contains_key(&one.partition.topic)
+                (flow.planned.from, Some(flow.planned.to)) == (copied.cluster, cluster)
+                    && flow.topics.contains_key(&copied.partition.topic)
             };
-            let is_left_behind = self.groups_at.is_none() && !self.failovers.is_empty() && one.cluster != 0;
+            let is_left_behind =
+                self.groups_at.is_none() && !self.failovers.is_empty() && copied.cluster != 0;
             (cluster.is_some() || is_left_behind)
-                && self.sites.accepts_clients(one.cluster)
-                && group.topics.contains(&*one.partition.topic)
-                && one.flow == self.flows.iter().position(leads_there)
+                && self.sites.accepts_clients(copied.cluster)
+                && group.topics.contains(&*copied.partition.topic)
+                && copied.flow == self.flows.iter().position(leads_there)
         })
     }
 

@@ -245,7 +245,7 @@ impl SiteModel {
 
     /// Notes the start of a failover from a cluster.
     pub fn begin_failover(&mut self, action: Failover, from: usize, began: ContributingEvent) {
-        let waits = self.producers.values().filter_map(|one| one.waiting_since);
+        let waits = self.producers.values().filter_map(|producer| producer.waiting_since);
         let loss = self.lost.get(&from).map(|loss| loss.at);
         self.failovers.push(SiteFailover {
             interrupted_at: waits.chain(loss).fold(began.at, Instant::min),
@@ -259,8 +259,12 @@ impl SiteModel {
 
     /// Notes that the current failover starts the producers.
     pub fn start_producers(&mut self, now: Instant) {
-        self.failovers.last_mut().into_iter().for_each(|last| last.producers_started = Some(now));
-        self.producers.values_mut().for_each(MovableProducer::on_failover);
+        if let Some(last) = self.failovers.last_mut() {
+            last.producers_started = Some(now);
+        }
+        for producer in self.producers.values_mut() {
+            producer.on_failover();
+        }
     }
 
     /// Notes that the current failover starts the groups on this cluster.
@@ -288,13 +292,13 @@ impl SiteModel {
         (self.clusters, self.completed_at) = (clusters, completed_at);
         let mut copied = Vec::new();
         for cluster in 0..self.models.len() {
-            for partition in self.models[cluster].newest.keys() {
+            for partition in self.models[cluster].log_index.newest.keys() {
                 let flows = self.flows_of(cluster, partition).map(Some);
                 let original = (!self.lost.is_empty() || !self.failovers.is_empty()).then_some(None);
                 copied.extend(flows.chain(original).map(|flow| self.join(cluster, partition, flow)));
             }
         }
-        copied.retain(|one| !one.records.is_empty());
+        copied.retain(|log| !log.records.is_empty());
         self.copied = copied;
         self.mark_survivors();
     }
@@ -308,9 +312,9 @@ impl SiteModel {
 
     /// Returns each source partition that a flow has started to copy, with its index, the flow and the flow's history.
     pub fn mirrored(&self) -> impl Iterator<Item = (usize, &CopiedPartition, &Flow, &FlowPartition)> {
-        self.copied.iter().enumerate().filter_map(|(index, one)| {
-            let flow = &self.flows[one.flow?];
-            Some((index, one, flow, flow.partitions.get(&one.partition)?))
+        self.copied.iter().enumerate().filter_map(|(index, copied)| {
+            let flow = &self.flows[copied.flow?];
+            Some((index, copied, flow, flow.partitions.get(&copied.partition)?))
         })
     }
 

@@ -108,7 +108,9 @@ impl Sites {
             programs.push(Box::new(flow(name, source, &config)));
         }
         let mut sites = Sites { bench: Bench::new(programs), config };
-        (NODE..=CLIENT).for_each(|machine| sites.bench.crash(machine));
+        for machine in NODE..=CLIENT {
+            sites.bench.crash(machine);
+        }
         sites.pass(3);
         sites.create(topic_configs);
         sites
@@ -250,7 +252,7 @@ impl Sites {
     fn copy(&mut self, partition: i32) -> Vec<(u64, u64)> {
         let records = self.read(B, "A.t", partition, true);
         records
-            .chunk_by(|one, next| one.id + 1 == next.id)
+            .chunk_by(|record, next| record.id + 1 == next.id)
             .map(|run| (run[0].id, run[run.len() - 1].id))
             .collect()
     }
