@@ -223,11 +223,11 @@ fn flatten_configs(node: &mut Node) {
 }
 
 fn flat(table: &Table, prefix: &str) -> Vec<Entry> {
-    let one = |entry: &Entry| match entry.node.as_table() {
+    let print_entry = |entry: &Entry| match entry.node.as_table() {
         Some(inner) => flat(inner, &format!("{prefix}{}.", entry.key)),
         None => vec![Entry { key: format!("{prefix}{}", entry.key), ..entry.clone() }],
     };
-    table.entries.iter().flat_map(one).collect()
+    table.entries.iter().flat_map(print_entry).collect()
 }
 
 fn children(node: &Node) -> Vec<(String, &Node)> {

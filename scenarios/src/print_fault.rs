@@ -193,8 +193,8 @@ fn partition_shape(shape: &PartitionShape) -> Table {
     match shape {
         PartitionShape::Isolate { isolate, from } => table("isolate", quoted(isolate)).text("from", from),
         PartitionShape::Halves(Halves::Drawn { of }) => table("halves", quoted(of)),
-        PartitionShape::Halves(Halves::Given { one, other }) => {
-            table("halves", list([one, other].map(quoted)))
+        PartitionShape::Halves(Halves::Given { one: left, other: right }) => {
+            table("halves", list([left, right].map(quoted)))
         }
         PartitionShape::Groups(groups) => table("groups", list(groups.iter().map(quoted))),
         PartitionShape::Bridge { bridge } => table("bridge", quoted(bridge)),
@@ -204,7 +204,7 @@ fn partition_shape(shape: &PartitionShape) -> Table {
 
 fn link_scope(scope: &LinkScope) -> Table {
     match scope {
-        LinkScope::Between { one, other } => table("between", list([one, other].map(quoted))),
+        LinkScope::Between { one: left, other: right } => table("between", list([left, right].map(quoted))),
         LinkScope::Node { target } => table("target", quoted(target)),
     }
 }

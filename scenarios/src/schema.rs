@@ -202,9 +202,10 @@ impl Writer<'_> {
             Kind::Map => json!({ "type": "object" }),
             Kind::Checks => self.language.checks_schema(),
             Kind::Reach => {
-                let one = json!({ "anyOf": [{ "type": "string" }, { "type": "array", "items": { "type": "string" } }] });
+                let condition = json!({ "anyOf": [{ "type": "string" }, { "type": "array", "items": { "type": "string" } }] });
                 let names = self.language.goals.iter();
-                let goals: Map<String, Json> = names.map(|goal| ((*goal).to_owned(), one.clone())).collect();
+                let goals: Map<String, Json> =
+                    names.map(|goal| ((*goal).to_owned(), condition.clone())).collect();
                 json!({ "type": "object", "properties": goals, "additionalProperties": false })
             }
             Kind::Anything => json!({}),
@@ -212,17 +213,17 @@ impl Writer<'_> {
     }
 }
 
-fn draw(one: Json) -> Json {
-    let many = json!({ "type": "array", "items": one.clone(), "minItems": 1 });
+fn draw(single: Json) -> Json {
+    let many = json!({ "type": "array", "items": single.clone(), "minItems": 1 });
     let by = |word: &str| json!({ "type": "object", "properties": { word: many.clone() }, "required": [word], "additionalProperties": false });
-    json!({ "anyOf": [one, by("uniform"), by("log_uniform"), by("choice"), reference("param")] })
+    json!({ "anyOf": [single, by("uniform"), by("log_uniform"), by("choice"), reference("param")] })
 }
 
-fn weights(one: Json) -> Json {
+fn weights(single: Json) -> Json {
     let weight = json!({ "type": "integer", "minimum": 0 });
     json!({ "anyOf": [
-        one.clone(),
-        { "type": "array", "items": one.clone(), "minItems": 1 },
+        single.clone(),
+        { "type": "array", "items": single.clone(), "minItems": 1 },
         { "type": "object", "additionalProperties": weight, "minProperties": 1 },
     ] })
 }

@@ -52,7 +52,10 @@ fn language(has_external_clients: bool) -> Language {
             .chain(CauseKind::ALL.iter().map(|cause| cause.name()))
             .collect(),
         goals: Coverage::default().all().into_iter().map(|(name, _)| name).collect(),
-        defects: Defect::ALL.iter().map(|one| DefectName { id: one.id(), name: one.name() }).collect(),
+        defects: Defect::ALL
+            .iter()
+            .map(|defect| DefectName { id: defect.id(), name: defect.name() })
+            .collect(),
         apis: (0..i16::MAX).filter_map(|key| Some((format!("{:?}", ApiKey::from_code(key)?), key))).collect(),
         rejectable_apis: broker::wire::REJECTABLE.iter().map(|api| *api as i16).collect(),
         errors: error_codes().map(|error| (error_name(error), error.code())).collect(),
@@ -348,7 +351,7 @@ mod tests {
                  [[fault]]\nat = \"9s\"\n{fault}\n"
             );
             let parsed = LANGUAGE.parse("a.toml", &text).unwrap_or_else(|report| panic!("{report}"));
-            parsed.warnings.diagnostics.iter().map(|one| one.code).collect::<Vec<_>>()
+            parsed.warnings.diagnostics.iter().map(|diagnostic| diagnostic.code).collect::<Vec<_>>()
         };
         let alter = |config: &str| format!("alter = {{ brokers = true, config = {{ {config} }} }}");
         assert_eq!(warnings("", &alter("replica.lag.time.max.ms = 5000")), ["scn::read_only_config"]);

@@ -91,7 +91,7 @@ pub fn items(value: &Value) -> &[Value] {
     match value {
         Value::Null => &[],
         Value::Array(items) => items,
-        one => std::slice::from_ref(one),
+        single => std::slice::from_ref(single),
     }
 }
 

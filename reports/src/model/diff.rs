@@ -59,7 +59,7 @@ impl Difference {
             sides.into_iter().flatten().map(|(name, _)| name).filter(|name| seen.insert(name.clone()));
         let all =
             names.map(|name| Difference { values: maps.each_ref().map(|map| map.get(&name).cloned()), name });
-        all.filter(|one| one.values[0] != one.values[1]).collect()
+        all.filter(|difference| difference.values[0] != difference.values[1]).collect()
     }
 }
 
@@ -82,8 +82,8 @@ impl Report {
         let plain = [
             ("records written", self.clients.produced.to_string()),
             ("records acknowledged", self.clients.acked.to_string()),
-            ("writes unavailable", longest(|one| one.unwritable_us)),
-            ("reads unavailable", longest(|one| one.unreadable_us)),
+            ("writes unavailable", longest(|availability| availability.unwritable_us)),
+            ("reads unavailable", longest(|availability| availability.unreadable_us)),
             ("faults", self.faults.len().to_string()),
             ("failovers", self.failovers.len().to_string()),
             ("unclean elections", self.elections.partition_unclean.to_string()),

@@ -225,7 +225,7 @@ impl SuiteItem {
             has_permitted_loss: report
                 .permitted_anomalies
                 .iter()
-                .any(|one| one.anomaly == super::Anomaly::Lost),
+                .any(|permitted| permitted.anomaly == super::Anomaly::Lost),
             exit_code: report.exit_code,
             failovers: RunFailovers::from(&report.failover_summary),
             report_digest: Some(report_digest),

@@ -105,8 +105,8 @@ impl Writer<'_> {
     }
 
     fn process(&self, machine: u32) -> u32 {
-        let own = self.recording.machines.get(machine as usize).map(|one| &one.name);
-        let index = self.machines.iter().position(|one| Some(&one.name) == own);
+        let own = self.recording.machines.get(machine as usize).map(|known| &known.name);
+        let index = self.machines.iter().position(|known| Some(&known.name) == own);
         index.map_or(WORLD, |index| WORLD + 1 + index as u32)
     }
 

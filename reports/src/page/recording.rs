@@ -252,16 +252,20 @@ impl Recording {
 
     fn offset_tracks(&mut self) -> impl Iterator<Item = &mut Track> {
         self.partitions.iter_mut().flat_map(|partition| {
-            let replicas =
-                partition.replicas.iter_mut().flat_map(|one| [&mut one.end, &mut one.high_watermark]);
+            let replicas = partition
+                .replicas
+                .iter_mut()
+                .flat_map(|replica| [&mut replica.end, &mut replica.high_watermark]);
             replicas
-                .chain(partition.consumers.iter_mut().map(|one| &mut one.position))
+                .chain(partition.consumers.iter_mut().map(|consumer| &mut consumer.position))
                 .chain([&mut partition.acked])
         })
     }
 
     fn count_tracks(&mut self) -> impl Iterator<Item = &mut Track> {
-        self.machines.iter_mut().flat_map(|one| [&mut one.acked, &mut one.in_flight, &mut one.read])
+        self.machines
+            .iter_mut()
+            .flat_map(|machine| [&mut machine.acked, &mut machine.in_flight, &mut machine.read])
     }
 
     /// Replaces every reference to a point of the time axis.
@@ -270,8 +274,16 @@ impl Recording {
             |track: &mut Track| track.at.iter_mut().for_each(|at| *at = map(*at as u32).into());
         self.offset_tracks().for_each(&mut map_track);
         self.count_tracks().for_each(&mut map_track);
-        self.machines.iter_mut().map(|one| &mut one.state).chain([&mut self.controller]).for_each(map_track);
-        let states = self.partitions.iter_mut().flat_map(|one| &mut one.committed).map(|state| &mut state.at);
+        self.machines
+            .iter_mut()
+            .map(|machine| &mut machine.state)
+            .chain([&mut self.controller])
+            .for_each(map_track);
+        let states = self
+            .partitions
+            .iter_mut()
+            .flat_map(|partition| &mut partition.committed)
+            .map(|state| &mut state.at);
         states.chain(self.lines.iter_mut().map(|line| &mut line.at)).for_each(|at| *at = map(*at));
     }
 

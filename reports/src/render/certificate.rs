@@ -168,8 +168,8 @@ mod tests {
         let text =
             |lines| certificate(&Certificate::new("a", Seed(1), 11_250_000, lines), &[], &Style::default());
         assert!(text(vec![safe.clone()]).starts_with("PASS: "));
-        let one = Certificate::new("a", Seed(1), 1, vec![safe.clone()]);
-        let weaker = certificate(&one, &["slower".to_owned()], &Style::default());
+        let single = Certificate::new("a", Seed(1), 1, vec![safe.clone()]);
+        let weaker = certificate(&single, &["slower".to_owned()], &Style::default());
         assert!(
             weaker.starts_with("FAIL: the certificate is weaker than expected\n  x slower\n"),
             "{weaker}"

@@ -103,7 +103,7 @@ fn checks(checks: &[Check], style: &Style) -> String {
             right(&check.evaluations.to_string(), 11),
             right(&check.examined.to_string(), 9),
             right(&check.explained.to_string(), 9),
-            right(&check.skipped.iter().map(|one| one.count).sum::<u64>().to_string(), 9),
+            right(&check.skipped.iter().map(|skipped| skipped.count).sum::<u64>().to_string(), 9),
             right(&check.count.to_string(), 11),
         ));
     }

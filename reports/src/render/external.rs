@@ -9,7 +9,8 @@ const MAX_LINES: usize = 8;
 
 /// Returns a sentence for each client and for each group that reports its processing.
 pub(super) fn lines(external: &ExternalClients) -> Vec<String> {
-    let mut lines = Vec::from_iter(external.clients.iter().take(MAX_LINES).map(|(id, one)| client(id, one)));
+    let mut lines =
+        Vec::from_iter(external.clients.iter().take(MAX_LINES).map(|(id, measured)| client(id, measured)));
     let omitted = external.clients.len() - lines.len();
     lines.extend((omitted > 0).then(|| format!("{} in report.json", counted(omitted as u64, "more client"))));
     lines.extend(external.groups.iter().map(|(id, group)| {

@@ -84,8 +84,8 @@ fn stalls(report: &Report) -> Vec<(&String, &Window)> {
         let mut elections = report
             .failovers
             .iter()
-            .filter(|one| one.partition == **partition)
-            .filter_map(|one| one.elected_us);
+            .filter(|failover| failover.partition == **partition)
+            .filter_map(|failover| failover.elected_us);
         window.to_us >= window.from_us + STALL_US
             && !elections.any(|at| (window.from_us.saturating_sub(STALL_US)..=window.to_us).contains(&at))
     };

@@ -23,10 +23,10 @@ pub fn annotation(file: &str, line: u64, title: &str, message: &str) -> String {
 /// to the suite's working directory: empty, or ending with `/`.
 pub fn annotations(suite: &SuiteReport, folder: &str) -> String {
     let failing = failing(suite);
-    let one = |(title, failure): &(String, &FailureDetails)| {
+    let annotation = |(title, failure): &(String, &FailureDetails)| {
         annotation(&format!("{folder}{}", failure.file), failure.line, title, &failure.to_string())
     };
-    let mut out: String = failing.iter().take(ANNOTATIONS).map(one).collect();
+    let mut out: String = failing.iter().take(ANNOTATIONS).map(annotation).collect();
     if failing.len() > ANNOTATIONS {
         let rest = counted((failing.len() - ANNOTATIONS) as u64, "more scenario");
         out.push_str(&format!("::error title=kafkasim::and {rest}: see the summary\n"));

@@ -68,11 +68,11 @@ fn section(all: &[Guarantee], own: &[Guarantee], style: &Style) -> String {
 
 /// Returns whether a failure breaks the quorum of a guarantee's cluster. No topic or group survives it then.
 fn breaks_cluster(guarantees: &[Guarantee], of: &Guarantee, mode: FailureMode) -> bool {
-    guarantees.iter().any(|one| {
-        one.failure_mode == mode
-            && !one.holds
-            && one.details.subject == GuaranteeSubject::Cluster
-            && one.details.cluster == of.details.cluster
+    guarantees.iter().any(|guarantee| {
+        guarantee.failure_mode == mode
+            && !guarantee.holds
+            && guarantee.details.subject == GuaranteeSubject::Cluster
+            && guarantee.details.cluster == of.details.cluster
     })
 }
 

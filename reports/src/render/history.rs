@@ -28,7 +28,7 @@ pub fn history(report: &HistoryReport, style: &Style) -> String {
         ),
     };
     let sizes = [(report.events, "event"), (report.sends, "send"), (report.reads, "read")];
-    let sizes = sizes.map(|(count, one)| counted(count, one)).join(", ");
+    let sizes = sizes.map(|(count, noun)| counted(count, noun)).join(", ");
     out += &format!("  {}   {sizes}\n", printable(&report.history));
     for reason in report.uncertainties.iter().skip(usize::from(report.verdict == Verdict::Inconclusive)) {
         out += &style.wrapped("  ? ", Tone::Warning, reason);
@@ -54,10 +54,12 @@ fn section(report: &HistoryReport, count: &AnomalyCount, style: &Style) -> Strin
         Severity::Info => ("info", Tone::Faint, 0),
     };
     let title = format!("{} x {} ({word}): {}", count.count, count.anomaly, count.description);
-    let own =
-        report.anomalies.iter().filter(|one| one.anomaly == count.anomaly && one.severity == count.severity);
+    let own = report
+        .anomalies
+        .iter()
+        .filter(|anomaly| anomaly.anomaly == count.anomaly && anomaly.severity == count.severity);
     let shown = if style.has_details { DETAILED } else { shown };
-    let witnesses: Vec<String> = own.take(shown).map(|one| witness(one, style)).collect();
+    let witnesses: Vec<String> = own.take(shown).map(|anomaly| witness(anomaly, style)).collect();
     format!("\n{}{}", style.wrapped("  ", tone, &title), witnesses.join("\n"))
 }
 

@@ -131,17 +131,21 @@ fn share_group(id: &str, group: &ShareGroup) -> String {
 /// Describes the task migrations of a stream application: the longest unavailability and the state restored.
 fn task_migrations(name: &str, stream: &Stream) -> Option<String> {
     let all = || stream.task_migrations.iter();
-    let longest = all().max_by_key(|one| one.unavailable_us)?;
+    let longest = all().max_by_key(|migration| migration.unavailable_us)?;
     Some(format!(
         "{} in {name}: task {} unavailable for {}; {} restored in up to {}",
         counted(
             all().count() as u64,
-            if all().all(|one| one.from == one.to) { "task restart" } else { "task migration" }
+            if all().all(|migration| migration.from == migration.to) {
+                "task restart"
+            } else {
+                "task migration"
+            }
         ),
         longest.task,
         seconds(longest.unavailable_us),
-        counted(all().map(|one| one.restored_records).sum(), "record"),
-        seconds(all().map(|one| one.restore_us).max()?),
+        counted(all().map(|migration| migration.restored_records).sum(), "record"),
+        seconds(all().map(|migration| migration.restore_us).max()?),
     ))
 }
 

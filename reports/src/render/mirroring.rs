@@ -42,10 +42,10 @@ fn flow(flow: &MirrorFlow) -> Vec<String> {
     if let MirrorLag { records: records @ 1.., age_us } = flow.max_lag {
         first += &format!("; {} lacked at most {records}, for up to {}", flow.to, seconds(age_us));
     }
-    let groups =
-        flow.offsets.iter().map(|(id, offsets)| match offsets.iter().any(|one| one.translated.is_some()) {
+    let groups = flow.offsets.iter().map(|(id, offsets)| {
+        match offsets.iter().any(|offset| offset.translated.is_some()) {
             true => {
-                let repeats = counted(offsets.iter().map(|one| one.repeats).sum(), "record");
+                let repeats = counted(offsets.iter().map(|offset| offset.repeats).sum(), "record");
                 format!("group {id} would read {repeats} again on {}: {}", flow.to, translations(offsets))
             }
             false => format!(
@@ -53,18 +53,19 @@ fn flow(flow: &MirrorFlow) -> Vec<String> {
                 flow.to,
                 translations(offsets)
             ),
-        });
+        }
+    });
     let differences = flow.config_differences.iter().map(difference);
     [first].into_iter().chain(groups).chain(differences).collect()
 }
 
 fn translations(offsets: &[TranslatedOffset]) -> String {
-    let mut parts = Vec::from_iter(offsets.iter().take(MAX_OFFSETS).map(|one| {
-        let translated = one.translated.map_or("no offset".to_owned(), |offset| offset.0.to_string());
-        format!("{} {} -> {translated}", one.partition, one.committed.0)
+    let mut parts = Vec::from_iter(offsets.iter().take(MAX_OFFSETS).map(|position| {
+        let translated = position.translated.map_or("no offset".to_owned(), |offset| offset.0.to_string());
+        format!("{} {} -> {translated}", position.partition, position.committed.0)
     }));
     parts.extend((offsets.len() > MAX_OFFSETS).then(|| format!("and {} more", offsets.len() - MAX_OFFSETS)));
-    let reason = offsets.iter().find_map(|one| one.reason.as_ref());
+    let reason = offsets.iter().find_map(|offset| offset.reason.as_ref());
     parts.join(", ") + &reason.map(|reason| format!(" ({reason})")).unwrap_or_default()
 }
 

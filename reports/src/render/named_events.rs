@@ -53,46 +53,49 @@ fn entry(t_us: u64, event: Option<u64>, node: &str, description: String) -> Entr
 }
 
 fn dropped(report: &Report) -> impl Iterator<Item = Entry> {
-    report.dropped_records.iter().map(|one| {
-        let text = match one.kind {
-            DropKind::Unsent => format!("loses its buffered records for {}", one.topic),
-            DropKind::ExpiredEarly => format!("retention deletes recently written records of {}", one.topic),
+    report.dropped_records.iter().map(|dropped| {
+        let text = match dropped.kind {
+            DropKind::Unsent => format!("loses its buffered records for {}", dropped.topic),
+            DropKind::ExpiredEarly => {
+                format!("retention deletes recently written records of {}", dropped.topic)
+            }
         };
-        entry(one.t_us, Some(one.event), &one.node, text)
+        entry(dropped.t_us, Some(dropped.event), &dropped.node, text)
     })
 }
 
 /// Returns the last faults that are responsible for an anomaly. For a loss, also returns the last responsible
 /// election and event, and the truncation that removed the records.
 fn of_anomaly(loss: &PermittedAnomaly, report: &Report) -> Vec<Entry> {
-    let responsible = |one: &ResponsibleEvent| {
-        let (node, description) = (one.subject.as_deref(), one.action.as_str());
-        entry(one.t_us, Some(one.event), node.unwrap_or(&loss.partition), description.to_owned())
+    let responsible = |step: &ResponsibleEvent| {
+        let (node, description) = (step.subject.as_deref(), step.action.as_str());
+        entry(step.t_us, Some(step.event), node.unwrap_or(&loss.partition), description.to_owned())
     };
-    let is_injection = |one: &&ResponsibleEvent| report.faults.iter().any(|fault| fault.event == one.event);
+    let is_injection = |step: &&ResponsibleEvent| report.faults.iter().any(|fault| fault.event == step.event);
     let mut entries: Vec<Entry> =
         loss.responsible.iter().rev().filter(is_injection).take(FAULTS).map(responsible).collect();
     if loss.anomaly != Anomaly::Lost {
         return entries;
     }
     // A loss that is only found in the final logs has a last event at the end of the run.
-    let events = || loss.responsible.iter().rev().filter(|one| one.t_us < report.time.end_us);
-    let election = events().find(|one| report.failovers.iter().any(|known| known.event == Some(one.event)));
+    let events = || loss.responsible.iter().rev().filter(|step| step.t_us < report.time.end_us);
+    let election = events().find(|step| report.failovers.iter().any(|known| known.event == Some(step.event)));
     // The last event of a loss by retention is only the read that skipped the records.
     let last = events().next().filter(|_| loss.cause != Some(CauseKind::Retention));
     entries.extend(election.into_iter().chain(last).map(responsible));
     let since = loss.responsible.first().map_or(0, |first| first.event);
-    let truncation = report.truncations.iter().find(|one| {
-        let overlaps = one.offsets[0].0 <= loss.offsets[1].0 && loss.offsets[0].0 <= one.offsets[1].0;
-        one.partition == loss.partition && overlaps && one.event >= since
+    let truncation = report.truncations.iter().find(|truncation| {
+        let overlaps =
+            truncation.offsets[0].0 <= loss.offsets[1].0 && loss.offsets[0].0 <= truncation.offsets[1].0;
+        truncation.partition == loss.partition && overlaps && truncation.event >= since
     });
-    entries.extend(truncation.map(|one| {
-        let (partition, [first, last]) = (&one.partition, one.offsets);
-        let text = match one.is_recovery {
+    entries.extend(truncation.map(|truncation| {
+        let (partition, [first, last]) = (&truncation.partition, truncation.offsets);
+        let text = match truncation.is_recovery {
             true => format!("recovers {partition} without offsets {first} to {last}"),
             false => format!("truncates {partition}: offsets {first} to {last} are removed"),
         };
-        Entry { tone: Tone::Bad, ..entry(one.t_us, Some(one.event), &one.node, text) }
+        Entry { tone: Tone::Bad, ..entry(truncation.t_us, Some(truncation.event), &truncation.node, text) }
     }));
     entries
 }

@@ -10,7 +10,8 @@ const MAX_LISTED: usize = 4;
 
 /// Lists the stages of the migration to KRaft with their times, if there is one.
 pub(crate) fn migration(report: &Report) -> Option<String> {
-    let stages = report.operations.migration.iter().map(|one| format!("{} {}", one.name, seconds(one.at_us)));
+    let stages =
+        report.operations.migration.iter().map(|stage| format!("{} {}", stage.name, seconds(stage.at_us)));
     let stages = Vec::from_iter(stages);
     (!stages.is_empty()).then(|| format!("migration: {}", stages.join(", ")))
 }
@@ -109,10 +110,10 @@ fn meaning(exit: &ProcessExit, report: &Report) -> Option<String> {
 /// Returns whether writes waited for a controller quorum when a process first exited.
 fn lacks_quorum(exit: &ProcessExit, report: &Report) -> bool {
     let windows = report.availability.values().flat_map(|partition| &partition.windows);
-    windows.filter(|one| one.cause == Some(WaitReason::NoQuorum)).any(|one| {
+    windows.filter(|window| window.cause == Some(WaitReason::NoQuorum)).any(|window| {
         exit.times_us
             .first()
-            .is_some_and(|at| (one.from_us.saturating_sub(MIN_REPORTED_US)..one.to_us).contains(at))
+            .is_some_and(|at| (window.from_us.saturating_sub(MIN_REPORTED_US)..window.to_us).contains(at))
     })
 }
 
@@ -141,9 +142,11 @@ fn impairment<'a>(exit: &ProcessExit, report: &'a Report) -> Option<&'a str> {
 
 /// Returns a clause about the work that a liveness probe interrupted, if it killed a process that was starting.
 fn interrupted_start(exit: &ProcessExit, report: &Report) -> Option<String> {
-    let delays = report.delays.iter().filter(|one| exit.error == ProcessExit::PROBE && one.host == exit.host);
-    let mut interrupted = delays.filter(|one| exit.times_us.contains(&(one.start_us + one.duration_us)));
-    let work = interrupted.find_map(|one| match one.kind {
+    let delays =
+        report.delays.iter().filter(|delay| exit.error == ProcessExit::PROBE && delay.host == exit.host);
+    let mut interrupted =
+        delays.filter(|delay| exit.times_us.contains(&(delay.start_us + delay.duration_us)));
+    let work = interrupted.find_map(|delay| match delay.kind {
         DelayKind::LogRecovery => Some("log recovery"),
         DelayKind::StateRestoration => Some("state restoration"),
         _ => None,

@@ -101,8 +101,8 @@ pub(super) fn right(text: &str, width: usize) -> String {
 }
 
 /// Formats a count with a singular or plural noun: `1 record`, `2 records`.
-pub fn counted(count: u64, one: &str) -> String {
-    if count == 1 { format!("1 {one}") } else { format!("{count} {one}s") }
+pub fn counted(count: u64, singular: &str) -> String {
+    if count == 1 { format!("1 {singular}") } else { format!("{count} {singular}s") }
 }
 
 /// Wraps `text` at spaces into a line of `first` columns and further ones of `width`. A longer word gets its own

@@ -7,7 +7,9 @@ use crate::time::seconds;
 /// Returns one line for each tiered topic, and one for its consumer with the longest stall.
 pub(super) fn lines(report: &Report) -> impl Iterator<Item = String> {
     let all = report.tiered_topics.iter();
-    all.flat_map(|(name, one)| [topic(name, one)].into_iter().chain(stall(&one.stalled_consumers)))
+    all.flat_map(|(name, measured)| {
+        [topic(name, measured)].into_iter().chain(stall(&measured.stalled_consumers))
+    })
 }
 
 /// Formats a number of bytes with a decimal unit.

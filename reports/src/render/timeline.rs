@@ -179,9 +179,9 @@ fn isr_reason(change: &IsrChange) -> String {
     let removed: Vec<String> =
         change.from.iter().filter(|id| !change.to.contains(id)).map(i32::to_string).collect();
     match (change.reason.as_str(), &removed[..]) {
-        ("fenced", [one]) => format!("broker {one} fenced"),
+        ("fenced", [broker]) => format!("broker {broker} fenced"),
         ("fenced", [_, ..]) => format!("brokers {} fenced", removed.join(", ")),
-        ("session expired", [one]) => format!("session of broker {one} expired"),
+        ("session expired", [broker]) => format!("session of broker {broker} expired"),
         (reason, _) => reason.to_owned(),
     }
 }
@@ -204,7 +204,7 @@ const OPERATORS: [&str; 12] = [
 
 /// Describes the end of a fault.
 fn end_of(fault: &Fault) -> &'static str {
-    let (one, several) = match fault.kind.as_str() {
+    let (singular, several) = match fault.kind.as_str() {
         "crash" | "shutdown" => ("restarts", "restart"),
         // An unregistered broker registers again only after a restart.
         "admin" => ("restarts and registers again", "restart and register again"),
@@ -220,7 +220,7 @@ fn end_of(fault: &Fault) -> &'static str {
         "rolling_restart" => return "rolling restart ends",
         _ => return "fault ends",
     };
-    if fault.targets.len() > 1 { several } else { one }
+    if fault.targets.len() > 1 { several } else { singular }
 }
 
 /// Returns an entry for the start of a fault, and one for its end if it ended.

@@ -534,9 +534,10 @@ impl FaultAction {
             }
             FaultAction::Partition { shape: PartitionShape::Halves(Halves::Drawn { of }), .. } => vec![of],
             FaultAction::Partition {
-                shape: PartitionShape::Halves(Halves::Given { one, other }), ..
+                shape: PartitionShape::Halves(Halves::Given { one: left, other: right }),
+                ..
             } => {
-                vec![one, other]
+                vec![left, right]
             }
             FaultAction::Partition { shape: PartitionShape::Groups(groups), .. } => groups.iter().collect(),
             FaultAction::Partition { shape: PartitionShape::Bridge { bridge }, .. } => vec![bridge],
@@ -544,7 +545,7 @@ impl FaultAction {
             FaultAction::Link { scope, .. }
             | FaultAction::Reset { scope }
             | FaultAction::HalfOpen { scope } => match scope {
-                LinkScope::Between { one, other } => vec![one, other],
+                LinkScope::Between { one: left, other: right } => vec![left, right],
                 LinkScope::Node { target } => vec![target],
             },
             FaultAction::Heal { .. }

@@ -119,7 +119,8 @@ impl std::fmt::Display for Point {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Point { point, node, partition, nth } = self;
         let node = node.as_ref().map(|node| format!(", node = \"{node}\"")).unwrap_or_default();
-        let partition = partition.as_ref().map(|one| format!(", partition = \"{one}\"")).unwrap_or_default();
+        let partition =
+            partition.as_ref().map(|partition| format!(", partition = \"{partition}\"")).unwrap_or_default();
         write!(f, "{{ point = \"{point}\"{node}{partition}, nth = {nth} }}")
     }
 }

@@ -17,9 +17,9 @@ pub(crate) fn print(root: &Node, is_wanted: &dyn Fn(&str) -> bool) -> String {
         if let Some(table) = entry.node.as_table() {
             section(&mut text, &key(&entry.key), table);
         }
-        for one in tables(&entry.node).into_iter().flatten() {
+        for element in tables(&entry.node).into_iter().flatten() {
             let _ = write!(text, "\n[[{}]]\n", key(&entry.key));
-            one.entries.iter().for_each(|own| line(&mut text, &key(&own.key), &own.node));
+            element.entries.iter().for_each(|own| line(&mut text, &key(&own.key), &own.node));
         }
     }
     text
@@ -63,7 +63,8 @@ fn configs(prefix: &str, table: &Table) -> Vec<String> {
     let mut lines = Vec::new();
     for entry in &table.entries {
         // In TOML, a key with a value cannot also be a prefix of a dotted key.
-        let is_prefix = |one: &str, to: &str| to.strip_prefix(one).is_some_and(|rest| rest.starts_with('.'));
+        let is_prefix =
+            |prefix: &str, to: &str| to.strip_prefix(prefix).is_some_and(|rest| rest.starts_with('.'));
         let clashes = table.entries.iter().any(|other| is_prefix(&other.key, &entry.key));
         let words: Vec<String> =
             if clashes { vec![key(&entry.key)] } else { entry.key.split('.').map(key).collect() };
@@ -92,10 +93,10 @@ pub(crate) fn value(node: &Node, is_config: bool) -> String {
         Val::Table(table) if table.entries.is_empty() => "{}".to_owned(),
         Val::Table(table) if is_config => format!("{{ {} }}", configs("", table).join(", ")),
         Val::Table(table) => {
-            let one = |entry: &super::tree::Entry| {
+            let print_entry = |entry: &super::tree::Entry| {
                 format!("{} = {}", key(&entry.key), value(&entry.node, entry.key == "config"))
             };
-            let entries: Vec<String> = table.entries.iter().map(one).collect();
+            let entries: Vec<String> = table.entries.iter().map(print_entry).collect();
             format!("{{ {} }}", entries.join(", "))
         }
     }

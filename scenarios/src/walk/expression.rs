@@ -53,12 +53,12 @@ impl Walk<'_> {
     /// Reads a list of exactly two targets.
     pub(crate) fn two_targets(&mut self, node: &Node) -> Option<(Target, Target)> {
         let items = self.list(node, "this must be a list of two targets")?;
-        let [one, other] = items else {
+        let [left, right] = items else {
             self.bad_value(node.span, "expected a list of exactly two targets");
             return None;
         };
-        let (one, other) = (self.target(one), self.target(other));
-        one.zip(other)
+        let (left, right) = (self.target(left), self.target(right));
+        left.zip(right)
     }
 
     fn expression<T>(

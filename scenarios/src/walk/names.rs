@@ -63,9 +63,10 @@ fn unique_clients(walk: &mut Walk<'_>, scenario: &Scenario) {
         let queries = stream.pull_queries.as_ref().map(|queries| queries.name.as_str());
         [stream.name.as_str()].into_iter().chain(queries).map(|name| (name, stream.span))
     });
-    let applications = scenario.applications.iter().map(|one| (one.name.as_str(), one.span));
     let applications =
-        applications.chain(scenario.sites.mirrors.iter().map(|one| (one.name.as_str(), one.span)));
+        scenario.applications.iter().map(|application| (application.name.as_str(), application.span));
+    let applications =
+        applications.chain(scenario.sites.mirrors.iter().map(|mirror| (mirror.name.as_str(), mirror.span)));
     for (name, span) in
         producers.chain(consumers).chain(groups).chain(transforms).chain(streams).chain(applications)
     {
@@ -293,7 +294,11 @@ fn operations_on_groups(walk: &mut Walk<'_>, scenario: &Scenario) {
         let Some(id) = operation.group() else { continue };
         let Operation::ResetOffsets { partition: Some(partition), .. } = operation else { continue };
         let groups = scenario.groups.iter().filter(|group| group.id == id).flat_map(|group| &group.topics);
-        let transforms = scenario.transforms.iter().filter(|one| one.group == id).map(|one| &one.from);
+        let transforms = scenario
+            .transforms
+            .iter()
+            .filter(|transform| transform.group == id)
+            .map(|transform| &transform.from);
         let read: Vec<&str> = groups.chain(transforms).map(String::as_str).collect();
         let topic = partition.topic.as_str();
         if !read.is_empty() && !read.contains(&topic) && scenario.topic(topic).is_some() {
@@ -328,8 +333,13 @@ pub(super) fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
         )
         .chain(scenario.groups.iter().map(|group| (group.name(), upper_bound(&group.members))))
         .chain(scenario.share_groups.iter().map(|group| (group.name(), upper_bound(&group.members))))
-        .chain(scenario.sites.mirrors.iter().map(|one| (one.name.as_str(), upper_bound(&one.nodes))))
-        .chain(scenario.applications.iter().map(|one| (one.name.as_str(), upper_bound(&one.instances))))
+        .chain(scenario.sites.mirrors.iter().map(|mirror| (mirror.name.as_str(), upper_bound(&mirror.nodes))))
+        .chain(
+            scenario
+                .applications
+                .iter()
+                .map(|application| (application.name.as_str(), upper_bound(&application.instances))),
+        )
         .chain(scenario.streams.iter().map(|stream| (stream.name.as_str(), upper_bound(&stream.instances))))
         .chain(
             scenario
@@ -348,11 +358,11 @@ pub(super) fn client_names(scenario: &Scenario) -> Vec<(&str, u32)> {
 
 /// Reports a `client.id` that no client has.
 fn check_client_id(walk: &mut Walk<'_>, scenario: &Scenario, id: &str, span: Span) {
-    let configs = (scenario.producers.iter().map(|one| (one.name.as_str(), &one.config)))
-        .chain(scenario.consumers.iter().map(|one| (one.name.as_str(), &one.config)))
-        .chain(scenario.groups.iter().map(|one| (one.name(), &one.config)))
-        .chain(scenario.share_groups.iter().map(|one| (one.name(), &one.config)))
-        .chain(scenario.transforms.iter().map(|one| (one.name.as_str(), &one.config)));
+    let configs = (scenario.producers.iter().map(|producer| (producer.name.as_str(), &producer.config)))
+        .chain(scenario.consumers.iter().map(|consumer| (consumer.name.as_str(), &consumer.config)))
+        .chain(scenario.groups.iter().map(|group| (group.name(), &group.config)))
+        .chain(scenario.share_groups.iter().map(|group| (group.name(), &group.config)))
+        .chain(scenario.transforms.iter().map(|transform| (transform.name.as_str(), &transform.config)));
     let given =
         BTreeMap::from_iter(configs.filter_map(|(table, config)| Some((table, config.get("client.id")?))));
     let id_of =

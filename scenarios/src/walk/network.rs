@@ -62,7 +62,9 @@ impl Walk<'_> {
 
     fn halves(&mut self, node: &Node) -> Option<Halves> {
         match &node.value {
-            Val::Array(_) => self.two_targets(node).map(|(one, other)| Halves::Given { one, other }),
+            Val::Array(_) => {
+                self.two_targets(node).map(|(left, right)| Halves::Given { one: left, other: right })
+            }
             _ => self.target(node).map(|of| Halves::Drawn { of }),
         }
     }
@@ -83,7 +85,7 @@ impl Walk<'_> {
         let loss = fields.node("loss").and_then(|node| self.probability(node)).unwrap_or(Ppm(0));
         let bandwidth = fields.node("bandwidth").and_then(|node| self.bandwidth(node));
         let scope = match (between, target) {
-            (Some(pair), None) => pair.map(|(one, other)| LinkScope::Between { one, other }),
+            (Some(pair), None) => pair.map(|(left, right)| LinkScope::Between { one: left, other: right }),
             (None, Some(target)) => target.map(|target| LinkScope::Node { target }),
             _ => {
                 let finding =
@@ -111,7 +113,7 @@ impl Walk<'_> {
         let fields = self.open_node(spec, node)?;
         let between = fields.node("between").and_then(|node| self.two_targets(node));
         fields.close();
-        between.map(|(one, other)| LinkScope::Between { one, other })
+        between.map(|(left, right)| LinkScope::Between { one: left, other: right })
     }
 
     fn groups(&mut self, node: &Node) -> Option<Vec<Target>> {

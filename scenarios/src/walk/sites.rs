@@ -136,7 +136,8 @@ pub(super) fn split(walk: &mut Walk<'_>, mut root: Table) -> Vec<Table> {
 
 fn tree_of(root: &Table, cluster: &Node, is_first: bool, known: &[String]) -> Table {
     // The first cluster reports an unknown name.
-    let is_own = |node: &Node| match text(node, "cluster").filter(|name| known.iter().any(|one| one == name))
+    let is_own = |node: &Node| match text(node, "cluster")
+        .filter(|name| known.iter().any(|cluster| cluster == name))
     {
         None => is_first,
         name => name == text(cluster, "name"),
@@ -248,8 +249,8 @@ impl Walk<'_> {
     /// Reads the names of two different clusters.
     pub(crate) fn two_clusters(&mut self, node: &Node) -> Option<[String; 2]> {
         match node.as_array() {
-            Some([one, other]) if one.value != other.value => {
-                Some([self.cluster_name(one)?, self.cluster_name(other)?])
+            Some([left, right]) if left.value != right.value => {
+                Some([self.cluster_name(left)?, self.cluster_name(right)?])
             }
             _ => {
                 self.bad_value(

@@ -127,7 +127,7 @@ impl Walk<'_> {
             }
             Val::Array(items) if items.is_empty() => None,
             Val::Array(items) => items.iter().map(json).collect(),
-            _ => json(node).map(|one| vec![one]),
+            _ => json(node).map(|value| vec![value]),
         };
         if all.is_none() {
             self.bad_value(
@@ -150,7 +150,7 @@ fn json(node: &Node) -> Option<serde_json::Value> {
         Val::Date => None,
         Val::Array(items) => items.iter().map(json).collect(),
         Val::Table(table) => {
-            table.entries.iter().map(|one| Some((one.key.clone(), json(&one.node)?))).collect()
+            table.entries.iter().map(|entry| Some((entry.key.clone(), json(&entry.node)?))).collect()
         }
     }
 }

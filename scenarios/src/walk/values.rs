@@ -224,10 +224,10 @@ impl Walk<'_> {
     pub(crate) fn draw<T: PartialOrd>(
         &mut self,
         node: &Node,
-        one: impl Fn(&mut Self, &Node) -> Option<T>,
+        read_value: impl Fn(&mut Self, &Node) -> Option<T>,
     ) -> Option<Value<T>> {
         let Val::Table(table) = &node.value else {
-            return one(self, node).map(Value::Fixed);
+            return read_value(self, node).map(Value::Fixed);
         };
         let [entry] = table.entries.as_slice() else {
             let message = "a random value must have exactly one key: uniform, log_uniform or choice";
@@ -235,7 +235,7 @@ impl Walk<'_> {
             return None;
         };
         let items = self.list(&entry.node, "a random value needs a list of values")?;
-        let values: Vec<T> = items.iter().filter_map(|item| one(self, item)).collect();
+        let values: Vec<T> = items.iter().filter_map(|item| read_value(self, item)).collect();
         if values.len() != items.len() {
             return None;
         }
@@ -287,7 +287,7 @@ impl Walk<'_> {
     pub(crate) fn weights<T>(
         &mut self,
         node: &Node,
-        one: impl Fn(&mut Self, &Node) -> Option<T>,
+        read_value: impl Fn(&mut Self, &Node) -> Option<T>,
     ) -> Option<Vec<(T, u32)>> {
         let mut pairs = Vec::new();
         match &node.value {
@@ -296,13 +296,13 @@ impl Walk<'_> {
                     // Read the key as a string value with the key's span.
                     let key = Node { span: entry.key_span, value: Val::Str(entry.key.clone()) };
                     let weight = self.small_int(&entry.node, 0, 1_000_000);
-                    pairs.extend(one(self, &key).zip(weight));
+                    pairs.extend(read_value(self, &key).zip(weight));
                 }
             }
             Val::Array(items) => {
-                pairs.extend(items.iter().filter_map(|item| one(self, item)).map(|value| (value, 1)))
+                pairs.extend(items.iter().filter_map(|item| read_value(self, item)).map(|value| (value, 1)))
             }
-            _ => pairs.extend(one(self, node).map(|value| (value, 1))),
+            _ => pairs.extend(read_value(self, node).map(|value| (value, 1))),
         }
         if pairs.is_empty() || pairs.iter().all(|(_, weight)| *weight == 0) {
             self.bad_value(

@@ -309,7 +309,9 @@ impl Finding {
 
     /// Returns the number of the last trace event that is needed to explain this finding.
     pub fn last_event(&self) -> Option<u64> {
-        let of_violation = |one: &Violation| one.steps.iter().map(|step| step.event).chain([one.event]).max();
+        let of_violation = |violation: &Violation| {
+            violation.steps.iter().map(|step| step.event).chain([violation.event]).max()
+        };
         let loss_events = self.permitted.iter().filter(|loss| loss.has_explanation()).map(|loss| loss.event);
         self.violations.iter().filter_map(of_violation).chain(loss_events).max()
     }

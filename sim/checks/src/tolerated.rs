@@ -80,7 +80,7 @@ impl ExplainedAnomalies {
         if responsible.is_empty() && harm == Harm::Lost {
             responsible.push(ContributingEvent::event(event, reason.clone()));
         }
-        sort_by_key(&mut responsible, |one| one.event);
+        sort_by_key(&mut responsible, |step| step.event);
         let of_log = || anomaly.log.map(|log| model.log(log).id.partition.clone());
         let is_owner =
             |id: &&str| anomaly.is_about_stored_offset || model.config().share_groups.contains_key(*id);
@@ -171,7 +171,7 @@ fn remove_uncopied(findings: &mut [Finding]) {
         loss.cause == Cause::Mirror(MirrorCause::SourceDeleted) && loss.cluster.is_none()
     };
     for uncopied in
-        Vec::from_iter(findings.iter().flat_map(|one| &one.permitted).filter(is_uncopied).cloned())
+        Vec::from_iter(findings.iter().flat_map(|finding| &finding.permitted).filter(is_uncopied).cloned())
     {
         let has_others = |own: &mut PermittedLoss| {
             let shared = own.offsets.1.min(uncopied.offsets.1) + 1 - own.offsets.0.max(uncopied.offsets.0);
@@ -208,7 +208,7 @@ fn violation(
     let evidence = anomaly
         .evidence
         .iter()
-        .map(|one| EvidenceStep::new(one.event, one.at, None, one.description.clone()));
+        .map(|step| EvidenceStep::new(step.event, step.at, None, step.description.clone()));
     violation.steps.extend(evidence);
     sort_by_key(&mut violation.steps, |step| (step.event, step.at));
     violation

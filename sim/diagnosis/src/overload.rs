@@ -61,12 +61,14 @@ impl Overload {
         let record_us = of_poll.saturating_add(work.per_record.map_or(0, |time| time.0));
         let topics = plan.topics.iter().filter(|topic| member.topics.contains(&topic.name));
         let partitions: u64 = topics.map(|topic| u64::from(topic.partitions)).sum();
-        let producers = plan.producers.iter().filter(|one| {
-            member.topics.contains(&one.topic)
-                && one.records.is_none_or(|count| count.saturating_mul(one.interval_us) >= MINUTE_US / 2)
+        let producers = plan.producers.iter().filter(|producer| {
+            member.topics.contains(&producer.topic)
+                && producer
+                    .records
+                    .is_none_or(|count| count.saturating_mul(producer.interval_us) >= MINUTE_US / 2)
         });
         let is_lasting = producers.clone().all(|producer| producer.records.is_none());
-        let written: u64 = producers.map(|one| MINUTE_US / one.interval_us.max(1)).sum();
+        let written: u64 = producers.map(|producer| MINUTE_US / producer.interval_us.max(1)).sum();
         let capacity = (MINUTE_US * partitions.min(members().count() as u64)).checked_div(record_us)?;
         let needed_members = written.saturating_mul(record_us) / MINUTE_US + 1;
         (capacity < written).then_some(Overload { capacity, written, needed_members, partitions, is_lasting })

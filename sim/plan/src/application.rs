@@ -82,8 +82,11 @@ impl Input<'_> {
     /// time.
     pub fn record(&self, key: &str, at: Micros) -> Result<(u32, u64), PlanError> {
         let producer = self.producers.iter().find(|producer| self.topics.contains(&producer.topic));
-        let id = |one: &PlannedProducer| {
-            (one.number, (at.0 / one.interval_us).min(one.records.map_or(u64::MAX, |records| records - 1)))
+        let id = |producer: &PlannedProducer| {
+            (
+                producer.number,
+                (at.0 / producer.interval_us).min(producer.records.map_or(u64::MAX, |records| records - 1)),
+            )
         };
         producer.map(id).ok_or_else(|| PlanError::Client {
             name: self.group.to_owned(),

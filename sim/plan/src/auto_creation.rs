@@ -12,7 +12,7 @@ impl Plan {
     /// `delete_topic` names it. They therefore never come before the scenario's own CreateTopics, at the
     /// start or in a `recreate_topic`.
     pub fn is_created_on_demand(&self, topic: &str) -> bool {
-        let deletes = |one: &Operation| matches!(one, Operation::DeleteTopic { topic: own } if own == topic);
+        let deletes = |operation: &Operation| matches!(operation, Operation::DeleteTopic { topic: own } if own == topic);
         self.first_broker_config().auto_create_topics && self.operations().any(deletes)
     }
 
@@ -23,10 +23,12 @@ impl Plan {
 
     /// Returns a topic's number of partitions; `None` if partitions are added or clients re-create the topic.
     pub fn constant_partition_count(&self, topic: &str) -> Option<i32> {
-        let adds =
-            |one: &Operation| matches!(one, Operation::AddPartitions { topic: own, .. } if own == topic);
+        let adds = |operation: &Operation| matches!(operation, Operation::AddPartitions { topic: own, .. } if own == topic);
         let is_constant = !self.is_created_on_demand(topic) && !self.operations().any(adds);
-        self.topics.iter().find(|one| one.name == topic && is_constant).map(|one| one.partitions as i32)
+        self.topics
+            .iter()
+            .find(|planned| planned.name == topic && is_constant)
+            .map(|planned| planned.partitions as i32)
     }
 
     /// Returns the consumer settings of a member. It allows auto-creation only of topics that are
@@ -57,7 +59,10 @@ impl Plan {
         };
         self.is_created_on_demand(topic)
             && (self.producers.iter().any(|producer| producer.topic == topic)
-                || self.consumers.iter().any(|one| one.topic == topic && self.creates_topic(one))
+                || self
+                    .consumers
+                    .iter()
+                    .any(|consumer| consumer.topic == topic && self.creates_topic(consumer))
                 || self.members.iter().any(is_of_member))
     }
 }

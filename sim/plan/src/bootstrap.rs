@@ -5,7 +5,8 @@ use super::{HostId, Plan, PlanError};
 impl Plan {
     /// Returns the clients that set `bootstrap.servers`, each with the numbers of its brokers.
     fn bootstrap_lists(&self) -> impl Iterator<Item = (HostId, &[usize])> {
-        let producers = self.producers.iter().map(|one| (one.host, &one.config.typed().bootstrap_servers));
+        let producers =
+            self.producers.iter().map(|producer| (producer.host, &producer.config.typed().bootstrap_servers));
         let consumers = self.consumer_configs().map(|(host, config)| (host, &config.bootstrap_servers));
         producers.chain(consumers).filter_map(|(host, list)| Some((host, list.as_deref()?)))
     }

@@ -168,7 +168,7 @@ impl Plan {
             operator: None,
             standby,
             observers,
-            external_hosts: applications.iter().map(|one| one.host).collect(),
+            external_hosts: applications.iter().map(|application| application.host).collect(),
             served: None,
             release: super::initial_release(scenario),
             features: scenario.cluster.features.clone(),
@@ -512,13 +512,12 @@ fn consumers(
         }
     }
     let has_dead_letters =
-        |topic: &str| scenario.share_groups.iter().any(|one| one.dead_letter_topic() == Some(topic));
+        |topic: &str| scenario.share_groups.iter().any(|group| group.dead_letter_topic() == Some(topic));
     for topic in scenario.topics.iter().filter(|topic| !has_dead_letters(&topic.name)) {
         let is_transactional = scenario.transforms.iter().any(|transform| transform.to == topic.name)
-            || scenario
-                .producers
-                .iter()
-                .any(|one| one.topic == topic.name && one.config.contains_key("transactional.id"));
+            || scenario.producers.iter().any(|producer| {
+                producer.topic == topic.name && producer.config.contains_key("transactional.id")
+            });
         // `exactly-once` needs a consumer that receives all committed output.
         let sees_all = |consumer: &PlannedConsumer| {
             let has = |name: &str, value: &str| consumer.config.get(name).is_some_and(|set| set == value);
@@ -526,7 +525,9 @@ fn consumers(
                 && has("isolation.level", "read_committed")
                 && has("auto.offset.reset", "earliest")
         };
-        let is_read = all.iter().any(|one| one.topic == topic.name && (!is_transactional || sees_all(one)));
+        let is_read = all
+            .iter()
+            .any(|consumer| consumer.topic == topic.name && (!is_transactional || sees_all(consumer)));
         if !is_read {
             let mut config = ConfigMap::from([("auto.offset.reset".to_string(), "earliest".to_string())]);
             if adds_partitions(scenario) {
@@ -746,9 +747,9 @@ fn clients_lag_us(
     // The configs of an application are in its code, so it counts as a member with librdkafka's defaults.
     let own_code =
         scenario.applications.first().map(|_| ClientLibrary::Librdkafka.member_config(&ConfigMap::new()));
-    let members = members.iter().map(|one| &*one.config).chain(&own_code);
-    let readers = consumers.iter().map(|one| &*one.config).chain(members.clone());
-    let writers = producers.iter().map(|one| &*one.config);
+    let members = members.iter().map(|member| &*member.config).chain(&own_code);
+    let readers = consumers.iter().map(|consumer| &*consumer.config).chain(members.clone());
+    let writers = producers.iter().map(|producer| &*producer.config);
     let writers = writers.chain(scenario.transforms.iter().map(|table| &table.config));
     let [java, librdkafka] =
         RESPONSE_TIMEOUTS.map(|config| longest_ms(readers.clone().chain(writers.clone()), config));

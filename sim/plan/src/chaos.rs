@@ -55,8 +55,8 @@ pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -
     if let Some(link) = &chaos.link {
         let nodes = node_targets(plan);
         random_faults.kind("link", link.mean_every, &link.hold, &mut all, |rng| {
-            let (one, other) = two_of(&nodes, rng)?;
-            let scope = LinkScope::Between { one, other };
+            let (first, second) = two_of(&nodes, rng)?;
+            let scope = LinkScope::Between { one: first, other: second };
             Some(FaultAction::Link {
                 scope,
                 delay: link.effect.delay.clone(),
@@ -167,8 +167,8 @@ impl FaultGenerator<'_> {
 }
 
 fn store_fault(table: &ChaosStore, rng: &mut ChaCha8Rng) -> Option<FaultAction> {
-    let (target, one) = (weighted(&table.targets, rng)?.clone(), random_index(table.calls.len(), rng)?);
-    let calls = if below(2, rng) == 0 { &table.calls[..] } else { &table.calls[one..=one] };
+    let (target, index) = (weighted(&table.targets, rng)?.clone(), random_index(table.calls.len(), rng)?);
+    let calls = if below(2, rng) == 0 { &table.calls[..] } else { &table.calls[index..=index] };
     let delay = table.delay.as_ref().filter(|_| below(2, rng) == 0).map(|delay| Micros(sample(delay, rng)));
     Some(faults::store_fault(target, calls, delay))
 }
@@ -219,9 +219,9 @@ fn node_targets(plan: &Plan) -> Vec<Target> {
 }
 
 fn two_of(nodes: &[Target], rng: &mut ChaCha8Rng) -> Option<(Target, Target)> {
-    let one = random_index(nodes.len(), rng)?;
+    let first_index = random_index(nodes.len(), rng)?;
     let mut rest: Vec<&Target> = nodes.iter().collect();
-    let one = rest.remove(one);
-    let other = *rest.get(random_index(rest.len(), rng)?)?;
-    Some((one.clone(), other.clone()))
+    let first = rest.remove(first_index);
+    let second = *rest.get(random_index(rest.len(), rng)?)?;
+    Some((first.clone(), second.clone()))
 }

@@ -507,10 +507,10 @@ impl Plan {
 
     /// Returns the host and the consumer settings of every standalone consumer and group member.
     pub fn consumer_configs(&self) -> impl Iterator<Item = (HostId, &ConsumerConfig)> {
-        let members = self.members.iter().map(|one| (one.host, &one.config.typed().consumer));
-        let members =
-            members.chain(self.share_members().map(|(_, one)| (one.host, &one.config.typed().consumer)));
-        self.consumers.iter().map(|one| (one.host, one.config.typed())).chain(members)
+        let members = self.members.iter().map(|member| (member.host, &member.config.typed().consumer));
+        let members = members
+            .chain(self.share_members().map(|(_, member)| (member.host, &member.config.typed().consumer)));
+        self.consumers.iter().map(|consumer| (consumer.host, consumer.config.typed())).chain(members)
     }
 
     /// Returns the member of a consumer group on this host.
@@ -545,7 +545,8 @@ impl Plan {
 
     /// Returns the `client.id` of each client that sets one.
     pub fn client_ids(&self) -> impl Iterator<Item = (HostId, String)> {
-        let producers = self.producers.iter().map(|one| (one.host, &one.config.typed().client_id));
+        let producers =
+            self.producers.iter().map(|producer| (producer.host, &producer.config.typed().client_id));
         let consumers = self.consumer_configs().map(|(host, config)| (host, &config.client_id));
         producers.chain(consumers).filter_map(|(host, id)| {
             Some((host, scenarios::model::client_id(Some(id.as_deref()?), self.host_name(host))))
@@ -569,7 +570,7 @@ impl Plan {
             || Some(host) == self.operator
             || self.is_foreign(host)
             || self.is_spare(host)
-            || self.consumers.iter().any(|one| one.host == host && one.is_verifier)
+            || self.consumers.iter().any(|consumer| consumer.host == host && consumer.is_verifier)
     }
 
     /// Returns the scenario's clients, without threads and the setup and operator clients.
@@ -611,8 +612,10 @@ impl Plan {
                 let external =
                     self.served.iter().flat_map(|served| &served.members).map(|(of, host)| (of, *host));
                 let all = self.members.iter().map(|member| (&member.group, member.host)).chain(external);
-                let all = all.chain(self.applications.iter().map(|one| (&one.group, one.host)));
-                let all = all.chain(self.share_members().map(|(id, one)| (id, one.host)));
+                let all = all.chain(
+                    self.applications.iter().map(|application| (&application.group, application.host)),
+                );
+                let all = all.chain(self.share_members().map(|(id, member)| (id, member.host)));
                 all.filter(|(of, host)| *of == group && !self.threads.contains_key(host))
                     .map(|(_, host)| host)
                     .collect()

@@ -50,6 +50,6 @@ pub(super) fn applications(
 impl Plan {
     /// Returns whether a host runs an instance of an `[[application]]`.
     pub fn is_application(&self, host: HostId) -> bool {
-        self.applications.iter().any(|one| one.host == host)
+        self.applications.iter().any(|application| application.host == host)
     }
 }

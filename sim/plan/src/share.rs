@@ -122,11 +122,15 @@ fn work(table: &ShareGroup, plan: &Plan) -> Result<ShareWork, PlanError> {
         per_record: table.processing_per_record.unwrap_or_default(),
         releases: table.releases,
         rejects: table.rejects,
-        poison: table.poison.as_ref().map(|one| Ok((id("poison", one.at)?, one.on_failure))).transpose()?,
+        poison: table
+            .poison
+            .as_ref()
+            .map(|poison| Ok((id("poison", poison.at)?, poison.on_failure)))
+            .transpose()?,
         slow_record: table
             .slow_record
             .as_ref()
-            .map(|one| Ok((id("slow_record", one.at)?, one.takes, one.once)))
+            .map(|slow| Ok((id("slow_record", slow.at)?, slow.takes, slow.once)))
             .transpose()?,
         renew_every: table.renew_every,
         commit_sync: table.commit_sync,

@@ -280,11 +280,11 @@ impl Sites {
             }
         }
         for link in &scenario.sites.links {
-            let [one, other] =
+            let [left, right] =
                 link.between.each_ref().map(|name| self.all[self.index_of(name)].hosts.clone());
             plans[0].network.links.push(PlannedLink {
-                one,
-                other,
+                one: left,
+                other: right,
                 latency: link.latency.clone(),
                 loss_ppm: link.loss.map(|loss| loss.0),
             });

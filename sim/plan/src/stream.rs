@@ -98,7 +98,8 @@ impl PlannedMember {
     /// Returns the most records that the member can process between two polls.
     pub(super) fn max_records_between_polls(&self) -> u64 {
         let config = self.config.typed();
-        let partitions = self.stream.iter().flat_map(|stream| &stream.processing).map(|one| one.partitions);
+        let partitions =
+            self.stream.iter().flat_map(|stream| &stream.processing).map(|processing| processing.partitions);
         let buffered = u64::from(partitions.sum::<u32>()) * config.streams.buffered_records as u64;
         u64::from(config.consumer.max_poll_records) + buffered
     }
@@ -107,7 +108,8 @@ impl PlannedMember {
     /// of a stream thread. A task's turn in a round is at most one record and twice `commit.interval.ms`.
     pub fn max_uninterrupted_us(&self) -> u64 {
         let stream = self.stream.as_ref().and_then(|stream| stream.processing.as_ref());
-        let Some((per_record, tasks)) = stream.and_then(|one| Some((one.work.per_record?.0, one.partitions)))
+        let Some((per_record, tasks)) =
+            stream.and_then(|processing| Some((processing.work.per_record?.0, processing.partitions)))
         else {
             return self.processing_us(self.max_records_between_polls());
         };
@@ -123,8 +125,8 @@ impl PlannedMember {
         let stream = self.stream.as_ref().and_then(|stream| stream.processing.as_ref());
         let (config, most) = (self.config.typed(), self.max_uninterrupted_us());
         let interval = config.streams.commit_interval.min(config.consumer.max_poll_interval / 2);
-        let round = |one: &PlannedStreamProcessing| {
-            self.processing_us(one.partitions.into()).saturating_add(interval.as_micros() as u64)
+        let round = |processing: &PlannedStreamProcessing| {
+            self.processing_us(processing.partitions.into()).saturating_add(interval.as_micros() as u64)
         };
         stream.map_or(most, round).min(most)
     }
@@ -145,12 +147,18 @@ impl PlannedMember {
 
     /// Returns the member's producer number, if it writes.
     pub fn number(&self) -> Option<u32> {
-        self.transform.as_ref().map(|one| one.number).or(self.stream.as_ref().map(|one| one.number))
+        self.transform
+            .as_ref()
+            .map(|transform| transform.number)
+            .or(self.stream.as_ref().map(|stream| stream.number))
     }
 
     /// Returns the topics that the member writes.
     pub fn writes(&self) -> impl Iterator<Item = &String> {
-        self.transform.iter().map(|one| &one.to).chain(self.stream.iter().flat_map(|one| &one.writes))
+        self.transform
+            .iter()
+            .map(|transform| &transform.to)
+            .chain(self.stream.iter().flat_map(|stream| &stream.writes))
     }
 }
 
@@ -295,7 +303,8 @@ impl StreamPlanner<'_> {
         replicas: u32,
     ) -> Result<(), PlanError> {
         for (id, topic) in topology.topics.iter().enumerate() {
-            let planned = |id: usize| self.topics.iter().find(|one| *one.name == *topology.topics[id].name);
+            let planned =
+                |id: usize| self.topics.iter().find(|planned| *planned.name == *topology.topics[id].name);
             if planned(id).is_some() {
                 continue;
             }
@@ -337,7 +346,7 @@ pub fn topic_configs(topic: &Topic) -> Vec<(&'static str, &'static str)> {
 
 fn replication_factor(scenario: &Scenario, table: &Stream) -> u32 {
     let defaults = [&scenario.controller_config, &scenario.broker_config]
-        .map(|one| one.get("default.replication.factor"));
+        .map(|config| config.get("default.replication.factor"));
     table
         .config
         .get("replication.factor")
@@ -389,12 +398,12 @@ pub fn random_json_value(
     timestamp_ms: i64,
     rng: &mut ChaCha8Rng,
 ) -> Vec<u8> {
-    let mut one = |field: &Field| match field {
+    let mut generate = |field: &Field| match field {
         Field::OneOf(all) => random_index(all.len(), rng).map(|n| all[n].clone()).unwrap_or_default(),
         Field::Number(range) => sample_value(range, rng).into(),
         Field::Timestamp => serde_json::Value::from(timestamp_ms),
     };
     let mut json = serde_json::Serializer::new(Vec::with_capacity(64));
-    let object = fields.iter().map(|(name, field)| (name, one(field)));
+    let object = fields.iter().map(|(name, field)| (name, generate(field)));
     serde::Serializer::collect_map(&mut json, object).map(|()| json.into_inner()).unwrap_or_default()
 }

@@ -64,15 +64,20 @@ fn random_faults_at_injection_points_keep_their_time_and_details() {
     waiting.swarm.at_points = Ppm(500_000);
     let (timed, mixed) = (plan(&scenario(), 3), plan(&waiting, 3));
     let mut waits = 0;
-    for (one, other) in timed.faults.iter().zip(&mixed.faults).filter(|(one, _)| one.is_chaos) {
-        assert_eq!((&one.id, &one.action, one.hold_us), (&other.id, &other.action, other.hold_us));
-        let PlannedTrigger::At { at_us } = one.trigger else { panic!("{one:?}") };
-        match &other.trigger {
+    for (timed_fault, mixed_fault) in
+        timed.faults.iter().zip(&mixed.faults).filter(|(timed_fault, _)| timed_fault.is_chaos)
+    {
+        assert_eq!(
+            (&timed_fault.id, &timed_fault.action, timed_fault.hold_us),
+            (&mixed_fault.id, &mixed_fault.action, mixed_fault.hold_us)
+        );
+        let PlannedTrigger::At { at_us } = timed_fault.trigger else { panic!("{timed_fault:?}") };
+        match &mixed_fault.trigger {
             PlannedTrigger::On { from_us, .. } => {
                 waits += 1;
                 assert_eq!(*from_us, Some(at_us));
             }
-            trigger => assert_eq!(*trigger, one.trigger),
+            trigger => assert_eq!(*trigger, timed_fault.trigger),
         }
     }
     assert!(waits > 0 && waits < timed.faults.len() - 1, "{waits} of {}", timed.faults.len() - 1);
@@ -258,7 +263,8 @@ fn members_that_transform_are_numbered_after_the_producers() {
     });
     let plan = Plan::from_scenario(&scenario, "", Seed(1)).unwrap();
     let transforms: Vec<_> = plan.members.iter().filter_map(|member| member.transform.as_ref()).collect();
-    let ids: Vec<(u32, &str)> = transforms.iter().map(|one| (one.number, &*one.transactional_id)).collect();
+    let ids: Vec<(u32, &str)> =
+        transforms.iter().map(|transform| (transform.number, &*transform.transactional_id)).collect();
     assert_eq!(ids, [(3, "copy-0"), (4, "copy-1")], "after two producers");
     let isolation = |topic: &str| {
         let reader = plan.consumers.iter().find(|consumer| consumer.topic == topic);

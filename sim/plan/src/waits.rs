@@ -47,7 +47,9 @@ impl Plan {
         let varies = |work: &Processing| work.per_record.is_some() || work.slow_record.is_some();
         let slow =
             self.members.iter().filter(move |member| member.max_processing_us() >= limit_us(member.host));
-        slow.filter(move |one| one.transform.is_none() || one.processing.as_ref().is_some_and(varies))
+        slow.filter(move |member| {
+            member.transform.is_none() || member.processing.as_ref().is_some_and(varies)
+        })
     }
 
     /// Returns the largest of [`Plan::long_backoffs_us`], or 0.
@@ -58,12 +60,13 @@ impl Plan {
     /// Returns the transactional producers, each with its `transactional.id` and the longest time until
     /// the coordinator aborts its transaction.
     pub fn abort_times(&self) -> impl Iterator<Item = (HostId, &str, Duration)> {
-        let standalone = self
-            .producers
+        let standalone = self.producers.iter().map(|producer| {
+            (producer.host, producer.config.typed().transactional_id.as_deref(), producer.config.typed())
+        });
+        let members = self
+            .members
             .iter()
-            .map(|one| (one.host, one.config.typed().transactional_id.as_deref(), one.config.typed()));
-        let members =
-            self.members.iter().map(|one| (one.host, one.transactional_id(), &one.config.typed().producer));
+            .map(|member| (member.host, member.transactional_id(), &member.config.typed().producer));
         let interval = self.first_broker_config().transaction_abort_interval;
         standalone
             .chain(members)

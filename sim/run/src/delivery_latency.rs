@@ -68,10 +68,11 @@ impl DeliveryLatency {
 
     /// Returns the quantiles of each group, and of each consumer of the scenario that has no group.
     pub fn quantiles(&self, plan: &Plan) -> BTreeMap<String, Quantiles> {
-        let members = plan.members.iter().map(|one| (one.host, format!("group {}", one.group)));
-        let members = members.chain(plan.share_members().map(|(id, one)| (one.host, format!("group {id}"))));
-        let consumers = plan.consumers.iter().filter(|one| !one.is_verifier);
-        let consumers = consumers.map(|one| (one.host, plan.host_name(one.host).to_owned()));
+        let members = plan.members.iter().map(|member| (member.host, format!("group {}", member.group)));
+        let members =
+            members.chain(plan.share_members().map(|(id, member)| (member.host, format!("group {id}"))));
+        let consumers = plan.consumers.iter().filter(|consumer| !consumer.is_verifier);
+        let consumers = consumers.map(|consumer| (consumer.host, plan.host_name(consumer.host).to_owned()));
         let mut readers: BTreeMap<String, BTreeMap<Value, u64>> = BTreeMap::new();
         for (host, name) in members.chain(consumers) {
             let first = readers.entry(name).or_default();

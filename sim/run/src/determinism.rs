@@ -31,23 +31,23 @@ pub struct Divergence {
 /// Runs the plan twice, concurrently on two threads. If the runs differ, runs it twice more to find the first
 /// differing event.
 pub fn check(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> Comparison {
-    let [(one, _), (other, _)] = run_twice(plan, setup, options, None);
-    if is_same(&one, &other) {
-        return Comparison::Same { fingerprint: one.fingerprint };
+    let [(left, _), (right, _)] = run_twice(plan, setup, options, None);
+    if is_same(&left, &right) {
+        return Comparison::Same { fingerprint: left.fingerprint };
     }
-    let agree_up_to = last_common_event(&one.checkpoints, &other.checkpoints);
+    let agree_up_to = last_common_event(&left.checkpoints, &right.checkpoints);
     let window = (agree_up_to + 1, agree_up_to + Fingerprint::INTERVAL);
-    let [(_, one_lines), (_, other_lines)] = run_twice(plan, setup, options, Some(window));
-    let fingerprints = [one.fingerprint, other.fingerprint];
-    let first = first_difference(&one_lines, &other_lines);
+    let [(_, left_lines), (_, right_lines)] = run_twice(plan, setup, options, Some(window));
+    let fingerprints = [left.fingerprint, right.fingerprint];
+    let first = first_difference(&left_lines, &right_lines);
     Comparison::Differs(Box::new(Divergence { fingerprints, agree_up_to, first }))
 }
 
-fn is_same(one: &Outcome, other: &Outcome) -> bool {
-    one.fingerprint == other.fingerprint
-        && one.checkpoints == other.checkpoints
-        && one.conclusion == other.conclusion
-        && one.check_results == other.check_results
+fn is_same(left: &Outcome, right: &Outcome) -> bool {
+    left.fingerprint == right.fingerprint
+        && left.checkpoints == right.checkpoints
+        && left.conclusion == right.conclusion
+        && left.check_results == right.check_results
 }
 
 type RecordedRun = (Outcome, Vec<EventLine>);
@@ -60,22 +60,22 @@ fn run_twice(
 ) -> [RecordedRun; 2] {
     std::thread::scope(|scope| {
         let other = scope.spawn(|| replay(plan, setup, options, lines));
-        let one = replay(plan, setup, options, lines);
-        let other = other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        [one, other]
+        let first = replay(plan, setup, options, lines);
+        let second = second.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        [first, second]
     })
 }
 
 /// Returns the number of the last event up to which both runs have the same checkpoints.
-fn last_common_event(one: &[Checkpoint], other: &[Checkpoint]) -> u64 {
-    let same = one.iter().zip(other).take_while(|(a, b)| a == b);
+fn last_common_event(left: &[Checkpoint], right: &[Checkpoint]) -> u64 {
+    let same = left.iter().zip(right).take_while(|(a, b)| a == b);
     same.last().map_or(0, |(checkpoint, _)| checkpoint.event)
 }
 
-fn first_difference(one: &[EventLine], other: &[EventLine]) -> Option<[Option<EventLine>; 2]> {
-    let longest = one.len().max(other.len());
-    let differs = |i: &usize| one.get(*i) != other.get(*i);
-    (0..longest).find(differs).map(|i| [one.get(i).cloned(), other.get(i).cloned()])
+fn first_difference(left: &[EventLine], right: &[EventLine]) -> Option<[Option<EventLine>; 2]> {
+    let longest = left.len().max(right.len());
+    let differs = |i: &usize| left.get(*i) != right.get(*i);
+    (0..longest).find(differs).map(|i| [left.get(i).cloned(), right.get(i).cloned()])
 }
 
 #[cfg(test)]
@@ -90,18 +90,18 @@ mod tests {
 
     #[test]
     fn the_first_difference_is_named_even_if_one_run_was_over() {
-        let one = [line(1, "a"), line(2, "b")];
-        assert_eq!(first_difference(&one, &one), None);
-        let other = [line(1, "a"), line(2, "c")];
-        assert_eq!(first_difference(&one, &other), Some([Some(line(2, "b")), Some(line(2, "c"))]));
-        assert_eq!(first_difference(&one, &one[..1]), Some([Some(line(2, "b")), None]));
+        let left = [line(1, "a"), line(2, "b")];
+        assert_eq!(first_difference(&left, &left), None);
+        let right = [line(1, "a"), line(2, "c")];
+        assert_eq!(first_difference(&left, &right), Some([Some(line(2, "b")), Some(line(2, "c"))]));
+        assert_eq!(first_difference(&left, &left[..1]), Some([Some(line(2, "b")), None]));
     }
 
     #[test]
     fn checkpoints_narrow_the_search() {
         let at = |event: u64, hash: &str| Checkpoint { event, at: Instant(event), hash: hash.into() };
-        let one = [at(65_536, "x"), at(131_072, "y")];
-        assert_eq!(last_common_event(&one, &[at(65_536, "x"), at(131_072, "z")]), 65_536);
-        assert_eq!(last_common_event(&one, &[at(65_536, "w"), at(131_072, "y")]), 0);
+        let left = [at(65_536, "x"), at(131_072, "y")];
+        assert_eq!(last_common_event(&left, &[at(65_536, "x"), at(131_072, "z")]), 65_536);
+        assert_eq!(last_common_event(&left, &[at(65_536, "w"), at(131_072, "y")]), 0);
     }
 }

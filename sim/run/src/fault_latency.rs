@@ -79,7 +79,7 @@ impl FaultLatency {
 
     /// Ends the period of a fault's `n`-th firing.
     pub(super) fn end(&mut self, id: &str, n: u32, at: Instant) {
-        let ended = self.periods.iter_mut().filter(|one| one.fault.0 == id && one.fault.1 == n);
+        let ended = self.periods.iter_mut().filter(|period| period.fault.0 == id && period.fault.1 == n);
         ended.for_each(|period| period.end = Some(at));
     }
 
@@ -91,8 +91,10 @@ impl FaultLatency {
         (sent, at): (Instant, Instant),
         count: u64,
     ) {
-        for period in
-            self.periods.iter_mut().filter(|one| one.start <= sent && one.end.is_none_or(|end| sent < end))
+        for period in self
+            .periods
+            .iter_mut()
+            .filter(|period| period.start <= sent && period.end.is_none_or(|end| sent < end))
         {
             let latencies =
                 period.latencies_us.entry(host).or_default().entry(partition.clone()).or_default();
@@ -102,8 +104,10 @@ impl FaultLatency {
 
     /// Returns one delay for each period and producer.
     pub(super) fn delays(&self, plan: &Plan) -> Vec<Delay> {
-        let pairs =
-            self.periods.iter().flat_map(|period| plan.producers.iter().map(move |one| (period, one)));
+        let pairs = self
+            .periods
+            .iter()
+            .flat_map(|period| plan.producers.iter().map(move |producer| (period, producer)));
         pairs.filter_map(|(period, producer)| self.delay(period, producer, plan)).collect()
     }
 
@@ -121,7 +125,8 @@ impl FaultLatency {
         if fastest != slowest {
             detail.push_str(&format!(", {} on its fastest partition {fastest}", seconds(least)));
         }
-        let longest = partitions.values().filter_map(Histogram::quantiles).map(|one| one.max).max()?;
+        let longest =
+            partitions.values().filter_map(Histogram::quantiles).map(|quantiles| quantiles.max).max()?;
         detail.push_str(&format!("; at most {}", seconds(longest)));
         detail.extend(self.usual_us.map(|usual| format!("; {} before the fault", seconds(usual))));
         Some(Delay {

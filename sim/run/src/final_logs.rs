@@ -55,8 +55,10 @@ pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -
                     }
                     if let Some(all) = &mut whole {
                         let records =
-                            batch.records().map_while(Result::ok).filter(|one| one.offset < readable);
-                        all.extend(records.map(|one| (one.offset, Value::of_record(&one), raw(&one))));
+                            batch.records().map_while(Result::ok).filter(|record| record.offset < readable);
+                        all.extend(
+                            records.map(|record| (record.offset, Value::of_record(&record), raw(&record))),
+                        );
                     }
                 };
                 let remote = view.remote_segments.get(&log);
@@ -92,8 +94,8 @@ pub(super) fn of_own_clients(plan: &Plan, logs: &FinalLogs) -> FinalLogs {
 
 /// Returns whether one of the plan's own clients may have written a record with this id.
 fn is_simulated(plan: &Plan, value: Value) -> bool {
-    plan.producers.iter().any(|one| one.number == value.load())
-        || plan.members.iter().any(|one| one.number() == Some(value.load()))
+    plan.producers.iter().any(|producer| producer.number == value.load())
+        || plan.members.iter().any(|member| member.number() == Some(value.load()))
 }
 
 fn records(

@@ -23,12 +23,13 @@ pub fn idle_spec(plan: &Plan) -> IdleSpec {
             .map(|limit| u64::try_from(limit.max(LOWEST_LIMIT).as_micros()).unwrap_or(u64::MAX)),
         keepalive_us: network.filter(|_| has_keepalive).map(|network| network.keepalive_us),
     };
-    let producers = plan.producers.iter().map(|one| {
-        let config = one.config.typed();
-        (one.host, limits(&one.config, config.max_idle, config.keepalive.unwrap_or(true)))
+    let producers = plan.producers.iter().map(|producer| {
+        let config = producer.config.typed();
+        (producer.host, limits(&producer.config, config.max_idle, config.keepalive.unwrap_or(true)))
     });
     // The consumers that the simulator adds to read each topic are not part of the deployment.
-    let is_verifier = |host| plan.consumers.iter().any(|one| one.host == host && one.is_verifier);
+    let is_verifier =
+        |host| plan.consumers.iter().any(|consumer| consumer.host == host && consumer.is_verifier);
     let declared = plan.consumer_configs().filter(|(host, _)| !is_verifier(*host));
     let consumers = declared.map(|(host, config)| {
         (host, limits(&config.given, config.max_idle, config.keepalive.unwrap_or(true)))

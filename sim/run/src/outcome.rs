@@ -101,7 +101,7 @@ impl Outcome {
     pub fn traced_event(&self, number: u64) -> Option<(&TraceEvent, &Plan)> {
         self.clusters().find_map(|cluster| {
             let trace = cluster.trace.as_deref()?;
-            Some((&trace[trace.binary_search_by_key(&number, |one| one.event).ok()?], &cluster.plan))
+            Some((&trace[trace.binary_search_by_key(&number, |traced| traced.event).ok()?], &cluster.plan))
         })
     }
 
@@ -111,8 +111,9 @@ impl Outcome {
         let findings = self.check_results.findings.iter().filter(|finding| finding.level == Level::Error);
         let all = findings.flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
         let all: Vec<(&str, &PermittedLoss)> = all.collect();
-        let is_alike = |one: &PermittedLoss, other: &PermittedLoss| {
-            (one.anomaly, &one.partition, &one.cluster) == (other.anomaly, &other.partition, &other.cluster)
+        let is_alike = |left: &PermittedLoss, right: &PermittedLoss| {
+            (left.anomaly, &left.partition, &left.cluster)
+                == (right.anomaly, &right.partition, &right.cluster)
         };
         // The records that a new leader lacks are the same ones that producers lost, even if the two checks
         // name different causes.

@@ -69,7 +69,8 @@ fn shift_timestamps<'a>(
     limits: &mut SendLimits,
     producers: impl IntoIterator<Item = &'a PlannedProducer> + Copy,
 ) {
-    let ahead = producers.into_iter().filter_map(|one| Some(one.timestamps.as_ref()?.ahead.0)).max();
+    let ahead =
+        producers.into_iter().filter_map(|producer| Some(producer.timestamps.as_ref()?.ahead.0)).max();
     limits.timestamps_behind += producers.into_iter().map(max_timestamp_age).max().unwrap_or_default();
     limits.timestamps_ahead += Duration::from_micros(ahead.unwrap_or(0));
 }

@@ -131,8 +131,8 @@ impl Recorder {
     /// Sets the event after which the run continues with another seed or fewer faults. A single omitted fault
     /// is disabled from the start, because it may be due in the same step as the branch point's event.
     pub fn with_branch_point(mut self, branch_point: Option<BranchPoint>) -> Recorder {
-        if let Some(BranchPoint { left_out: one @ SuppressedFaults::Fault(_), .. }) = branch_point {
-            self.nemesis.suppressed = one;
+        if let Some(BranchPoint { left_out: suppressed @ SuppressedFaults::Fault(_), .. }) = branch_point {
+            self.nemesis.suppressed = suppressed;
         }
         Recorder { branch_point, ..self }
     }

@@ -87,8 +87,9 @@ impl Session {
     /// Switches to a plan, after giving hosts to the external clients that its faults name.
     fn follow(&mut self, mut plan: Plan, control: &mut dyn Control) -> Result<(), NoSpareHost> {
         let groups = self.view().groups();
-        let members =
-            groups.flat_map(|(id, group)| group.external_clients.iter().map(move |one| (&**id, &**one)));
+        let members = groups.flat_map(|(id, group)| {
+            group.external_clients.iter().map(move |client_id| (&**id, &**client_id))
+        });
         for (client_id, host) in plan.assign_hosts(&Vec::from_iter(members))? {
             control.route_client(&client_id, host);
         }

@@ -294,10 +294,11 @@ impl RunStats {
     /// A node whose metadata conflicts with its new leader's cannot continue, so a failed assertion is not a
     /// bug in the node. Kafka's fault handler also terminates such a process.
     pub fn on_metadata_lost(&mut self, event: u64) {
-        let (ended, panics): (Vec<Panic>, Vec<Panic>) =
-            std::mem::take(&mut self.panics).into_iter().partition(|one| one.asserted && one.event > event);
+        let (ended, panics): (Vec<Panic>, Vec<Panic>) = std::mem::take(&mut self.panics)
+            .into_iter()
+            .partition(|panic| panic.asserted && panic.event > event);
         self.panics = panics;
-        self.halts.extend(ended.into_iter().map(|one| (one.node, Instant(one.t_us), one.message)));
+        self.halts.extend(ended.into_iter().map(|panic| (panic.node, Instant(panic.t_us), panic.message)));
     }
 
     /// Finalises the statistics: records still in flight get an unknown outcome and are looked up in the

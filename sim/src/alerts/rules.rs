@@ -101,7 +101,7 @@ impl RuleFile {
     /// Returns the groups with only these rules. Each is named by its index, because resources may repeat a name.
     pub fn groups_with(&self, rules: &[&Rule]) -> Vec<Value> {
         let mut groups = Vec::new();
-        for own in rules.chunk_by(|one, next| one.group == next.group) {
+        for own in rules.chunk_by(|previous, next| previous.group == next.group) {
             let mut group = self.groups[own[0].group].clone();
             group["name"] = json!(own[0].group.to_string());
             group["rules"] =

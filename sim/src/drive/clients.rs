@@ -137,13 +137,18 @@ fn adapt_plan(cluster: &TargetCluster) -> Plan {
             is_verifier: true,
         });
     }
-    let mut names: Vec<&mut String> = plan.producers.iter_mut().map(|one| &mut one.topic).collect();
-    names.extend(plan.consumers.iter_mut().map(|one| &mut one.topic));
+    let mut names: Vec<&mut String> = plan.producers.iter_mut().map(|producer| &mut producer.topic).collect();
+    names.extend(plan.consumers.iter_mut().map(|consumer| &mut consumer.topic));
     for member in &mut plan.members {
         member.pattern =
             member.pattern.take().map(|pattern| format!("(?:{})", pattern.trim_start_matches('^')));
         names.extend(member.topics.iter_mut().chain([&mut member.group]).chain(&mut member.pattern));
-        names.extend(member.transform.iter_mut().flat_map(|one| [&mut one.to, &mut one.transactional_id]));
+        names.extend(
+            member
+                .transform
+                .iter_mut()
+                .flat_map(|transform| [&mut transform.to, &mut transform.transactional_id]),
+        );
     }
     names.into_iter().for_each(|name| *name = cluster.prefixed(name));
     plan

@@ -185,7 +185,7 @@ impl<'a> FaultScheduler<'a> {
         match (&fault.scope, &fault.trigger) {
             (FaultScope::Phase(own), _) if own != phase => None,
             (_, PlannedTrigger::After { fault, .. }) => {
-                self.states[self.plan.faults.iter().position(|one| one.id == *fault)?].completed
+                self.states[self.plan.faults.iter().position(|planned| planned.id == *fault)?].completed
             }
             (FaultScope::Phase(_), _) => Some(since),
             _ => Some(0),

@@ -50,12 +50,16 @@ impl Progress {
     pub fn lagging_consumer(&self, plan: &Plan) -> Option<(String, TopicPartition)> {
         self.ends.iter().find_map(|(partition, end)| {
             let is_listed = |list: &Vec<u32>| list.contains(&(partition.partition as u32));
-            let consumers = plan.consumers.iter().filter(|one| {
-                *one.topic == *partition.topic && one.partitions.as_ref().is_none_or(is_listed)
+            let consumers = plan.consumers.iter().filter(|consumer| {
+                *consumer.topic == *partition.topic && consumer.partitions.as_ref().is_none_or(is_listed)
             });
-            let members =
-                plan.members.iter().filter(|one| one.topics.iter().any(|topic| **topic == *partition.topic));
-            let names = consumers.map(|one| plan.host_name(one.host)).chain(members.map(|one| &*one.group));
+            let members = plan
+                .members
+                .iter()
+                .filter(|member| member.topics.iter().any(|topic| **topic == *partition.topic));
+            let names = consumers
+                .map(|consumer| plan.host_name(consumer.host))
+                .chain(members.map(|member| &*member.group));
             let goal = self.min_ends.get(partition).min(Some(end));
             names
                 .map(|name| (name.to_owned(), partition.clone()))

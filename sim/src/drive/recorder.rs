@@ -90,8 +90,11 @@ impl<'a> Recorder<'a> {
         let process_name = client.process();
         let process = self.processes.entry(process_name.clone()).or_default();
         let prefix = &self.cluster.prefix;
-        let planned = |one: &TopicPartition| {
-            TopicPartition::new(one.topic.strip_prefix(prefix).unwrap_or(&one.topic), one.partition)
+        let planned = |partition: &TopicPartition| {
+            TopicPartition::new(
+                partition.topic.strip_prefix(prefix).unwrap_or(&partition.topic),
+                partition.partition,
+            )
         };
         match event {
             HistoryEvent::Sent { partition, values } => {
@@ -142,7 +145,7 @@ impl<'a> Recorder<'a> {
             }
             HistoryEvent::OffsetsCommitted { offsets, .. } => {
                 let offsets: BTreeMap<_, _> =
-                    offsets.iter().map(|(one, offset)| (key(&planned(one)), offset)).collect();
+                    offsets.iter().map(|(partition, offset)| (key(&planned(partition)), offset)).collect();
                 self.record_consumer_op(client, json!({"f": "commit", "offsets": offsets}));
             }
             HistoryEvent::GroupAssigned { generation, .. } => process.generation = Some(generation),

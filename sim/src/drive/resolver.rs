@@ -78,16 +78,17 @@ impl Resolver<'_> {
                 .filter(|(role, _)| role == target)
                 .filter_map(|(_, node)| *node)
                 .collect(),
-            Target::Leader(p) => self.replicas(p, |one, id| *id == one.leader_id),
-            Target::Follower(p) => self.replicas(p, |one, id| *id != one.leader_id),
-            Target::IsrFollower(p) => {
-                self.replicas(p, |one, id| *id != one.leader_id && one.isr_nodes.contains(id))
-            }
-            Target::NonIsr(p) => self.replicas(p, |one, id| !one.isr_nodes.contains(id)),
+            Target::Leader(p) => self.replicas(p, |partition, id| *id == partition.leader_id),
+            Target::Follower(p) => self.replicas(p, |partition, id| *id != partition.leader_id),
+            Target::IsrFollower(p) => self
+                .replicas(p, |partition, id| *id != partition.leader_id && partition.isr_nodes.contains(id)),
+            Target::NonIsr(p) => self.replicas(p, |partition, id| !partition.isr_nodes.contains(id)),
             Target::Replica(p, place) => {
-                self.replicas(p, |one, id| one.replica_nodes.get(*place as usize) == Some(id))
+                self.replicas(p, |partition, id| partition.replica_nodes.get(*place as usize) == Some(id))
             }
-            Target::PreferredLeader(p) => self.replicas(p, |one, id| one.replica_nodes.first() == Some(id)),
+            Target::PreferredLeader(p) => {
+                self.replicas(p, |partition, id| partition.replica_nodes.first() == Some(id))
+            }
         };
         nodes.into_iter().map(ResolvedTarget::Node).collect()
     }
@@ -112,7 +113,7 @@ impl Resolver<'_> {
     /// Returns every value of an operand, each as a list: a number is a list of one element, and `none` is an
     /// empty list.
     fn read(&self, operand: &Operand, memory: &FaultContext) -> Vec<Vec<i64>> {
-        let one = |number: i64| vec![vec![number]];
+        let single = |number: i64| vec![vec![number]];
         let numbers = |ids: &[BrokerId]| {
             (0..)
                 .zip(&self.cluster.brokers)
@@ -121,27 +122,26 @@ impl Resolver<'_> {
                 .collect()
         };
         match operand {
-            Operand::Int(number) => one(*number),
-            Operand::Duration(time) => one(time.0 as i64),
+            Operand::Int(number) => single(*number),
+            Operand::Duration(time) => single(time.0 as i64),
             Operand::Set(ids) => vec![ids.iter().map(|id| i64::from(*id)).collect()],
             Operand::None => vec![Vec::new()],
-            Operand::Measure(Measure::Time) => one(self.now_us as i64),
-            Operand::Measure(Measure::Acked(topic)) => one(self.acked.get(topic).copied().unwrap_or(0)),
-            Operand::Measure(Measure::AckedSince(fault)) => one(memory
-                .acked_at_fault
-                .get(fault)
-                .map_or(0, |mark| self.acked.values().sum::<i64>() - mark)),
+            Operand::Measure(Measure::Time) => single(self.now_us as i64),
+            Operand::Measure(Measure::Acked(topic)) => single(self.acked.get(topic).copied().unwrap_or(0)),
+            Operand::Measure(Measure::AckedSince(fault)) => single(
+                memory.acked_at_fault.get(fault).map_or(0, |mark| self.acked.values().sum::<i64>() - mark),
+            ),
             Operand::Measure(Measure::IsrSize(p)) => {
-                self.partitions(p).map(|one| vec![one.isr_nodes.len() as i64]).collect()
+                self.partitions(p).map(|partition| vec![partition.isr_nodes.len() as i64]).collect()
             }
             Operand::Measure(Measure::LeaderEpoch(p)) => {
-                self.partitions(p).map(|one| vec![one.leader_epoch.into()]).collect()
+                self.partitions(p).map(|partition| vec![partition.leader_epoch.into()]).collect()
             }
             Operand::Measure(Measure::Isr(p)) => {
-                self.partitions(p).map(|one| numbers(&one.isr_nodes)).collect()
+                self.partitions(p).map(|partition| numbers(&partition.isr_nodes)).collect()
             }
             Operand::Measure(Measure::Leader(p)) => {
-                self.partitions(p).map(|one| numbers(&[one.leader_id])).collect()
+                self.partitions(p).map(|partition| numbers(&[partition.leader_id])).collect()
             }
             Operand::Measure(_) | Operand::State(_) => Vec::new(),
         }
@@ -154,8 +154,10 @@ impl Resolver<'_> {
         self.snapshot
             .partitions
             .iter()
-            .filter(move |(one, _)| *one.topic == *selector.topic && is_selected(one.partition))
-            .map(|(_, one)| one)
+            .filter(move |(partition, _)| {
+                *partition.topic == *selector.topic && is_selected(partition.partition)
+            })
+            .map(|(_, metadata)| metadata)
     }
 
     fn replicas(
@@ -164,7 +166,7 @@ impl Resolver<'_> {
         predicate: impl Fn(&Partition, &BrokerId) -> bool,
     ) -> Vec<i32> {
         self.partitions(selector)
-            .flat_map(|one| one.replica_nodes.iter().filter(|id| predicate(one, id)))
+            .flat_map(|partition| partition.replica_nodes.iter().filter(|id| predicate(partition, id)))
             .map(|id| id.0)
             .collect()
     }

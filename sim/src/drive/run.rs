@@ -252,7 +252,7 @@ impl<'a> Run<'a> {
             unread.first().map(|first| format!("the final read did not reach the end of {}", key(first))),
         );
         let ends: BTreeMap<_, _> =
-            read.iter().map(|one| (key(one), self.recorder.progress.ends[one])).collect();
+            read.iter().map(|partition| (key(partition), self.recorder.progress.ends[partition])).collect();
         self.recorder.line("end", json!({"log_end": ends, "unsure": self.inconclusive_reasons}));
         self.written.and_then(|()| self.recorder.flush(self.file))
     }

@@ -33,8 +33,8 @@ pub struct ClusterSnapshot {
 impl ClusterSnapshot {
     /// Returns whether every partition has a leader and a full ISR.
     pub fn is_fully_replicated(&self, plan: &Plan) -> bool {
-        let is_fully_replicated = |one: &MetadataResponsePartition| {
-            one.leader_id.0 >= 0 && one.isr_nodes.len() >= one.replica_nodes.len()
+        let is_fully_replicated = |partition: &MetadataResponsePartition| {
+            partition.leader_id.0 >= 0 && partition.isr_nodes.len() >= partition.replica_nodes.len()
         };
         partitions(plan).all(|partition| self.partitions.get(&partition).is_some_and(is_fully_replicated))
     }

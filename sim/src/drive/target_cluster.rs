@@ -59,7 +59,7 @@ impl TargetCluster {
         let mut remote = ClusterClient::new(bootstrap, &security, ClusterClient::TIMEOUT);
         let metadata = remote.metadata(Some(&[]))?;
         let addresses: BTreeMap<_, _> =
-            metadata.brokers.iter().map(|one| (one.node_id.0, address_of(one))).collect();
+            metadata.brokers.iter().map(|broker| (broker.node_id.0, address_of(broker))).collect();
         let voters = remote.quorum().map(|(_, voters)| voters).unwrap_or_default();
         Ok(TargetCluster {
             prefix: format!(
@@ -160,10 +160,9 @@ impl TargetCluster {
         let request =
             DeleteTopicsRequest::default().with_topics(topics.collect()).with_timeout_ms(ADMIN_TIMEOUT_MS);
         let Response::DeleteTopics(response) = self.admin()?.send(request)? else { return Ok(()) };
-        response
-            .responses
-            .into_iter()
-            .try_for_each(|one| check_error_code("to delete a topic", one.error_code, one.error_message))
+        response.responses.into_iter().try_for_each(|result| {
+            check_error_code("to delete a topic", result.error_code, result.error_message)
+        })
     }
 
     /// Returns the name in the cluster of one of the plan's topics, groups or transactional ids.
@@ -224,7 +223,9 @@ impl TargetCluster {
             let entries =
                 remote.configs(Resource::Topic, &format!("{}{name}", self.prefix)).unwrap_or_default();
             config.extend(
-                entries.into_iter().filter_map(|one| Some((one.name.to_string(), one.value?.to_string()))),
+                entries
+                    .into_iter()
+                    .filter_map(|entry| Some((entry.name.to_string(), entry.value?.to_string()))),
             );
         }
     }
@@ -255,13 +256,16 @@ impl TargetCluster {
                 (format!("{name}/{partition}"), about)
             }));
         }
-        let members = self
+        let members =
+            self.plan.members.iter().flat_map(|member| {
+                member.topics.iter().map(|topic| (topic, &member.config.typed().consumer))
+            });
+        let mut readers = self
             .plan
-            .members
+            .consumers
             .iter()
-            .flat_map(|one| one.topics.iter().map(|topic| (topic, &one.config.typed().consumer)));
-        let mut readers =
-            self.plan.consumers.iter().map(|one| (&one.topic, one.config.typed())).chain(members);
+            .map(|consumer| (&consumer.topic, consumer.config.typed()))
+            .chain(members);
         let reads_uncommitted =
             readers.any(|(topic, config)| self.is_transactional(topic) && !config.is_read_committed);
         // Group members record every position change as a seek, so they can be checked as strictly as

@@ -255,29 +255,29 @@ impl SearchSpace {
     ) -> Result<(Branches<Leaf>, InjectionPoints), ExploreError> {
         let EnumerationQuery { kind, number, with, window, merging, budget_us } = *query;
         let certified_faults = FaultType::all(&self.base, seed, self.outage(seed)?)?;
-        let (one, other) = (
+        let (left, right) = (
             &certified_faults[kind],
             &certified_faults[if let With::Another(other) = with { other } else { kind }],
         );
-        let base = match one.is_request() || other.is_request() {
+        let base = match left.is_request() || right.is_request() {
             true => Arc::new(self.base.with_operator()),
             false => self.base.clone(),
         };
         let plan = base.plan(seed, &[], None).map_err(BaseScenarioError::Plan)?;
         // Stages that differ only in the migration's state would count as the same run.
         let merging = if plan.migrates() { merging.min(Merging::InjectionPoints) } else { merging };
-        let (fault_type, detection_time) = (one.steps[number].clone(), one.length.max(other.length));
+        let (fault_type, detection_time) = (left.steps[number].clone(), left.length.max(right.length));
         let (first, second, between) = match with {
-            With::Alone => (fault_type, Vec::new(), one.length),
-            With::ReplicationDelay if one.leaders == Leaders::MoveLater => {
-                (fault_type, vec![certified_faults::replication_delay()], one.length)
+            With::Alone => (fault_type, Vec::new(), left.length),
+            With::ReplicationDelay if left.leaders == Leaders::MoveLater => {
+                (fault_type, vec![certified_faults::replication_delay()], left.length)
             }
             With::ReplicationDelay => (
                 certified_faults::replication_delay(),
                 vec![fault_type],
                 certified_faults::REPLICATION_DELAY_DURATION,
             ),
-            With::Another(_) => (fault_type, other.steps.clone(), one.length),
+            With::Another(_) => (fault_type, right.steps.clone(), left.length),
         };
         let run = |chooser: Chooser| {
             let points = Arc::new(Mutex::new(InjectionPoints::default()));
@@ -304,7 +304,7 @@ impl SearchSpace {
         let (leaves, points): (Vec<Leaf>, Vec<InjectionPoints>) = leaves.into_iter().unzip();
         // The last branch has no fault, so it has seen every injection point. Any branch may have run out of
         // time.
-        let is_incomplete = points.iter().any(|one| one.is_incomplete);
+        let is_incomplete = points.iter().any(|point| point.is_incomplete);
         let seen = points.last().copied().unwrap_or_default();
         Ok((Branches { leaves, cpu_us }, InjectionPoints { is_incomplete, ..seen }))
     }
@@ -415,6 +415,6 @@ fn unavailable_us(outcome: &Outcome) -> u64 {
     let all = outcome
         .measurements()
         .flat_map(|measured| measured.availability.values())
-        .flat_map(|one| &one.windows);
+        .flat_map(|availability| &availability.windows);
     all.map(|window| window.to_us - window.from_us).max().unwrap_or(0)
 }

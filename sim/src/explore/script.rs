@@ -101,7 +101,9 @@ impl Script {
         let (EventData::Node(data), Some(host), Some(_)) = (data, host, self.started_at) else { return None };
         let mut point = point_of(points, host, data, run_state.plan, run_state.view)?;
         // A scenario file can name only topics that it declares.
-        point.partition.take_if(|one| run_state.plan.topics.iter().all(|topic| topic.name != one.topic));
+        point
+            .partition
+            .take_if(|partition| run_state.plan.topics.iter().all(|topic| topic.name != partition.topic));
         if point.partition.is_some() {
             // Without a partition, `on` counts occurrences in all partitions.
             *self.counts.entry(Point { partition: None, ..point.clone() }.to_string()).or_default() += 1;

@@ -78,7 +78,7 @@ impl TargetPicker<'_> {
 
     /// Returns the partition that the run focuses on.
     pub fn partition(&self) -> Option<PartitionRef> {
-        self.partition.map(|one| PartitionRef::new(&one.topic, one.partition as u32))
+        self.partition.map(|partition| PartitionRef::new(&partition.topic, partition.partition as u32))
     }
 
     /// Samples a network delay that is shorter than the broker session timeout.
@@ -89,7 +89,7 @@ impl TargetPicker<'_> {
     /// Returns the generator of a disk loss, or of a power loss if some broker is also a controller.
     pub fn worst_crash(&self) -> HostFault {
         let plan = self.run_state.plan;
-        let may_wipe = brokers(plan).iter().all(|one| may_lose_disk(plan, *one));
+        let may_wipe = brokers(plan).iter().all(|broker| may_lose_disk(plan, *broker));
         if may_wipe { faults::disk_loss } else { faults::power_loss }
     }
 
@@ -113,18 +113,20 @@ impl TargetPicker<'_> {
         let hosts =
             |nodes: &[NodeId]| nodes.iter().filter_map(|node| view.host_of(*node)).collect::<Vec<_>>();
         let except =
-            |all: Vec<HostId>, not: Vec<HostId>| all.into_iter().filter(|one| !not.contains(one)).collect();
+            |all: Vec<HostId>, not: Vec<HostId>| all.into_iter().filter(|host| !not.contains(host)).collect();
         let state = self.partition.and_then(|partition| view.partition(partition));
         match role {
             Role::Broker => brokers(plan),
-            Role::Follower => {
-                state.map_or(Vec::new(), |one| except(hosts(&one.replicas), hosts(one.leader.as_slice())))
-            }
+            Role::Follower => state.map_or(Vec::new(), |partition| {
+                except(hosts(&partition.replicas), hosts(partition.leader.as_slice()))
+            }),
             Role::Controller => [plan.quorum_hosts(), plan.migration_controllers()].concat(),
             Role::Voter => hosts(view.voters()),
             Role::Observer => except(plan.controllers(), hosts(view.voters())),
             Role::Client => applications(plan),
-            Role::Consumer => except(applications(plan), plan.producers.iter().map(|one| one.host).collect()),
+            Role::Consumer => {
+                except(applications(plan), plan.producers.iter().map(|producer| producer.host).collect())
+            }
             Role::Member => {
                 let is_member =
                     |host: &HostId| plan.group_of(*host).is_some_and(|id| Some(id.as_str()) == self.group);
@@ -173,7 +175,7 @@ impl TargetPicker<'_> {
     /// Returns a filter for a request that a member of the group sends, or for its response.
     pub fn member_message(&mut self) -> Option<MessageFilter> {
         let (plan, host) = (self.run_state.plan, self.choose_host(&self.hosts(Role::Member))?);
-        let member = plan.members.iter().find(|one| one.host == host);
+        let member = plan.members.iter().find(|member| member.host == host);
         let api = self.rng.pick(&member.map_or(SHARE_REQUESTS.to_vec(), requests));
         let (message, member) = (self.message_of(api), Some(host_target(plan, host)?));
         let (from, to) = if message.is_response { (None, member) } else { (member, None) };
@@ -200,7 +202,7 @@ pub(super) fn micros(duration: Duration) -> Micros {
 pub(super) fn host_target(plan: &Plan, host: HostId) -> Option<Target> {
     let client =
         || applications(plan).contains(&host).then(|| Target::Client(plan.host_name(host).to_owned()));
-    let index = |all: Vec<HostId>| Some(all.iter().position(|one| *one == host)? as u32);
+    let index = |all: Vec<HostId>| Some(all.iter().position(|candidate| *candidate == host)? as u32);
     let controller = || index(plan.controllers()).map(Target::Controller);
     let zookeeper = || index(plan.zookeepers()).map(Target::Zookeeper);
     plan.broker_id(host).map(Target::Broker).or_else(controller).or_else(zookeeper).or_else(client)
@@ -213,7 +215,8 @@ pub(super) fn brokers(plan: &Plan) -> Vec<HostId> {
 
 /// Returns the clients that the scenario declares, excluding verifying consumers.
 pub(super) fn applications(plan: &Plan) -> Vec<HostId> {
-    let is_verifier = |host: &HostId| plan.consumers.iter().any(|one| one.host == *host && one.is_verifier);
+    let is_verifier =
+        |host: &HostId| plan.consumers.iter().any(|consumer| consumer.host == *host && consumer.is_verifier);
     plan.clients().into_iter().filter(|host| !is_verifier(host)).collect()
 }
 

@@ -294,8 +294,8 @@ where
     }
     let mut leaves = Vec::new();
     loop {
-        let one = || Ok(Branches { leaves: vec![run(chooser.clone())], cpu_us: 0 });
-        leaves.extend(on_new_thread(&one)?.leaves);
+        let single_run = || Ok(Branches { leaves: vec![run(chooser.clone())], cpu_us: 0 });
+        leaves.extend(on_new_thread(&single_run)?.leaves);
         if !chooser.with(Choices::backtrack) {
             return Ok(Branches { leaves, cpu_us: own_us() });
         }

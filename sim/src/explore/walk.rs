@@ -204,7 +204,7 @@ impl SearchStrategy for Walk {
             self.next =
                 Some(run_state.now + Duration::from_millis(rng.between(500, latest_ms as u32).into()));
             let partitions =
-                run_state.plan.topics.iter().flat_map(|one| run_state.view.partitions_of(&one.name));
+                run_state.plan.topics.iter().flat_map(|topic| run_state.view.partitions_of(&topic.name));
             self.partition = any(&partitions.collect::<Vec<_>>(), &mut rng);
             let groups = run_state.plan.members.iter().map(|member| &member.group);
             self.group =

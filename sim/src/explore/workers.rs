@@ -72,7 +72,7 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> WorkerPool<T, W> {
         let listen = |reader: std::io::BufReader<std::io::PipeReader>| {
             let (line, lines) = channel();
             let listener = std::thread::spawn(move || {
-                reader.lines().map_while(Result::ok).try_for_each(|one| line.send(one))
+                reader.lines().map_while(Result::ok).try_for_each(|text| line.send(text))
             });
             (lines, listener)
         };

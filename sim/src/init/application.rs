@@ -29,14 +29,16 @@ impl ClusterDescription {
     /// Adds a topic and a producer for each source that lacks one. They replace the producers whose topic is not
     /// known, and get the configs of the first.
     pub(super) fn complete_sources(&mut self) {
-        let Some(sources) = self.application.as_ref().map(|one| one.sources.clone()) else { return };
+        let Some(sources) = self.application.as_ref().map(|application| application.sources.clone()) else {
+            return;
+        };
         self.note("the keys and values are samples that fit the declared columns: edit them to match the conditions of the queries");
         self.note("the script is assumed to run on 2 instances, with the defaults of Kafka Streams");
         let known = |source: &Source| self.topics.iter().find(|topic| topic.name == source.topic);
         // Joined topics need the same number of partitions.
         let most = sources
             .iter()
-            .filter_map(|one| known(one).map_or(one.partitions, |topic| topic.partitions))
+            .filter_map(|source| known(source).map_or(source.partitions, |topic| topic.partitions))
             .max();
         let template = self.producers.iter().find(|producer| producer.topic.is_none());
         let Producer { config, is_librdkafka, .. } = template.cloned().unwrap_or_default();

@@ -57,10 +57,12 @@ pub fn from_cluster(
     sort_by_key(&mut metadata.topics, |topic| {
         (place(topic), name_of(topic).starts_with('_'), name_of(topic).to_owned())
     });
-    for one in
-        metadata.topics.iter().filter(|one| !one.is_internal && (wanted.is_empty() || place(one).is_some()))
+    for listed in metadata
+        .topics
+        .iter()
+        .filter(|topic| !topic.is_internal && (wanted.is_empty() || place(topic).is_some()))
     {
-        topic(description, &mut remote, one)?;
+        topic(description, &mut remote, listed)?;
     }
     sort_by_key(&mut metadata.brokers, |broker| broker.node_id);
     for broker in &metadata.brokers {
@@ -115,14 +117,16 @@ fn topic(
     let config = description.import_configs(Section::Topic, own.collect());
     let mut partitions = Vec::from_iter(&topic.partitions);
     sort_by_key(&mut partitions, |partition| partition.partition_index);
-    let replication_factor = partitions.iter().map(|one| one.replica_nodes.len()).min().unwrap_or(0);
-    if partitions.iter().any(|one| one.replica_nodes.len() > replication_factor) {
+    let replication_factor =
+        partitions.iter().map(|partition| partition.replica_nodes.len()).min().unwrap_or(0);
+    if partitions.iter().any(|partition| partition.replica_nodes.len() > replication_factor) {
         description.note(format!(
             "the partitions of {name} have different replication factors: the lowest is used for all"
         ));
     }
-    let assignment =
-        partitions.iter().map(|one| one.replica_nodes[..replication_factor].iter().map(|id| id.0).collect());
+    let assignment = partitions
+        .iter()
+        .map(|partition| partition.replica_nodes[..replication_factor].iter().map(|id| id.0).collect());
     description.topics.retain(|known| known.name != name);
     description.topics.push(Topic {
         name,
@@ -138,7 +142,7 @@ fn topic(
 /// Returns the configs with which an internal topic was created. Later changes to the broker configs do not
 /// affect it.
 fn internal_topic_configs(topic: &MetadataResponseTopic) -> Option<[(String, String); 2]> {
-    let replicas = topic.partitions.iter().map(|one| one.replica_nodes.len()).min()?;
+    let replicas = topic.partitions.iter().map(|partition| partition.replica_nodes.len()).min()?;
     super::topics::internal_topic_configs(name_of(topic), topic.partitions.len(), replicas)
 }
 
@@ -173,9 +177,9 @@ fn broker_config(
             let in_file = entry
                 .synonyms
                 .iter()
-                .find(|one| one.source == STATIC_BROKER_CONFIG && one.name == entry.name);
-            let in_file =
-                in_file.and_then(|one| import_value(Section::Broker, &name, one.value.as_deref()?).ok());
+                .find(|synonym| synonym.source == STATIC_BROKER_CONFIG && synonym.name == entry.name);
+            let in_file = in_file
+                .and_then(|synonym| import_value(Section::Broker, &name, synonym.value.as_deref()?).ok());
             if let Some(in_file) = in_file.filter(|in_file| in_file != imported) {
                 description.note(format!("{name}={in_file} in a broker's file has NO EFFECT: the cluster-wide dynamic config {imported} overrides it"));
             }
@@ -265,9 +269,12 @@ fn members(
             for member in described.members {
                 group.is_static |= member.group_instance_id.is_some();
                 let subscription = decode_versioned::<ConsumerProtocolSubscription>(member.member_metadata);
-                group
-                    .topics
-                    .extend(subscription.into_iter().flat_map(|one| one.topics).map(|name| name.to_string()));
+                group.topics.extend(
+                    subscription
+                        .into_iter()
+                        .flat_map(|subscription| subscription.topics)
+                        .map(|name| name.to_string()),
+                );
             }
             ("partition.assignment.strategy", described.protocol_data)
         }
@@ -280,9 +287,12 @@ fn members(
 fn committed_topics(coordinator: &mut ClusterClient, id: GroupId) -> Result<BTreeSet<String>, RemoteError> {
     let all = OffsetFetchRequestGroup::default().with_group_id(id).with_topics(None);
     Ok(match coordinator.send(OffsetFetchRequest::default().with_groups(vec![all]))? {
-        Response::OffsetFetch(response) => {
-            response.groups.iter().flat_map(|one| &one.topics).map(|one| one.name.to_string()).collect()
-        }
+        Response::OffsetFetch(response) => response
+            .groups
+            .iter()
+            .flat_map(|group| &group.topics)
+            .map(|topic| topic.name.to_string())
+            .collect(),
         _ => BTreeSet::new(),
     })
 }

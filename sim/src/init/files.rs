@@ -222,7 +222,9 @@ fn application(
     let profile = |name: &str| application_of(name).1.map(str::to_owned);
     let given = Vec::from_iter(files.iter().filter_map(|(name, _)| profile(name)));
     let profiles = if profiles.is_empty() && given.len() == 1 { &given } else { profiles };
-    sort_by_key(&mut files, |(name, _)| profile(name).map(|own| profiles.iter().position(|one| *one == own)));
+    sort_by_key(&mut files, |(name, _)| {
+        profile(name).map(|own| profiles.iter().position(|active| *active == own))
+    });
     let mut all = Vec::new();
     for (name, documents) in files {
         for mut document in documents {

@@ -85,8 +85,9 @@ fn cluster(header: &str, description: &ClusterDescription, ids: &[i32]) -> Strin
 
 fn node_configs(description: &ClusterDescription, ids: &[i32]) -> String {
     let brokers = || ids.iter().map(|id| &description.brokers[id]).enumerate();
-    let is_common =
-        |(name, value): &(&String, &String)| brokers().all(|(_, one)| one.config.get(*name) == Some(*value));
+    let is_common = |(name, value): &(&String, &String)| {
+        brokers().all(|(_, broker)| broker.config.get(*name) == Some(*value))
+    };
     let mut out =
         table("broker.config", brokers().take(1).flat_map(|(_, first)| &first.config).filter(is_common));
     for (number, broker) in brokers() {
@@ -100,7 +101,7 @@ fn node_configs(description: &ClusterDescription, ids: &[i32]) -> String {
 
 fn topics(description: &ClusterDescription, ids: &[i32]) -> String {
     let numbers = |replicas: &Vec<i32>| {
-        Vec::from_iter(replicas.iter().filter_map(|id| ids.iter().position(|one| one == id)))
+        Vec::from_iter(replicas.iter().filter_map(|id| ids.iter().position(|known| known == id)))
     };
     let mut out = String::new();
     for topic in &description.topics {

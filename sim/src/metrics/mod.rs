@@ -79,7 +79,7 @@ type Changes = [(Instant, Option<i64>)];
 fn sampled(outcome: &Outcome, metric: Metric) -> Vec<(ScrapeTarget, &Subject, &Changes)> {
     let consumers = outcome.clusters().flat_map(|cluster| &cluster.plan.consumers);
     let verifiers = Vec::from_iter(
-        consumers.filter(|consumer| consumer.is_verifier).map(|one| ScrapeTarget::Client(one.host)),
+        consumers.filter(|consumer| consumer.is_verifier).map(|consumer| ScrapeTarget::Client(consumer.host)),
     );
     let mut all = Vec::new();
     for ((target, own, subject), changes) in &outcome.metrics {

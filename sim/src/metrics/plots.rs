@@ -54,7 +54,7 @@ fn aggregate(outcome: &Outcome, aggregation: Aggregation, metric: Metric) -> Vec
     }
     all.sort_unstable();
     let mut changes = Vec::new();
-    for at_once in all.chunk_by(|one, other| one.0 == other.0) {
+    for at_once in all.chunk_by(|left, right| left.0 == right.0) {
         for (_, index, value) in at_once {
             values[*index] = *value;
         }

@@ -35,7 +35,7 @@ pub fn open_metrics(metrics: &Metrics, naming: &Naming, interval_us: u64) -> Str
 pub fn exposition(mut scrape: Scrape, naming: &Naming) -> String {
     scrape.0.sort();
     let mut text = String::new();
-    for family in scrape.0.chunk_by(|one, other| one.0 == other.0) {
+    for family in scrape.0.chunk_by(|left, right| left.0 == right.0) {
         let name = naming.name(family[0].0);
         text += &header(&name, family[0].0, naming);
         for (metric, subject, value) in family {

@@ -192,11 +192,11 @@ impl Recorder {
                 let deleted: Vec<TopicPartition> = self.partitions.keys().filter(of_it).cloned().collect();
                 for partition in deleted.iter().filter(|partition| self.view.partition(partition).is_none()) {
                     let at = self.timeline.record(event.event, event.at.0);
-                    let one = self.partitions.get_mut(partition).expect("just found");
-                    if one.committed.last().is_some_and(|last| !last.replicas.is_empty()) {
-                        one.committed.push(PartitionState { at, ..PartitionState::default() });
+                    let tracked = self.partitions.get_mut(partition).expect("just found");
+                    if tracked.committed.last().is_some_and(|last| !last.replicas.is_empty()) {
+                        tracked.committed.push(PartitionState { at, ..PartitionState::default() });
                     }
-                    one.acked.set(0, || at);
+                    tracked.acked.set(0, || at);
                 }
             }
             _ => {}
@@ -240,12 +240,14 @@ impl Recorder {
         // The deleted log may already have been replaced by the log of a re-created topic.
         let (end, high_watermark) = if is_deleted && end == 0 { (-1, -1) } else { (end, high_watermark) };
         self.partition(partition);
-        let (timeline, one) = (&mut self.timeline, self.partitions.get_mut(partition).expect("made above"));
-        let place = one.replicas.iter().position(|replica| replica.machine == host.0).unwrap_or_else(|| {
-            one.replicas.push(Replica { machine: host.0, ..Replica::default() });
-            one.replicas.len() - 1
-        });
-        let replica = &mut one.replicas[place];
+        let (timeline, tracked) =
+            (&mut self.timeline, self.partitions.get_mut(partition).expect("made above"));
+        let place =
+            tracked.replicas.iter().position(|replica| replica.machine == host.0).unwrap_or_else(|| {
+                tracked.replicas.push(Replica { machine: host.0, ..Replica::default() });
+                tracked.replicas.len() - 1
+            });
+        let replica = &mut tracked.replicas[place];
         replica.end.set(end, || timeline.record(event.event, event.at.0));
         replica.high_watermark.set(high_watermark, || timeline.record(event.event, event.at.0));
     }

@@ -85,7 +85,7 @@ impl DroppedConnections {
             let limits = spec.hosts.get(host).copied().unwrap_or_default();
             limits.close_after_us.into_iter().chain(limits.keepalive_us).any(|us| us < timeout_us)
         };
-        let transaction_us = producer.transactions.map(|one| one.commit_interval_us);
+        let transaction_us = producer.transactions.map(|transactions| transactions.commit_interval_us);
         let pause = Duration::from_micros(producer.interval_us.max(transaction_us.unwrap_or(0)));
         // With several brokers, any producer can leave one of them without requests.
         let is_busy =

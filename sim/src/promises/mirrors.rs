@@ -228,17 +228,17 @@ pub(super) fn promises(plan: &Plan) -> Vec<Guarantee> {
             min_isr: if config.replication_factor == 1 { 1 } else { min_isr },
             reset_policy: members
                 .iter()
-                .find_map(|one| one.config.typed().consumer.skipping_reset_policy())
+                .find_map(|member| member.config.typed().consumer.skipping_reset_policy())
                 .map(|policy| policy.to_string()),
             has_groups: !members.is_empty(),
             excluded_topic: clusters[mirror.from]
                 .producers
                 .iter()
-                .map(|one| one.topic.clone())
+                .map(|producer| producer.topic.clone())
                 .find(|topic| sites.copy_of(mirror, topic).is_none()),
             lacks_group_protocol: clusters[mirror.to].is_zookeeper_mode()
                 && !clusters[mirror.to].migrates()
-                && members.iter().any(|one| one.config.typed().consumer.is_assigned_by_broker()),
+                && members.iter().any(|member| member.config.typed().consumer.is_assigned_by_broker()),
             shorter_retention: (clusters[mirror.from].topics.iter())
                 .filter(|topic| sites.copy_of(mirror, &topic.name).is_some())
                 .find_map(|topic| {

@@ -133,11 +133,11 @@ fn of_initial_config(plan: &Plan) -> Vec<Guarantee> {
     let mut groups = VecSet::new();
     for member in plan.members.iter().filter(|member| groups.insert(&member.group)) {
         let mut kinds: Vec<_> = plan.members.iter().filter(|other| other.group == member.group).collect();
-        kinds.dedup_by(|one, other| {
-            (&one.config, &one.topics, &one.processing, one.is_static)
-                == (&other.config, &other.topics, &other.processing, other.is_static)
+        kinds.dedup_by(|left, right| {
+            (&left.config, &left.topics, &left.processing, left.is_static)
+                == (&right.config, &right.topics, &right.processing, right.is_static)
         });
-        let settings: Vec<Group> = kinds.into_iter().map(|one| Group::of(plan, one)).collect();
+        let settings: Vec<Group> = kinds.into_iter().map(|member| Group::of(plan, member)).collect();
         let transactions = member.transactional_id().is_some().then(|| Log::of_transactions(plan));
         let logs: Vec<Log> = std::iter::once(Log::of_offsets(plan)).chain(transactions).collect();
         let mut own = of_group(plan, &member.group, &logs, rules::GROUPS, &settings);
@@ -184,7 +184,7 @@ fn of_group<S: rules::Settings>(
     });
     let of_mode = |failure_mode| {
         let of_logs = logs.iter().flat_map(|log| remedy::broken_rules(log, failure_mode));
-        let of_members = settings.iter().flat_map(|one| rules::broken(table, one, failure_mode));
+        let of_members = settings.iter().flat_map(|group| rules::broken(table, group, failure_mode));
         promise(&subject, failure_mode, of_logs.chain(of_members).collect())
     };
     let mut own = Vec::from_iter(modes.map(of_mode));
@@ -238,7 +238,7 @@ fn of_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Guarantee
             remedy::broken_rules(&log, failure_mode),
             of_state,
             rules::broken(storage::RULES, &topic_storage, failure_mode),
-            tiered.iter().flat_map(|one| rules::broken(tiered::RULES, one, failure_mode)).collect(),
+            tiered.iter().flat_map(|topic| rules::broken(tiered::RULES, topic, failure_mode)).collect(),
         ]
         .concat()
     };

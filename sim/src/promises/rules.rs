@@ -304,7 +304,10 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
         modes: &[Rebalance],
         effect: "are never fully processed, even without a fault",
         setting: |group| {
-            group.blocking_setting.as_ref().map(|one| with_remedy(&one.reason, one.fix.to_string()))
+            group
+                .blocking_setting
+                .as_ref()
+                .map(|setting| with_remedy(&setting.reason, setting.fix.to_string()))
         },
         causes: &[Blocked],
         source: "KIP-62, KIP-98",

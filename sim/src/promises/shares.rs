@@ -94,12 +94,13 @@ impl ShareGroup<'_> {
     fn short_lock(&self) -> Option<Setting> {
         let lock = self.lock_duration();
         let can_renew = self.group.config.get(RENEWAL).is_none_or(|is_enabled| is_enabled == "true");
-        let unrenewed_us = |one: &PlannedShareMember| {
-            one.work
+        let unrenewed_us = |member: &PlannedShareMember| {
+            member
+                .work
                 .renew_every
                 .filter(|_| can_renew)
                 .map_or(u64::MAX, |every| every.0)
-                .min(one.max_processing_us())
+                .min(member.max_processing_us())
         };
         self.has_member(|member| u128::from(unrenewed_us(member)) >= lock.as_micros()).then(|| {
             let because =

@@ -65,7 +65,7 @@ impl Storage {
                 || writer.config.transactional_id.is_some(),
             disk_bytes,
             sizes: sharing
-                .map(|one| (one.name.clone(), max_topic_bytes(&config_of(one), one.partitions)))
+                .map(|sharer| (sharer.name.clone(), max_topic_bytes(&config_of(sharer), sharer.partitions)))
                 .collect(),
             config,
         }

@@ -122,12 +122,14 @@ fn a_transactional_group_depends_on_the_transaction_state_topic() {
             "[controller.config]\nmin.insync.replicas = 2\n[broker.config]\n{broker}\n{TOPIC}[[topic]]\nname = \"u\"\n\
              [[transform]]\nname = \"copy\"\nfrom = \"t\"\nto = \"u\""
         )));
-        let own = all.into_iter().find(|one| one.subject == "group copy" && one.failure_mode == DiskLoss);
+        let own = all
+            .into_iter()
+            .find(|guarantee| guarantee.subject == "group copy" && guarantee.failure_mode == DiskLoss);
         own.and_then(|promise| promise.reason)
     };
     assert_eq!(disk("transaction.state.log.min.isr = 2"), None);
-    let one = disk("transaction.state.log.replication.factor = 1");
-    assert_eq!(one.as_deref(), Some("transaction.state.log.replication.factor=1"));
+    let unreplicated = disk("transaction.state.log.replication.factor = 1");
+    assert_eq!(unreplicated.as_deref(), Some("transaction.state.log.replication.factor=1"));
 }
 
 #[test]
@@ -136,7 +138,9 @@ fn a_risk_to_an_internal_topic_names_that_topic() {
         "[broker.config]\ntransaction.state.log.min.isr = 1\n{TOPIC}[[topic]]\nname = \"u\"\n\
              [[transform]]\nname = \"copy\"\nfrom = \"t\"\nto = \"u\""
     )));
-    let own = all.into_iter().find(|one| one.subject == "group copy" && one.failure_mode == DiskLoss);
+    let own = all
+        .into_iter()
+        .find(|guarantee| guarantee.subject == "group copy" && guarantee.failure_mode == DiskLoss);
     let effect = own.and_then(|promise| promise.risk).unwrap();
     for topic in ["__consumer_offsets", "__transaction_state"] {
         assert!(effect.split(' ').any(|word| word == topic), "{effect}");
@@ -148,8 +152,8 @@ fn process_crashes_lose_committed_records_only_with_unclean_elections() {
     let because = |config: &str, failure_mode: FailureMode| {
         let all = promises(&plan(&format!("{TOPIC}config = {{ min.insync.replicas = 2{config} }}")));
         all.into_iter()
-            .find(|one| one.subject == "t" && one.failure_mode == failure_mode)
-            .and_then(|one| one.reason)
+            .find(|guarantee| guarantee.subject == "t" && guarantee.failure_mode == failure_mode)
+            .and_then(|guarantee| guarantee.reason)
     };
     assert_eq!(because("", MultipleBrokerCrashes), None);
     let unclean = ", unclean.leader.election.enable = true";
@@ -167,7 +171,9 @@ fn a_group_that_always_exceeds_max_poll_interval_is_at_risk() {
         let all = promises(&plan(&format!(
             "{TOPIC}{group}\nconfig = {{ auto.offset.reset = \"earliest\"{config} }}"
         )));
-        let own = all.into_iter().find(|one| one.subject == "group g" && one.failure_mode == Rebalance);
+        let own = all
+            .into_iter()
+            .find(|guarantee| guarantee.subject == "group g" && guarantee.failure_mode == Rebalance);
         own.and_then(|promise| promise.reason)
     };
     assert_eq!(because(""), None);
@@ -194,8 +200,8 @@ fn a_later_admin_operation_can_break_a_guarantee() {
         let all =
             promises(&plan(&format!("{TOPIC}{config}\n{}", if action.is_empty() { "" } else { &fault })));
         all.into_iter()
-            .find(|one| one.subject == subject && one.failure_mode == failure_mode)
-            .and_then(|one| one.reason)
+            .find(|guarantee| guarantee.subject == subject && guarantee.failure_mode == failure_mode)
+            .and_then(|guarantee| guarantee.reason)
     };
     let elr = "admin = { update_feature = { name = \"eligible.leader.replicas.version\", level = 0 } }";
     for (action, subject, failure_mode, because) in [

@@ -131,7 +131,12 @@ impl ClusterClient {
         let request = DescribeQuorumRequest::default()
             .with_topics(vec![topic.with_partitions(vec![PartitionData::default()])]);
         let Ok(Response::DescribeQuorum(response)) = self.send(request) else { return None };
-        let quorum = response.topics.first()?.partitions.first().filter(|one| one.error_code == NO_ERROR)?;
+        let quorum = response
+            .topics
+            .first()?
+            .partitions
+            .first()
+            .filter(|partition| partition.error_code == NO_ERROR)?;
         Some((quorum.leader_id.0, quorum.current_voters.iter().map(|voter| voter.replica_id.0).collect()))
     }
 
@@ -143,7 +148,11 @@ impl ClusterClient {
         else {
             return None;
         };
-        response.coordinators.first().filter(|one| one.error_code == NO_ERROR).map(|one| one.node_id.0)
+        response
+            .coordinators
+            .first()
+            .filter(|coordinator| coordinator.error_code == NO_ERROR)
+            .map(|coordinator| coordinator.node_id.0)
     }
 }
 

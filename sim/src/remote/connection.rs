@@ -136,7 +136,7 @@ impl BrokerConnection {
     ///
     /// Fails if there is no such version.
     pub fn version(&self, api: ApiKey, wanted: i16) -> Result<i16, RemoteError> {
-        let theirs = self.api_versions.api_keys.iter().find(|one| one.api_key == api as i16);
+        let theirs = self.api_versions.api_keys.iter().find(|versions| versions.api_key == api as i16);
         let both = theirs.map(|theirs| {
             let (min, max) = (versions(api).0, sent_version(api));
             min.max(theirs.min_version)..=max.min(theirs.max_version).min(wanted)

@@ -61,9 +61,9 @@ impl VersionConverter {
                 let old = |name, partitions| {
                     OffsetFetchRequestTopic::default().with_name(name).with_partition_indexes(partitions)
                 };
-                fetch.topics = group
-                    .topics
-                    .map(|all| all.into_iter().map(|one| old(one.name, one.partition_indexes)).collect());
+                fetch.topics = group.topics.map(|all| {
+                    all.into_iter().map(|topic| old(topic.name, topic.partition_indexes)).collect()
+                });
                 fetch.group_id = group.group_id;
                 return fetch.group_id.0.clone();
             }
@@ -95,8 +95,8 @@ impl VersionConverter {
             }
             Response::FindCoordinator(found) if version < COORDINATOR_BATCHES_SINCE => {
                 let FindCoordinatorResponse { error_code, node_id, host, port, .. } = take(&mut **found);
-                let one = Coordinator::default().with_key(subject).with_error_code(error_code);
-                found.coordinators = vec![one.with_node_id(node_id).with_host(host).with_port(port)];
+                let coordinator = Coordinator::default().with_key(subject).with_error_code(error_code);
+                found.coordinators = vec![coordinator.with_node_id(node_id).with_host(host).with_port(port)];
             }
             Response::OffsetFetch(fetched) if version < OFFSET_BATCHES_SINCE => {
                 fetched.groups = vec![as_group(take(fetched)).with_group_id(GroupId(subject))];

@@ -270,7 +270,8 @@ fn node(data: &Observation) -> (TraceLevel, String) {
         }
         Observation::FetchSessionPartitions { peer, session_id, session_epoch, is_leader, partitions } => {
             let side = if *is_leader { "Fetch from" } else { "Fetch to" };
-            let internal = partitions.iter().filter(|one| one.log.partition.topic.starts_with("__")).count();
+            let internal =
+                partitions.iter().filter(|partition| partition.log.partition.topic.starts_with("__")).count();
             let what = format!("{side} {peer} for {} partitions, {internal} internal", partitions.len());
             (Debug, format!("{what} (session {session_id}, epoch {session_epoch})"))
         }
@@ -570,19 +571,21 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
         ),
         HistoryEvent::OffsetsCommitted { group, offsets } => {
             let offsets: Vec<String> =
-                offsets.iter().map(|(one, offset)| format!("{one} at {offset}")).collect();
+                offsets.iter().map(|(partition, offset)| format!("{partition} at {offset}")).collect();
             (Debug, format!("group {group} committed {}", offsets.join(", ")))
         }
         HistoryEvent::ResetRequested { group, offsets, .. } => {
             let offsets: Vec<String> =
-                offsets.iter().map(|(one, offset)| format!("{one} to {offset}")).collect();
+                offsets.iter().map(|(partition, offset)| format!("{partition} to {offset}")).collect();
             (Info, format!("asks to reset group {group}: {}", offsets.join(", ")))
         }
         HistoryEvent::OffsetsFetched { group, offsets, .. } => {
             let word =
                 |offset: &Option<i64>| offset.map_or("no offset".to_owned(), |offset| offset.to_string());
-            let offsets: Vec<String> =
-                offsets.iter().map(|(one, offset)| format!("{one} at {}", word(offset))).collect();
+            let offsets: Vec<String> = offsets
+                .iter()
+                .map(|(partition, offset)| format!("{partition} at {}", word(offset)))
+                .collect();
             (Info, format!("group {group} OffsetFetch returns {}", offsets.join(", ")))
         }
         HistoryEvent::Operated { fault, n, refused, message: words } => {
@@ -629,7 +632,7 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
 fn records(plan: &Plan, values: &[Value]) -> String {
     match values {
         [] => "nothing".to_owned(),
-        [one] => record_name(plan, *one),
+        [value] => record_name(plan, *value),
         [first, .., last] => {
             let (first, last) = (record_name(plan, *first), record_name(plan, *last));
             format!("{first} to {last} ({} records)", values.len())

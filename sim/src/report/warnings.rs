@@ -46,7 +46,7 @@ pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
 /// Returns the notes of each SQL script about what is not simulated.
 fn sql_notes(outcome: &Outcome) -> Vec<String> {
     let scripts: VecSet<&String> =
-        outcome.plan.members.iter().filter_map(|one| Some(&one.stream.as_ref()?.sql)).collect();
+        outcome.plan.members.iter().filter_map(|member| Some(&member.stream.as_ref()?.sql)).collect();
     scripts
         .into_iter()
         .flat_map(|sql| streams::sql::compile(sql, &[]))

@@ -85,7 +85,7 @@ pub(super) fn subject(certificate: &[u8]) -> Option<String> {
     let names = sequence(signed.get(5)?)?.into_iter().rev().map(|set| {
         let attributes =
             yasna::parse_der(&set, |reader| reader.collect_set_of(|item| item.read_der())).ok()?;
-        Some(attributes.iter().map(|one| attribute(one)).collect::<Option<Vec<_>>>()?.join("+"))
+        Some(attributes.iter().map(|text| attribute(text)).collect::<Option<Vec<_>>>()?.join("+"))
     });
     Some(names.collect::<Option<Vec<_>>>()?.join(","))
 }

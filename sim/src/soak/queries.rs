@@ -122,7 +122,7 @@ impl Generator<'_> {
     /// Chooses a stream or a table that is not `taken`, preferably the latest result.
     fn relation(&mut self, is_table: bool, taken: &[String]) -> String {
         let all = if is_table { &self.tables } else { &self.streams };
-        let free = Vec::from_iter(all.iter().filter(|one| !taken.contains(one)).cloned());
+        let free = Vec::from_iter(all.iter().filter(|candidate| !taken.contains(candidate)).cloned());
         let name = if self.rng.one_in(2) { free[0].clone() } else { self.rng.pick(&free) };
         self.read.push(name.clone());
         name

@@ -128,12 +128,13 @@ fn losses(check: &str, key: &Key, check_results: &CheckResults) -> Vec<(Offset, 
         return Vec::new();
     };
     let partition = &key.log.partition;
-    let violated = finding.violations.iter().filter(|one| one.partition.as_ref() == Some(partition));
+    let violated =
+        finding.violations.iter().filter(|violation| violation.partition.as_ref() == Some(partition));
     let permitted = finding.permitted.iter().filter(|loss| {
         loss.partition == *partition
             && !matches!(loss.cause.kind(), CauseKind::Retention | CauseKind::DeletedByRequest)
     });
-    violated.filter_map(|one| one.offsets).chain(permitted.map(|loss| loss.offsets)).collect()
+    violated.filter_map(|violation| violation.offsets).chain(permitted.map(|loss| loss.offsets)).collect()
 }
 
 /// Returns whether the loss of all but one copy of a duplicate was reported. Two leaders have then appended

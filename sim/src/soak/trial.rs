@@ -139,7 +139,8 @@ impl Trial {
 pub fn permitted(outcome: &Outcome, is_wanted: impl Fn(CauseKind) -> bool) -> Vec<String> {
     let losses =
         outcome.losses().into_iter().map(|(_, loss)| loss).filter(|loss| is_wanted(loss.cause.kind()));
-    let mut permitted: Vec<String> = losses.map(|one| format!("{}: {}", one.anomaly, one.reason)).collect();
+    let mut permitted: Vec<String> =
+        losses.map(|loss| format!("{}: {}", loss.anomaly, loss.reason)).collect();
     sort(&mut permitted);
     permitted.dedup();
     permitted

@@ -164,8 +164,12 @@ impl ShardOutput {
         // Keys are used as paths, so they must not escape the directory.
         let stays_inside =
             |key: &String| Path::new(key).components().all(|part| matches!(part, Component::Normal(_)));
-        let is_legal = |one: &Shard| (1..=one.count).contains(&one.index) && one.count <= shard::COUNT_MAX;
-        let Some(shard) = head.shard.filter(|one| is_legal(one) && head.keys.iter().all(stays_inside)) else {
+        let is_legal = |candidate: &Shard| {
+            (1..=candidate.count).contains(&candidate.index) && candidate.count <= shard::COUNT_MAX
+        };
+        let Some(shard) =
+            head.shard.filter(|candidate| is_legal(candidate) && head.keys.iter().all(stays_inside))
+        else {
             return Err(invalid_header(&dir));
         };
         Ok(ShardOutput { dir, shard, head })
@@ -268,8 +272,8 @@ fn missing_or_duplicated(parts: &[ShardOutput], reference: &ShardOutput) -> impl
         format!("shard {index}/{count} is missing: run the {command} with --shard {index}/{count}, or name its directory")
     });
     let twice = parts.windows(2).filter(|pair| pair[0].shard == pair[1].shard).map(|pair| {
-        let (one, other) = (pair[0].dir.display(), pair[1].dir.display());
-        format!("shard {} appears twice, in {one} and in {other}: leave one out", pair[0].shard)
+        let (first, second) = (pair[0].dir.display(), pair[1].dir.display());
+        format!("shard {} appears twice, in {first} and in {second}: leave one out", pair[0].shard)
     });
     missing.chain(twice)
 }

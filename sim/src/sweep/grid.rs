@@ -62,8 +62,10 @@ impl Grid {
             match configured(base, &axes, &cell.values, Seed(*seeds.start())) {
                 Ok(origin) => valid.push((place, origin)),
                 Err(report) => {
-                    let first = report.diagnostics.iter().find(|one| one.severity == Severity::Error);
-                    (cell.state, cell.reason) = (CellState::Invalid, first.map(|one| one.message.clone()));
+                    let first =
+                        report.diagnostics.iter().find(|diagnostic| diagnostic.severity == Severity::Error);
+                    (cell.state, cell.reason) =
+                        (CellState::Invalid, first.map(|diagnostic| diagnostic.message.clone()));
                     refused.push((place, report));
                 }
             }

@@ -24,10 +24,10 @@ pub(super) fn mark_dominated(cells: &mut [Cell], measures: &[Measure]) {
 
 /// Returns whether `one` is worse in no measure and significantly better in one. A cell with weaker
 /// guarantees never wins, because the faults may have been too mild to show it.
-fn dominates(one: &Cell, other: &Cell, measures: &[Measure]) -> bool {
+fn dominates(left: &Cell, right: &Cell, measures: &[Measure]) -> bool {
     let mut is_better = false;
     for Measure { name, unit, .. } in measures {
-        match (one.measurements.get(name), other.measurements.get(name)) {
+        match (left.measurements.get(name), right.measurements.get(name)) {
             (None, Some(_)) => return false,
             (Some(own), Some(its)) if is_ahead(its, own, *unit) => return false,
             (Some(own), Some(its)) => {
@@ -36,31 +36,31 @@ fn dominates(one: &Cell, other: &Cell, measures: &[Measure]) -> bool {
             (_, None) => {}
         }
     }
-    is_better && one.at_risk.iter().all(|failure_mode| other.at_risk.contains(failure_mode))
+    is_better && left.at_risk.iter().all(|failure_mode| right.at_risk.contains(failure_mode))
 }
 
-fn is_ahead(one: &Distribution, other: &Distribution, unit: Unit) -> bool {
-    unit.statistics().iter().any(|statistic| is_better(one.get(*statistic), other.get(*statistic), unit))
+fn is_ahead(left: &Distribution, right: &Distribution, unit: Unit) -> bool {
+    unit.statistics().iter().any(|statistic| is_better(left.get(*statistic), right.get(*statistic), unit))
 }
 
 /// Returns whether `one` wins on more seeds than it loses, by two standard deviations of a fair coin (the
 /// sign test). This needs at least four seeds.
-fn is_significant(one: &Distribution, other: &Distribution, unit: Unit) -> bool {
-    let wins = |one: &Distribution, other: &Distribution| {
-        let pairs = one.by_seed.iter().zip(&other.by_seed).filter_map(|(own, its)| own.zip(*its));
+fn is_significant(left: &Distribution, right: &Distribution, unit: Unit) -> bool {
+    let wins = |left: &Distribution, right: &Distribution| {
+        let pairs = left.by_seed.iter().zip(&right.by_seed).filter_map(|(own, its)| own.zip(*its));
         pairs.filter(|(own, its)| is_better(*own, *its, unit)).count() as u64
     };
-    let (won, lost) = (wins(one, other), wins(other, one));
+    let (won, lost) = (wins(left, right), wins(right, left));
     won > lost && (won - lost).pow(2) >= 4 * (won + lost)
 }
 
-fn is_better(one: u64, other: u64, unit: Unit) -> bool {
-    let margin = one.max(other) / TOLERANCE_DIVISOR;
+fn is_better(left: u64, right: u64, unit: Unit) -> bool {
+    let margin = left.max(right) / TOLERANCE_DIVISOR;
     match unit {
-        Unit::Records => one < other,
-        Unit::UnavailableUs => one + margin.max(UNAVAILABILITY_TOLERANCE_US) < other,
-        Unit::LatencyUs | Unit::Count => one + margin < other,
-        Unit::PerMinute => other + margin < one,
+        Unit::Records => left < right,
+        Unit::UnavailableUs => left + margin.max(UNAVAILABILITY_TOLERANCE_US) < right,
+        Unit::LatencyUs | Unit::Count => left + margin < right,
+        Unit::PerMinute => right + margin < left,
     }
 }
 

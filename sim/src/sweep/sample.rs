@@ -180,14 +180,14 @@ pub(super) const MEASURES: &[Row] = &[
         title: "recovery point",
         definition: "the age of the oldest record that the new cluster lacked at a failover",
         unit: Unit::UnavailableUs,
-        value: |report, _| site_failovers(report).map(|one| one.recovery_point.age_us).max(),
+        value: |report, _| site_failovers(report).map(|failover| failover.recovery_point.age_us).max(),
     },
     Row {
         name: "recovery_time_us",
         title: "recovery time",
         definition: "the longest interruption of the clients that a failover moved",
         unit: Unit::UnavailableUs,
-        value: |report, _| site_failovers(report).filter_map(|one| one.recovery_time_us).max(),
+        value: |report, _| site_failovers(report).filter_map(|failover| failover.recovery_time_us).max(),
     },
     Row {
         name: "read_again",
@@ -195,7 +195,11 @@ pub(super) const MEASURES: &[Row] = &[
         definition: "records that groups received both before and after a failover to another cluster",
         unit: Unit::Count,
         value: |report, _| {
-            total(site_failovers(report).flat_map(|one| one.groups.values()).map(|group| group.read_again))
+            total(
+                site_failovers(report)
+                    .flat_map(|failover| failover.groups.values())
+                    .map(|group| group.read_again),
+            )
         },
     },
     Row {
@@ -249,7 +253,7 @@ pub(super) const MEASURES: &[Row] = &[
         definition: "the longest time for which a pull query of a stream application failed",
         unit: Unit::UnavailableUs,
         value: |report, _| {
-            pull_queries(report).map(|all| all.longest_outage().map_or(0, |one| one.duration_us)).max()
+            pull_queries(report).map(|all| all.longest_outage().map_or(0, |outage| outage.duration_us)).max()
         },
     },
     Row {
@@ -304,7 +308,7 @@ fn pull_queries(report: &Report) -> impl Iterator<Item = &reports::model::PullQu
 }
 
 fn total(all: impl Iterator<Item = u64>) -> Option<u64> {
-    all.reduce(|sum, one| sum + one)
+    all.reduce(|sum, value| sum + value)
 }
 
 fn records(report: &Report, anomaly: Anomaly) -> Option<u64> {
@@ -352,14 +356,14 @@ fn throughput(report: &Report, outcome: &Outcome) -> Option<u64> {
 /// because a scenario cannot give them a rack.
 fn cross_zone_bytes(report: &Report, outcome: &Outcome) -> Option<u64> {
     let plan = &outcome.plan;
-    let consumers = plan.consumers.iter().map(|one| (one.host, &*one.config));
-    let readers = consumers.chain(plan.members.iter().map(|one| (one.host, &*one.config)));
+    let consumers = plan.consumers.iter().map(|consumer| (consumer.host, &*consumer.config));
+    let readers = consumers.chain(plan.members.iter().map(|member| (member.host, &*member.config)));
     let readers = readers.filter_map(|(host, config)| Some((host, config.get("client.rack")?)));
     let brokers = plan.hosts().filter_map(|(host, planned)| Some((host, planned.rack.as_ref()?)));
     let zones: VecMap<HostId, &String> =
         brokers.chain(readers).filter(|(_, zone)| !zone.is_empty()).collect();
-    let crossed = |one: &crate::world::Traffic| {
-        Some(if zones.get(&one.from)? == zones.get(&one.to)? { 0 } else { one.bytes })
+    let crossed = |traffic: &crate::world::Traffic| {
+        Some(if zones.get(&traffic.from)? == zones.get(&traffic.to)? { 0 } else { traffic.bytes })
     };
     total(outcome.traffic.iter().filter_map(crossed))?.checked_div(report.clients.acked)
 }

@@ -19,13 +19,13 @@ pub fn diff(runs: [(&ScenarioSource, &Outcome, &Report); 2]) -> RunDiff {
     let reports = runs.map(|(_, _, report)| report);
     let is_replayed = runs.iter().all(|(_, outcome, report)| outcome.fingerprint == report.fingerprint.last);
     let first_difference = |steps: fn(&Outcome) -> Vec<Step>, is_same: fn(&Step, &Step) -> bool| {
-        let [one, other] = runs.map(|(_, outcome, _)| {
+        let [left, right] = runs.map(|(_, outcome, _)| {
             let mut all = Vec::from_iter(outcome.clusters().flat_map(steps));
             all.sort_by_key(|step| step.event);
             all
         });
-        let same = one.iter().zip(&other).take_while(|(one, other)| is_same(one, other)).count();
-        let first = [one, other].map(|steps| steps.get(same).cloned());
+        let same = left.iter().zip(&right).take_while(|(left, right)| is_same(left, right)).count();
+        let first = [left, right].map(|steps| steps.get(same).cloned());
         (is_replayed && first != [None, None]).then_some(first)
     };
     RunDiff {

@@ -19,10 +19,12 @@ pub fn regression(shrinker: &Shrinker, name: &str) -> String {
     let others = OTHER_SEEDS.filter_map(|seed| read(&case.draft, Seed(seed))).map(|(_, plan)| run(&plan));
     let outcomes: Vec<_> = others.chain([case.outcome.clone()]).collect();
     let (showing, rest): (Vec<_>, Vec<_>) =
-        outcomes.iter().partition(|one| case.symptom.find_in(one).is_some());
+        outcomes.iter().partition(|outcome| case.symptom.find_in(outcome).is_some());
     // One cause can violate several checks, but an expectation names only one.
-    let violated =
-        showing.iter().flat_map(|one| &one.check_results.findings).filter(|finding| finding.is_violated());
+    let violated = showing
+        .iter()
+        .flat_map(|outcome| &outcome.check_results.findings)
+        .filter(|finding| finding.is_violated());
     for other in violated.filter(|finding| finding.check != check) {
         let path = format!("checks.{}", other.check);
         let has_bounds = case.draft.get(&path).is_some_and(|part| !part.is_leaf);
@@ -73,7 +75,8 @@ impl RegressionStatus {
         for seed in [own].into_iter().chain((1..=Self::SEEDS).map(Seed).filter(|seed| *seed != own)) {
             let outcome = run(&Plan::build(parsed, seed)?);
             let why = format!("seed {seed}: {}", outcome.conclusion.reasons.join("; "));
-            let is_expected = |one: &Symptom| parsed.scenario.expect.check.as_deref() == Some(one.check);
+            let is_expected =
+                |symptom: &Symptom| parsed.scenario.expect.check.as_deref() == Some(symptom.check);
             match outcome.conclusion.outcome {
                 Word::AsExpected if expects_no_failure => return Ok(RegressionStatus::Passes),
                 Word::AsExpected if has_another_reason(&parsed.scenario, &outcome) => {
@@ -110,5 +113,5 @@ fn still_violated(outcome: &Outcome) -> Option<String> {
 /// itself names only the check.
 fn has_another_reason(scenario: &Scenario, outcome: &Outcome) -> bool {
     let has_reason = scenario.expect.check.as_ref().is_some_and(|check| scenario.tags.contains(check));
-    has_reason && !Symptom::all(outcome).iter().any(|one| one.is_named_by(scenario))
+    has_reason && !Symptom::all(outcome).iter().any(|symptom| symptom.is_named_by(scenario))
 }

@@ -46,8 +46,10 @@ impl Symptom {
     /// Returns a run's main violation or anomaly: the one that the scenario's `tags` name, else the
     /// expected one, else the most significant.
     pub fn main(scenario: &Scenario, outcome: &Outcome) -> Option<Symptom> {
-        let is_expected = |one: &Symptom| scenario.expect.check.as_deref() == Some(one.check);
-        let rank = |one: &Symptom| (one.anomaly().is_some(), !one.is_named_by(scenario), !is_expected(one));
+        let is_expected = |symptom: &Symptom| scenario.expect.check.as_deref() == Some(symptom.check);
+        let rank = |symptom: &Symptom| {
+            (symptom.anomaly().is_some(), !symptom.is_named_by(scenario), !is_expected(symptom))
+        };
         Symptom::all(outcome).into_iter().min_by_key(rank)
     }
 
@@ -68,10 +70,10 @@ impl Symptom {
     pub(super) fn named_events(&self) -> Vec<(u64, Instant, &str)> {
         match &self.seen {
             SymptomKind::Violated(violation) => {
-                violation.steps.iter().map(|one| (one.event, one.at, &*one.description)).collect()
+                violation.steps.iter().map(|step| (step.event, step.at, &*step.description)).collect()
             }
             SymptomKind::Permitted(loss) => {
-                loss.responsible.iter().map(|one| (one.event, one.at, &*one.description)).collect()
+                loss.responsible.iter().map(|step| (step.event, step.at, &*step.description)).collect()
             }
         }
     }
@@ -80,7 +82,8 @@ impl Symptom {
         let key = |loss: &PermittedLoss| (loss.anomaly, loss.partition_label(), loss.reason.clone());
         let mut totals = BTreeMap::new();
         finding.permitted.iter().for_each(|loss| *totals.entry(key(loss)).or_default() += loss.records);
-        let violated = finding.violations.first().map(|one| (SymptomKind::Violated(one.clone()), 0));
+        let violated =
+            finding.violations.first().map(|violation| (SymptomKind::Violated(violation.clone()), 0));
         let permitted = finding
             .permitted
             .iter()

@@ -240,7 +240,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         |config| {
             config.has_transactions()
                 || config.has_standalone_transactions()
-                || config.streams.values().any(|one| one.is_exactly_once)
+                || config.streams.values().any(|stream| stream.is_exactly_once)
         },
     )
     .with_external(external::aborted_reads),

@@ -41,7 +41,7 @@ impl Detector for OffsetResets {
             Taint::new(request, scope, event.event).with_responsible([request.responsible.clone()])
         };
         let earlier = 0..event.event as i64;
-        for moved in model.offset_moves().iter().rev().take_while(|one| one.event == event.event) {
+        for moved in model.offset_moves().iter().rev().take_while(|moved| moved.event == event.event) {
             let (request, group) = (&*moved.request, &moved.request.group);
             // A poison record that the reset passes no longer blocks the group.
             taints.withdraw(&reads(moved), |taint| {

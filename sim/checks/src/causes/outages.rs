@@ -319,7 +319,8 @@ impl Outages {
     fn active_fault(&self, state: &PartitionSnapshot, model: &Model) -> Option<WriteWait> {
         let is_in_sync = |host: &HostId| model.node_of(*host).is_some_and(|node| state.isr.contains(&node));
         let is_leader = |host: &HostId| model.node_of(*host) == state.leader;
-        let is_producer = |host: &HostId| model.config().producers.iter().any(|one| one.host == *host);
+        let is_producer =
+            |host: &HostId| model.config().producers.iter().any(|producer| producer.host == *host);
         let (slow_links, others): (Vec<_>, Vec<_>) =
             network_faults(model).partition(|fault| slows_replication(fault));
         let network = || others.iter().flat_map(|fault| &fault.targets);

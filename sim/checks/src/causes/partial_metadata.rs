@@ -32,7 +32,7 @@ impl Detector for PartialTopics {
                 let cause = Cause::PartialMetadata(PartialTopic(topic.clone()));
                 repartition(topic, &cause, since, model, taints);
                 // The records that were sent before that partition had a state may have moved too.
-                let producers = model.config().producers.iter().filter(|one| *one.topic == **topic);
+                let producers = model.config().producers.iter().filter(|producer| *producer.topic == **topic);
                 for producer in producers.filter(|_| model.has_late_partition(topic)) {
                     let scope = Subject::Keys(topic.clone()).over(records_of(producer));
                     taints.add(Taint::caused_by(cause.clone(), scope, since.clone()));

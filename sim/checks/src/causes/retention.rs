@@ -127,8 +127,9 @@ fn time_retention_limit(
 ) -> Option<(RetentionRule, Offset)> {
     let chain = &log.replica(host)?.chain;
     let ms = retention(log, host, model, |config| config.retention_ms)?;
-    let writers = model.config().producers.iter().filter(|one| one.topic == *log.id.partition.topic);
-    let spread = writers.map(|one| one.limits.timestamp_spread_ms()).max().unwrap_or(0);
+    let writers =
+        model.config().producers.iter().filter(|producer| producer.topic == *log.id.partition.topic);
+    let spread = writers.map(|producer| producer.limits.timestamp_spread_ms()).max().unwrap_or(0);
     let old = log.batches(chain, from..chain.end()).take_while(|batch| {
         let kept: i64 =
             log.compacted.retained_ranges(batch.base, batch.end()).map(|(from, to)| to - from).sum();

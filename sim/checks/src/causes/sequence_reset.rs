@@ -202,9 +202,10 @@ impl Sequences {
             (observed.model, (batch.producer_id, batch.producer_epoch, batch.base_sequence));
         let recent = self.recent.entry((log, batch.producer_id)).or_default();
         let owners = self.owners.entry(batch.producer_id).or_default();
-        let is_in_log = |one: &&Appended| {
-            let epoch = model.log(log).replica(host).and_then(|replica| replica.chain.epoch_at(one.offset));
-            one.offset < batch.base_offset && epoch == Some(one.epoch)
+        let is_in_log = |appended: &&Appended| {
+            let epoch =
+                model.log(log).replica(host).and_then(|replica| replica.chain.epoch_at(appended.offset));
+            appended.offset < batch.base_offset && epoch == Some(appended.epoch)
         };
         if batch.base_sequence > 0 && !recent.iter().rev().any(|earlier| is_in_log(&earlier)) {
             on_first_batch_overtaken(log, host, owners, observed, taints);

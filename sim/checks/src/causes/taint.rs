@@ -237,8 +237,10 @@ impl Taints {
             let single_event = self.single_event.iter().filter(|taint| taint.scope.subject == scope.subject);
             let all = self.of(&scope.subject).chain(single_event);
             for taint in all.filter(|taint| !(taint.only_blocks && anomaly.is_passed)) {
-                let closed =
-                    anomaly.observer.and_then(|one| taint.closed_for.get(&one).copied()).or(taint.closed);
+                let closed = anomaly
+                    .observer
+                    .and_then(|observer| taint.closed_for.get(&observer).copied())
+                    .or(taint.closed);
                 let is_open = taint.opened <= happened && closed.is_none_or(|closed| since <= closed);
                 let Some(range) = covered(taint, happened, scope, &anomaly.scopes[0]).filter(|_| is_open)
                 else {
@@ -282,7 +284,7 @@ impl<'a> Explanation<'a> {
                 continue;
             }
             self.unexplained.extend(
-                [part.start..range.start, range.end..part.end].into_iter().filter(|one| !one.is_empty()),
+                [part.start..range.start, range.end..part.end].into_iter().filter(|rest| !rest.is_empty()),
             );
             self.parts.push(ExplainedPart { range, ..*by });
         }

@@ -142,7 +142,8 @@ impl Detector for Tiered {
                     && has_follower_below(log, gap.end, model)
                 {
                     all.extend(
-                        [Subject::Isr(index), Subject::Remote(index)].map(|one| block.derive(one.whole())),
+                        [Subject::Isr(index), Subject::Remote(index)]
+                            .map(|subject| block.derive(subject.whole())),
                     );
                 }
                 all.extend(block_readers_below(&block, index, gap.end, model));
@@ -155,7 +156,8 @@ impl Detector for Tiered {
                 taints.of(&Subject::Log(index)).filter(is_forgotten).cloned().map(Blocking::temporary)
             {
                 all.extend(
-                    [Subject::Isr(index), Subject::Remote(index)].map(|one| block.derive(one.whole())),
+                    [Subject::Isr(index), Subject::Remote(index)]
+                        .map(|subject| block.derive(subject.whole())),
                 );
                 let is_permanent = state.resets.0 >= log.start && state.resets.1 >= ENDLESS_RESETS;
                 let end = block.taint.scope.range.end;

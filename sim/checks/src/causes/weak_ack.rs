@@ -93,7 +93,9 @@ impl WeakAcks {
     fn open(&mut self, log: usize, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
         let partition = &model.log(log).id.partition;
         let producers = model.config().producers.iter();
-        for producer in producers.filter(|one| one.acks == Acks::Leader && one.topic == *partition.topic) {
+        for producer in
+            producers.filter(|producer| producer.acks == Acks::Leader && producer.topic == *partition.topic)
+        {
             if let Some(known) =
                 self.failovers.iter_mut().find(|known| (known.log, known.producer) == (log, producer.host))
             {
@@ -235,7 +237,7 @@ mod tests {
     #[test]
     fn a_send_before_the_first_leader_explains_losses_for_one_round_trip() {
         for (ms, expected) in [(50, CheckResult::PermittedLoss), (150, CheckResult::Violated)] {
-            let mut config = config().with_producer(|one| one.acks = Acks::None);
+            let mut config = config().with_producer(|producer| producer.acks = Acks::None);
             config.plan.faults.clear();
             let mut trace = TraceBuilder::started(config);
             let sent = |number, values| HistoryEvent::Acked {
@@ -255,11 +257,11 @@ mod tests {
     #[test]
     fn the_failovers_of_two_producers_are_separate_taints() {
         let (mut taints, first) = (Taints::default(), config().producers.remove(0));
-        let [one, other] =
+        let [left, right] =
             [ProducerSpec { number: first.number + 1, ..first.clone() }, first].map(|producer| {
                 let scope = Subject::Records(Some(partition())).over(records_of(&producer));
                 Taint::new(Acks::Leader, scope, 1)
             });
-        assert_ne!(taints.add(other), taints.add(one));
+        assert_ne!(taints.add(right), taints.add(left));
     }
 }

@@ -72,12 +72,12 @@ impl Measurements {
             let name = model.name(producer.host);
             let partitions = || model.logs_of(&producer.topic).map(|log| log.id.partition.to_string());
             for (from, to) in outages.bootstrap_waits.periods(producer.host, model.now()) {
-                let covers = |one: &Window| {
-                    let overlap = one.to_us.min(to.0).saturating_sub(one.from_us.max(from.0));
-                    one.producer.as_ref().is_none_or(|own| *own == name) && overlap * 2 >= to.0 - from.0
+                let covers = |window: &Window| {
+                    let overlap = window.to_us.min(to.0).saturating_sub(window.from_us.max(from.0));
+                    window.producer.as_ref().is_none_or(|own| *own == name) && overlap * 2 >= to.0 - from.0
                 };
-                let mut known = partitions().filter_map(|one| self.availability.get(&one));
-                if to - from < MIN_WAIT || known.any(|one| one.windows.iter().any(covers)) {
+                let mut known = partitions().filter_map(|partition| self.availability.get(&partition));
+                if to - from < MIN_WAIT || known.any(|availability| availability.windows.iter().any(covers)) {
                     continue;
                 }
                 let window = Window {

@@ -14,9 +14,9 @@ pub fn durable(
     sites
         .copied
         .iter()
-        .filter(move |one| is_selected(one))
-        .flat_map(|one| &one.records)
-        .filter(|one| one.is_durable)
+        .filter(move |copied| is_selected(copied))
+        .flat_map(|copied| &copied.records)
+        .filter(|record| record.is_durable)
 }
 
 /// Returns when each record of a partition began to wait for its copy and when it got it, in the order of the log. Records
@@ -100,15 +100,15 @@ fn read_interruption(
     let is_passed = |record: &Record| {
         record.log.cluster == failover.from && group.passed.get(&record.log) > Some(&record.offset)
     };
-    let unread = durable(sites, |one| {
-        one.flow.is_none()
-            && [failover.from, sites.sites.index_of(&failover.action.to)].contains(&one.cluster)
-            && group.topics.contains(&*one.partition.topic)
-            && !group.state_topics.contains(&*one.partition.topic)
+    let unread = durable(sites, |copied| {
+        copied.flow.is_none()
+            && [failover.from, sites.sites.index_of(&failover.action.to)].contains(&copied.cluster)
+            && group.topics.contains(&*copied.partition.topic)
+            && !group.state_topics.contains(&*copied.partition.topic)
     })
     .filter(|record| !delivered.contains(&record.value()) && !is_passed(record));
-    let waiting = unread.filter_map(|one| one.acked_at).fold(failover.interrupted_at, Instant::min);
-    let deliveries = group.deliveries.iter().map(|one| one.at).filter(|at| *at <= period.start);
+    let waiting = unread.filter_map(|record| record.acked_at).fold(failover.interrupted_at, Instant::min);
+    let deliveries = group.deliveries.iter().map(|delivery| delivery.at).filter(|at| *at <= period.start);
     Some(resumed.0 - deliveries.fold(waiting, Instant::max).0)
 }
 

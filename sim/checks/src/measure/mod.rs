@@ -264,7 +264,10 @@ impl Meter {
                     self.blocked.remove(&host).filter(|(_, end)| event.at - *end <= Duration::from_secs(1));
                 let since = blocked.map_or(event.at, |(since, _)| since);
                 let linger = || {
-                    model.config().producer_of(values.first).map_or(Duration::ZERO, |one| one.limits.linger)
+                    model
+                        .config()
+                        .producer_of(values.first)
+                        .map_or(Duration::ZERO, |producer| producer.limits.linger)
                 };
                 let tracker = self.partitions.entry(partition.clone()).or_default();
                 // A producer whose other records still wait has not recovered.

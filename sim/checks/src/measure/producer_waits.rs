@@ -46,7 +46,8 @@ impl ProducerWaits {
         let mut windows = Vec::new();
         for (producer, waits) in &self.waits {
             for &(Instant(from_us), Instant(to_us)) in waits {
-                let overlap = |one: &Window| one.to_us.min(to_us).saturating_sub(one.from_us.max(from_us));
+                let overlap =
+                    |window: &Window| window.to_us.min(to_us).saturating_sub(window.from_us.max(from_us));
                 let explained = outages.iter().map(overlap).max().unwrap_or(0);
                 if to_us - from_us - explained >= micros(TOLERANCE + linger) {
                     let (producer, reason) = (Some(model.name(*producer)), "no answer".to_owned());

@@ -35,7 +35,7 @@ fn written(recent_records: i64, interval_ms: u64) -> TraceBuilder {
 #[test]
 fn only_recent_batches_are_kept() {
     let trace = long();
-    let (_, log) = trace.model().logs().find(|(_, one)| one.id == log()).unwrap();
+    let (_, log) = trace.model().logs().find(|(_, state)| state.id == log()).unwrap();
     let chains = log.replicas.values().map(|replica| &replica.chain).chain([&log.committed]);
     let kept = chains.map(|chain| chain.batch_count()).chain([log.appends_by_epoch[&0].batches.len()]).max();
     assert!(kept < Some(16), "{kept:?}");
@@ -46,7 +46,7 @@ fn only_recent_batches_are_kept() {
 fn a_quiet_log_is_summarised_after_hours_and_a_duplicate_is_still_found() {
     for (minutes, summarised) in [(0, 0..1), (2, 700..730)] {
         let mut trace = written(10_000, minutes * 60_000);
-        let end = trace.model().logs().find(|(_, one)| one.id == log()).unwrap().1.summary.end;
+        let end = trace.model().logs().find(|(_, state)| state.id == log()).unwrap().1.summary.end;
         assert!(summarised.contains(&end), "{end}");
         trace.poll(2 * BATCHES, values(5..6));
         assert_eq!(trace.outcome("no-duplicates"), CheckResult::Violated);

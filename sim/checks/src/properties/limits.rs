@@ -88,7 +88,10 @@ impl Measurements {
 fn outages(measured: &Measurements) -> Vec<Measured> {
     let mut all = Vec::new();
     for (partition, availability) in &measured.availability {
-        let writes = availability.windows.iter().map(|one| (one.to_us - one.from_us, one.subject() + " to"));
+        let writes = availability
+            .windows
+            .iter()
+            .map(|window| (window.to_us - window.from_us, window.subject() + " to"));
         for (us, what) in
             [writes.max().unwrap_or_default(), (availability.unreadable_us, "reads of".to_owned())]
         {

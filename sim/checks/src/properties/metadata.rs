@@ -116,10 +116,10 @@ fn compare_with_first<T: Clone>(
 
 /// Returns whether two events describe the same metadata record. Ignores `min.insync.replicas`, which comes
 /// from the reporting node's configuration and not from the record.
-fn is_same_record(one: &MetadataEvent, other: &MetadataEvent) -> bool {
+fn is_same_record(left: &MetadataEvent, right: &MetadataEvent) -> bool {
     use MetadataEvent::PartitionChanged;
-    match (one, other) {
-        _ if one == other => true,
+    match (left, right) {
+        _ if left == right => true,
         (
             PartitionChanged { log, election, state },
             PartitionChanged { log: other_log, election: other_election, state: other_state },

@@ -63,11 +63,11 @@ impl GroupState {
 
 /// Returns whether two lists have the same partitions, comparing topic names by pointer. A false negative
 /// only costs time.
-fn is_same(one: &[TopicPartition], other: &[TopicPartition]) -> bool {
-    let is_same = |(one, other): (&TopicPartition, &TopicPartition)| {
-        one.partition == other.partition && Arc::ptr_eq(&one.topic, &other.topic)
+fn is_same(left: &[TopicPartition], right: &[TopicPartition]) -> bool {
+    let is_same = |(left, right): (&TopicPartition, &TopicPartition)| {
+        left.partition == right.partition && Arc::ptr_eq(&left.topic, &right.topic)
     };
-    one.len() == other.len() && one.iter().zip(other).all(is_same)
+    left.len() == right.len() && left.iter().zip(right).all(is_same)
 }
 
 /// Returns how many records a group has left out between its start and the last one that it has processed.

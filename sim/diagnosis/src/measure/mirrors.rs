@@ -15,7 +15,9 @@ use state::sites::{CopiedPartition, Flow, Record, SiteFailover, SiteModel};
 /// Adds what no limit needs to the measurements across clusters.
 pub fn add_details(sites: &SiteModel, measured: &mut Mirroring) {
     let lost = sites.lost.iter().map(|(cluster, loss)| {
-        let is_only = |one: &CopiedPartition| one.flow == sites.flows_of(one.cluster, &one.partition).next();
+        let is_only = |copied: &CopiedPartition| {
+            copied.flow == sites.flows_of(copied.cluster, &copied.partition).next()
+        };
         let own = durable(sites, |partition| partition.cluster == *cluster && is_only(partition));
         let copied = sites.copied_by(|flow| {
             flow.planned.from == *cluster
@@ -35,7 +37,7 @@ pub fn add_details(sites: &SiteModel, measured: &mut Mirroring) {
 
 /// Returns the number of these records, and the age of the oldest at a time.
 fn lag<'a>(records: impl Iterator<Item = &'a Record>, at: Instant) -> MirrorLag {
-    let ages = records.filter_map(|one| Some(at.0.saturating_sub(one.waiting_since?.0)));
+    let ages = records.filter_map(|record| Some(at.0.saturating_sub(record.waiting_since?.0)));
     ages.fold(MirrorLag::default(), |lag, age| MirrorLag {
         records: lag.records + 1,
         age_us: lag.age_us.max(age),
@@ -44,7 +46,8 @@ fn lag<'a>(records: impl Iterator<Item = &'a Record>, at: Instant) -> MirrorLag 
 
 fn add_to_flow(sites: &SiteModel, index: usize, measured: &mut m::MirrorFlow) {
     let flow = &sites.flows[index];
-    let records = || sites.copied.iter().filter(|one| one.flow == Some(index)).flat_map(|one| &one.records);
+    let records =
+        || sites.copied.iter().filter(|copied| copied.flow == Some(index)).flat_map(|copied| &copied.records);
     let passes = flow.partitions.values().flat_map(|own| &own.passes);
     let mut errors =
         Vec::from_iter(passes.filter_map(|pass| Some(pass.failure.as_ref()?.1.description.clone())));
@@ -61,9 +64,10 @@ fn add_to_flow(sites: &SiteModel, index: usize, measured: &mut m::MirrorFlow) {
     let mut offsets = translations(sites, index, Instant::NEVER);
     let has_moved = |group: &str| sites.groups_at.is_some() && sites.groups.contains_key(group);
     offsets.retain(|group, _| !has_moved(group) && !sites.is_lost(flow.planned.to));
-    measured.copied = records().filter(|one| !one.copies.is_empty()).count() as u64;
-    measured.duplicates =
-        records().map(|one| one.copies.len().saturating_sub(1 + one.other_offsets.len()) as u64).sum();
+    measured.copied = records().filter(|record| !record.copies.is_empty()).count() as u64;
+    measured.duplicates = records()
+        .map(|record| record.copies.len().saturating_sub(1 + record.other_offsets.len()) as u64)
+        .sum();
     measured.offsets = offsets;
     measured.config_differences = config_differences(sites, flow);
     measured.errors = errors;
@@ -75,17 +79,18 @@ fn translations(sites: &SiteModel, index: usize, at: Instant) -> BTreeMap<String
     let delivered = BTreeMap::from_iter(sites.groups.iter().map(|(id, group)| (id, group.delivered(..=at))));
     for (cluster, group, partition) in sites.commits.keys() {
         let Some(committed) = sites.offset_at(*cluster, group, partition, at) else { continue };
-        let is_own = |one: &&CopiedPartition| {
-            (one.flow, one.cluster, &one.partition) == (Some(index), *cluster, partition)
+        let is_own = |copied: &&CopiedPartition| {
+            (copied.flow, copied.cluster, &copied.partition) == (Some(index), *cluster, partition)
         };
         let Some((copied, copy)) = sites.copied.iter().find(is_own).zip(flow.copy_of(partition)) else {
             continue;
         };
         let translated = sites.offset_at(flow.planned.to, group, &copy, at);
-        let is_repeated = |one: &&Record| {
-            (one.offset < committed || delivered.get(group).is_some_and(|all| all.contains(&one.value())))
+        let is_repeated = |record: &&Record| {
+            (record.offset < committed
+                || delivered.get(group).is_some_and(|all| all.contains(&record.value())))
                 && translated.is_some()
-                && one.copies.last().copied() >= translated
+                && record.copies.last().copied() >= translated
         };
         all.entry(group.to_string()).or_default().push(TranslatedOffset {
             partition: partition.to_string(),
@@ -100,8 +105,10 @@ fn translations(sites: &SiteModel, index: usize, at: Instant) -> BTreeMap<String
 
 fn config_differences(sites: &SiteModel, flow: &Flow) -> Vec<ConfigDifference> {
     let mut all = Vec::new();
-    for (topic, copy) in
-        flow.topics.iter().filter(|(topic, _)| flow.partitions.keys().any(|one| one.topic == **topic))
+    for (topic, copy) in flow
+        .topics
+        .iter()
+        .filter(|(topic, _)| flow.partitions.keys().any(|partition| partition.topic == **topic))
     {
         let configs = |cluster, name: &str| sites.configs.get(&(cluster, name.to_owned()));
         let Some((source, target)) = configs(flow.planned.from, topic).zip(configs(flow.planned.to, copy))
@@ -124,8 +131,10 @@ fn config_differences(sites: &SiteModel, flow: &Flow) -> Vec<ConfigDifference> {
                 });
             }
         }
-        let is_listed = |name| all.iter().any(|one| *one.topic == **copy && one.name == name);
-        if let Some(retention) = sites.shorter_retention(flow, topic).filter(|one| !is_listed(one.name)) {
+        let is_listed = |name| all.iter().any(|listed| *listed.topic == **copy && listed.name == name);
+        if let Some(retention) =
+            sites.shorter_retention(flow, topic).filter(|retention| !is_listed(retention.name))
+        {
             let [source, target] = [retention.source, retention.copy].map(|value| Some(value.to_string()));
             let (topic, name) = (copy.to_string(), retention.name.to_owned());
             all.push(ConfigDifference { topic, name, source, target, deleted: None });
@@ -139,14 +148,17 @@ fn add_to_failover(sites: &SiteModel, index: usize, measured: &mut m::SiteFailov
     let to = sites.sites.index_of(&action.to);
     let flow = sites.flows.iter().position(|flow| (flow.planned.from, flow.planned.to) == (*from, to));
     let switched = producers_started.or(*groups_started).unwrap_or(began.at);
-    let is_missing = |one: &&Record| {
-        one.acked_at <= Some(switched)
-            && !one.lost_copies.iter().any(|held| held.contains(&switched))
-            && (one.copies.is_empty() || one.copied_at > Some(switched) || one.has_expired_by(switched))
+    let is_missing = |record: &&Record| {
+        record.acked_at <= Some(switched)
+            && !record.lost_copies.iter().any(|held| held.contains(&switched))
+            && (record.copies.is_empty()
+                || record.copied_at > Some(switched)
+                || record.has_expired_by(switched))
     };
     let flow_of =
-        |one: &CopiedPartition| sites.flows_of(*from, &one.partition).find(|own| Some(*own) == flow);
-    let missing = durable(sites, |one| (one.cluster, one.flow) == (*from, flow_of(one))).filter(is_missing);
+        |copied: &CopiedPartition| sites.flows_of(*from, &copied.partition).find(|own| Some(*own) == flow);
+    let missing =
+        durable(sites, |copied| (copied.cluster, copied.flow) == (*from, flow_of(copied))).filter(is_missing);
     measured.recovery_point =
         lag(missing, sites.lost.get(from).map_or(switched, |loss| loss.at.min(switched)));
     add_to_groups(sites, index, flow, measured);
@@ -160,10 +172,11 @@ fn add_to_groups(sites: &SiteModel, index: usize, flow: Option<usize>, moved: &m
     let mut offsets = flow.map(|flow| translations(sites, flow, started)).unwrap_or_default();
     for (id, group) in &sites.groups {
         let (before, after) = (group.delivered(..=started), group.delivered(Instant(started.0 + 1)..=next));
-        let is_unread = |one: &&Record| !before.contains(&one.value()) && !after.contains(&one.value());
+        let is_unread =
+            |record: &&Record| !before.contains(&record.value()) && !after.contains(&record.value());
         let due = sites
             .inputs_of(group)
-            .flat_map(|(_, input)| input.records.iter().filter(|one| sites.is_due(group, input, one)));
+            .flat_map(|(_, input)| input.records.iter().filter(|record| sites.is_due(group, input, record)));
         let measured = moved.groups.entry(id.to_string()).or_default();
         measured.read_again = after.intersection(&before).count() as u64;
         measured.skipped = (next == Instant::NEVER).then(|| due.filter(is_unread).count() as u64);

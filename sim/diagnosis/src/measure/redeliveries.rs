@@ -63,9 +63,11 @@ impl Redeliveries {
                 }
             }
             HistoryEvent::GroupRevoked { is_lost: true, .. } => {
-                let own =
-                    self.partitions.values_mut().filter(|one| one.reader.is_some_and(|(own, _)| own == host));
-                own.for_each(|one| one.is_reader_evicted = true)
+                let own = self
+                    .partitions
+                    .values_mut()
+                    .filter(|partition| partition.reader.is_some_and(|(own, _)| own == host));
+                own.for_each(|partition| partition.is_reader_evicted = true)
             }
             HistoryEvent::OffsetsFetched { offsets, .. } => {
                 for (partition, offset) in offsets {
@@ -191,7 +193,11 @@ impl Partition {
 
 /// Returns whether a member writes in transactions.
 fn is_transactional(host: HostId, model: &Model) -> bool {
-    model.config().producers.iter().any(|one| one.host == host && one.transactional_id.is_some())
+    model
+        .config()
+        .producers
+        .iter()
+        .any(|producer| producer.host == host && producer.transactional_id.is_some())
 }
 
 /// Returns why the session of a running member has expired: its coordinator may have moved one session

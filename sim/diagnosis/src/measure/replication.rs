@@ -98,8 +98,8 @@ impl ReplicationMeter {
     }
 }
 
-fn has_same_members(one: &[NodeId], other: &[NodeId]) -> bool {
-    one.len() == other.len() && one.iter().all(|node| other.contains(node))
+fn has_same_members(left: &[NodeId], right: &[NodeId]) -> bool {
+    left.len() == right.len() && left.iter().all(|node| right.contains(node))
 }
 
 /// Returns the reason for an ISR change.

@@ -78,8 +78,14 @@ impl ShareMeter {
                     return;
                 };
                 let (log, own) = (key.1, self.0.entry(key).or_default());
-                records.iter().for_each(|one| {
-                    own.deliver(log, one.first_offset..one.last_offset + 1, &partition.accepted, times, model)
+                records.iter().for_each(|batch| {
+                    own.deliver(
+                        log,
+                        batch.first_offset..batch.last_offset + 1,
+                        &partition.accepted,
+                        times,
+                        model,
+                    )
                 });
             }
             (EventData::World(WorldEvent::Stopped { .. }), Some(host)) => {

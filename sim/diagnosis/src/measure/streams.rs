@@ -31,10 +31,9 @@ impl StreamMeter {
         self.pull_queries.observe(event, model);
         let Some(((name, _), host)) = model.config().stream_of(event).zip(event.host) else { return };
         let mut stop = |only: Option<TaskId>| {
-            let own = self
-                .owners
-                .iter_mut()
-                .filter(|((_, task), (owner, _))| *owner == host && only.is_none_or(|one| one == *task));
+            let own = self.owners.iter_mut().filter(|((_, task), (owner, _))| {
+                *owner == host && only.is_none_or(|selected| selected == *task)
+            });
             own.for_each(|(_, (_, since))| _ = since.get_or_insert(event.at));
         };
         match event.data {
@@ -51,8 +50,10 @@ impl StreamMeter {
                     return;
                 };
                 let opened = self.opened.remove(&(host, task)).unwrap_or(event.at);
-                let since =
-                    stopped.iter().chain(self.paused.get(&before)).fold(opened, |first, one| first.min(*one));
+                let since = stopped
+                    .iter()
+                    .chain(self.paused.get(&before))
+                    .fold(opened, |first, since| first.min(*since));
                 self.measured.entry(name.clone()).or_default().task_migrations.push(TaskMigration {
                     task: task_name(task),
                     from: model.name(before).to_owned(),
@@ -72,11 +73,11 @@ impl StreamMeter {
         for (name, spec) in &model.config().streams {
             let script = &spec.topology.script;
             let results = script.pulls.iter().map(|pull| {
-                let changes =
-                    partitions(spec, pull.from, end).flat_map(|one| committed_records(name, one, end, model));
+                let changes = partitions(spec, pull.from, end)
+                    .flat_map(|partition| committed_records(name, partition, end, model));
                 let rows = pull.evaluate(script, changes.map(|(.., record)| record));
                 let (columns, rows) =
-                    (pull.columns.iter().map(|one| one.name.clone()).collect(), rows.iter());
+                    (pull.columns.iter().map(|column| column.name.clone()).collect(), rows.iter());
                 let rows = rows.map(|row| cells(&pull.columns, row.fields().to_vec()).collect());
                 QueryResult { query: pull.text.clone(), columns, rows: rows.collect() }
             });
@@ -93,7 +94,7 @@ impl StreamMeter {
 fn records_in_open_windows(name: &str, spec: &StreamSpec, end: &EndOfRun, model: &Model) -> u64 {
     let queries = spec.topology.script.queries.iter();
     let mut finals =
-        queries.filter(|query| query.grouping.as_ref().is_some_and(|one| one.is_final)).peekable();
+        queries.filter(|query| query.grouping.as_ref().is_some_and(|grouping| grouping.is_final)).peekable();
     if finals.peek().is_none() {
         return 0;
     }

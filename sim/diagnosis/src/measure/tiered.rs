@@ -85,13 +85,13 @@ impl TopicMeter {
         let total = |part: fn(&LocalUsage) -> u64| {
             let own = self.usage.range((host, 0)..(host, usize::MAX));
             own.filter(|((_, log), _)| model.log(*log).replica(host).is_some())
-                .map(|(_, one)| part(one))
+                .map(|(_, usage)| part(usage))
                 .sum()
         };
         let result = &mut self.result;
-        result.peak_local_bytes = result.peak_local_bytes.max(total(|one| one.bytes));
-        result.peak_excess_bytes = result.peak_excess_bytes.max(total(|one| one.excess_bytes));
-        result.peak_upload_lag_bytes = result.peak_upload_lag_bytes.max(total(|one| one.pending_bytes));
+        result.peak_local_bytes = result.peak_local_bytes.max(total(|usage| usage.bytes));
+        result.peak_excess_bytes = result.peak_excess_bytes.max(total(|usage| usage.excess_bytes));
+        result.peak_upload_lag_bytes = result.peak_upload_lag_bytes.max(total(|usage| usage.pending_bytes));
     }
 
     fn on_failed_read(

@@ -39,7 +39,7 @@ fn timeout_setting(group: &GroupSpec, time: Duration) -> Option<String> {
     let (name, session) = &group.session_timeout;
     let settings = [(name.as_str(), *session), ("max.poll.interval.ms", group.rebalance_timeout)];
     let over = settings.into_iter().filter(|(_, setting)| *setting <= time);
-    let (name, longest) = over.reduce(|one, other| if other.1 > one.1 { other } else { one })?;
+    let (name, longest) = over.reduce(|longest, other| if other.1 > longest.1 { other } else { longest })?;
     (time <= longest + *session * 2).then(|| format!("{name}={}", longest.as_millis()))
 }
 
@@ -127,10 +127,12 @@ impl ReaderTracker {
             EventData::Client(HistoryEvent::GroupAssigned { partitions, .. }) => {
                 let assigned: VecSet<TopicPartition> = partitions.iter().cloned().collect();
                 let before = self.assignments.insert(host, assigned.clone()).unwrap_or_default();
-                assigned.difference(&before).for_each(|one| self.add_reader(&group, one, event.at, model));
+                assigned
+                    .difference(&before)
+                    .for_each(|partition| self.add_reader(&group, partition, event.at, model));
                 before
                     .difference(&assigned)
-                    .for_each(|one| self.remove_reader(&group, one, (event.at, false)));
+                    .for_each(|partition| self.remove_reader(&group, partition, (event.at, false)));
             }
             EventData::Client(HistoryEvent::LeftPaused { partition }) => {
                 self.assignments.entry(host).or_default().remove(partition);
@@ -156,7 +158,7 @@ impl ReaderTracker {
             }
             EventData::World(WorldEvent::Resumed) => {
                 let assigned = self.paused.remove(&host).unwrap_or_default();
-                assigned.iter().for_each(|one| self.add_reader(&group, one, event.at, model));
+                assigned.iter().for_each(|partition| self.add_reader(&group, partition, event.at, model));
                 self.assignments.insert(host, assigned);
             }
             _ => {}
@@ -165,7 +167,7 @@ impl ReaderTracker {
 
     fn revoke_all(&mut self, host: HostId, group: &Arc<str>, since: Since) -> VecSet<TopicPartition> {
         let assigned = self.assignments.remove(&host).unwrap_or_default();
-        assigned.iter().for_each(|one| self.remove_reader(group, one, since));
+        assigned.iter().for_each(|partition| self.remove_reader(group, partition, since));
         assigned
     }
 

@@ -76,9 +76,11 @@ impl NoticeMeter {
             }
             (EventData::Node(Observation::TransactionTimedOut { transactional_id }), _) => {
                 let producers = model.config().producers.iter();
-                let mut owners =
-                    producers.filter(|one| one.transactional_id.as_deref() == Some(transactional_id));
-                if let Some(owner) = owners.find(|one| model.cluster().state(one.host) != HostState::Down) {
+                let mut owners = producers
+                    .filter(|producer| producer.transactional_id.as_deref() == Some(transactional_id));
+                if let Some(owner) =
+                    owners.find(|producer| model.cluster().state(producer.host) != HostState::Down)
+                {
                     self.expired.insert(transactional_id.clone(), owner.host);
                 }
             }
@@ -128,8 +130,12 @@ impl NoticeMeter {
 
 /// Returns the notice for a transactional `[[producer]]` of Java that was blocked for clearly longer than `send` can be.
 fn blocked_commit(host: HostId, time: Duration, model: &Model) -> Option<Notice> {
-    let limits =
-        &model.config().producers.iter().find(|one| one.host == host && one.transactions.is_some())?.limits;
+    let limits = &model
+        .config()
+        .producers
+        .iter()
+        .find(|producer| producer.host == host && producer.transactions.is_some())?
+        .limits;
     let has_waited =
         limits.library.is_java() && time > limits.max_block.saturating_add(Duration::from_secs(1));
     has_waited.then(|| Notice {
@@ -185,21 +191,21 @@ fn idle_instance(host: HostId, idle: Duration, model: &Model) -> Option<Notice> 
 /// that their partition counts are equal.
 fn misaligned_join(name: &str, spec: &StreamSpec, model: &Model) -> Option<Notice> {
     let hash = |topic: &Topic| {
-        let mut producers = model.config().producers.iter().filter(|one| one.topic == *topic.name);
-        producers.find_map(|one| one.key_hash).or(topic.is_written.then_some(KeyHash::Murmur2))
+        let mut producers = model.config().producers.iter().filter(|producer| producer.topic == *topic.name);
+        producers.find_map(|producer| producer.key_hash).or(topic.is_written.then_some(KeyHash::Murmur2))
     };
     spec.topology.copartitioned.iter().find_map(|pair| {
-        let [one, other] = pair.map(|topic| &spec.topology.topics[topic]);
-        let (own, others) = hash(one).zip(hash(other)).filter(|(own, others)| own != others)?;
-        (model.partition_count(&one.name) > 1).then(|| Notice {
+        let [left, right] = pair.map(|topic| &spec.topology.topics[topic]);
+        let (own, others) = hash(left).zip(hash(right)).filter(|(own, others)| own != others)?;
+        (model.partition_count(&left.name) > 1).then(|| Notice {
             kind: NoticeKind::MisalignedJoin,
             duration_us: None,
             description: format!("the join in {name} cannot match most keys"),
             detail: format!(
                 "{} is partitioned by {} and {} by {}",
-                one.name,
+                left.name,
                 own.name(),
-                other.name,
+                right.name,
                 others.name()
             ),
         })
@@ -211,7 +217,9 @@ fn misaligned_join(name: &str, spec: &StreamSpec, model: &Model) -> Option<Notic
 fn unmatched_records(name: &str, spec: &StreamSpec, end: &EndOfRun, model: &Model) -> Option<Notice> {
     let script = &spec.topology.script;
     let count = |topic| {
-        partitions(spec, topic, end).map(|one| committed_records(name, one, end, model).count()).sum()
+        partitions(spec, topic, end)
+            .map(|partition| committed_records(name, partition, end, model).count())
+            .sum()
     };
     let reads_all = model.config().groups[name].skipping_reset_policy.is_none()
         && model.offset_moves().iter().all(|moved| *moved.request.group != *name);
@@ -236,7 +244,8 @@ fn cached_results(name: &str, spec: &StreamSpec, model: &Model) -> Option<Notice
     let interval = Some(streams.commit_interval)
         .filter(|interval| streams.cache_bytes > 0 && interval.as_secs() >= 5)?;
     let queries = spec.topology.script.queries.iter();
-    let aggregations = queries.filter(|query| query.grouping.as_ref().is_some_and(|one| !one.is_final));
+    let aggregations =
+        queries.filter(|query| query.grouping.as_ref().is_some_and(|grouping| !grouping.is_final));
     let topic = aggregations.map(|query| &spec.topology.topics[query.into].name).find(|topic| {
         config.has_consumer_of(topic)
             || config.groups.iter().any(|(id, group)| id != name && group.subscribes_to(topic))
@@ -251,7 +260,7 @@ fn cached_results(name: &str, spec: &StreamSpec, model: &Model) -> Option<Notice
 
 /// Returns the notice for a running producer of which `count` transactions have timed out.
 fn timed_out(host: HostId, count: u64, model: &Model) -> Option<Notice> {
-    let producer = model.config().producers.iter().find(|one| one.host == host)?;
+    let producer = model.config().producers.iter().find(|producer| producer.host == host)?;
     let timeout = format!("transaction.timeout.ms={}", producer.transaction_timeout.as_millis());
     let interval = model.config().commit_interval(producer).unwrap_or_default();
     let (kind, reason) = match interval >= producer.transaction_timeout {

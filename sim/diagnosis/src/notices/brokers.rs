@@ -224,7 +224,7 @@ impl BrokerNotices {
 
     fn end_fencing(&mut self, now: Instant, model: &Model) {
         let Some(length) = self.all_fenced.take().map(|since| now - since) else { return };
-        let is_known = self.found.iter().any(|one| one.kind == NoticeKind::AllBrokersFenced);
+        let is_known = self.found.iter().any(|notice| notice.kind == NoticeKind::AllBrokersFenced);
         let (state, detail) = match model.cluster().quorum() {
             MetadataQuorum::KRaft => (
                 "were fenced",
@@ -246,7 +246,7 @@ impl BrokerNotices {
 
     fn end_registration(&mut self, host: HostId, now: Instant, model: &Model) {
         let Some(waited) = self.unregistered.remove(&host).map(|started| now - started) else { return };
-        let is_known = self.found.iter().any(|one| one.kind == NoticeKind::LateRegistration);
+        let is_known = self.found.iter().any(|notice| notice.kind == NoticeKind::LateRegistration);
         self.found.extend((waited > REGISTRATION_TIMEOUT && !is_known).then(|| Notice {
             kind: NoticeKind::LateRegistration,
             duration_us: None,
@@ -262,7 +262,7 @@ impl BrokerNotices {
     /// Reports the first long controlled shutdown. The summary names one that is killed together with that exit.
     fn end_shutdown(&mut self, host: HostId, kind: &StopKind, model: &Model) {
         let Some(took) = self.shutting_down.remove(&host).map(|since| model.now() - since) else { return };
-        let is_known = self.found.iter().any(|one| one.kind == NoticeKind::SlowShutdown);
+        let is_known = self.found.iter().any(|notice| notice.kind == NoticeKind::SlowShutdown);
         self.found.extend((took >= LONG_SHUTDOWN && kind.is_controlled_shutdown() && !is_known).then(|| {
             Notice {
                 kind: NoticeKind::SlowShutdown,

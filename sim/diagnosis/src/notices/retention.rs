@@ -51,7 +51,7 @@ fn overdue_retention(topic: &str, times: &CommitTimes, model: &Model) -> Option<
         let detail = format!("{}, and in a tiered topic only after its upload", notice.detail);
         return Some(Notice { detail, ..notice });
     }
-    let mut producers = model.config().producers.iter().filter(|one| one.topic == topic);
+    let mut producers = model.config().producers.iter().filter(|producer| producer.topic == topic);
     if !config.log_append_time && producers.any(|producer| producer.limits.timestamps_ahead > retention) {
         let detail = format!("{}, and the producer's timestamps are in the future", notice.detail);
         return Some(Notice { detail, ..notice });

@@ -110,11 +110,11 @@ impl OutageReasons<'_> {
     fn durations(&self, log: usize, window: &Window) -> VecMap<WriteWait, Duration> {
         let (model, outages) = (self.model, &self.causes.context.outages);
         let period @ (from, to) = (Instant(window.from_us), Instant(window.to_us));
-        let producers = Vec::from_iter(model.config().producers.iter().filter(|one| {
-            one.topic == *model.log(log).id.partition.topic
-                && window.producer.as_ref().is_none_or(|name| *name == model.name(one.host))
+        let producers = Vec::from_iter(model.config().producers.iter().filter(|producer| {
+            producer.topic == *model.log(log).id.partition.topic
+                && window.producer.as_ref().is_none_or(|name| *name == model.name(producer.host))
         }));
-        let needs_isr = producers.is_empty() || producers.iter().any(|one| one.acks == Acks::All);
+        let needs_isr = producers.is_empty() || producers.iter().any(|producer| producer.acks == Acks::All);
         let (waits, partition) = (self.partition_waits, &model.log(log).id.partition);
         let deleted = waits.time_deleted(partition, period);
         if deleted > (to - from) / 2 {
@@ -129,14 +129,18 @@ impl OutageReasons<'_> {
         }
         let rest = (to - from).saturating_sub(times.values().copied().sum());
         let last = (Instant(to.0 - rest.as_micros() as u64), to);
-        let paused =
-            producers.iter().map(|one| self.hosts.paused_time(one.host, period)).max().unwrap_or_default();
+        let paused = producers
+            .iter()
+            .map(|producer| self.hosts.paused_time(producer.host, period))
+            .max()
+            .unwrap_or_default();
         // After a failed send, the outage lasts until the next record, however late that is.
-        let dropped = producers.iter().find_map(|one| {
-            idle_connection(one.host, period, rest.min(one.limits.delivery_timeout) / 2, model)
+        let dropped = producers.iter().find_map(|producer| {
+            idle_connection(producer.host, period, rest.min(producer.limits.delivery_timeout) / 2, model)
         });
-        let unconnected =
-            producers.iter().find_map(|one| outages.bootstrap_waits.longer_than(rest / 2, one.host, period));
+        let unconnected = producers
+            .iter()
+            .find_map(|producer| outages.bootstrap_waits.longer_than(rest / 2, producer.host, period));
         let waits_for_follower =
             needs_isr && rest >= NOTABLE && waits.time_until_first_commit(partition, last) > rest * 3 / 4;
         let in_producer = match self.lowest_quota(&producers, from) {
@@ -166,20 +170,22 @@ impl OutageReasons<'_> {
 
     /// Returns the lowest quota of the producers that have been throttled since this time.
     fn lowest_quota(&self, producers: &[&ProducerSpec], since: Instant) -> Option<WriteWait> {
-        let throttled =
-            producers.iter().filter(|one| self.model.client(one.host).throttled_until > Some(since));
+        let throttled = producers
+            .iter()
+            .filter(|producer| self.model.client(producer.host).throttled_until > Some(since));
         let config = self.model.config();
         let of = |host| {
             let rates = config.quotas_of(host).filter(|(name, rate)| *name == PRODUCER_RATE && **rate > 0);
             Some(WriteWait::throttled(*rates.min()?.1, config.producers_sharing_quota(host).len()))
         };
-        throttled.filter_map(|one| of(one.host)).min()
+        throttled.filter_map(|producer| of(producer.host)).min()
     }
 
     /// Returns the longest time within a period for which one of these producers had no transaction coordinator.
     fn time_without_coordinator(&self, producers: &[&ProducerSpec], period: (Instant, Instant)) -> Duration {
-        let logs =
-            producers.iter().filter_map(|one| self.model.transaction_log(one.transactional_id.as_ref()?));
+        let logs = producers
+            .iter()
+            .filter_map(|producer| self.model.transaction_log(producer.transactional_id.as_ref()?));
         logs.map(|log| self.causes.context.outages.durations([log], period, true).values().copied().sum())
             .max()
             .unwrap_or_default()

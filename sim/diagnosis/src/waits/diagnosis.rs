@@ -317,9 +317,11 @@ impl Diagnosis<'_> {
         } else if let Some(holder) = reader.lock_holder(owner, &log.id.partition, model) {
             Some(Condition::at(WaitReason::Locked, holder))
         } else if let Some(changelogs) = reader.restored_changelogs(owner, &log.id.partition, model) {
-            let is_blocked =
-                changelogs.iter().any(|one| model.first_unstable_offset(model.log(*one)).is_some());
-            let offline = changelogs.iter().find(|one| model.leader_of(model.log(**one)).is_none());
+            let is_blocked = changelogs
+                .iter()
+                .any(|changelog| model.first_unstable_offset(model.log(*changelog)).is_some());
+            let offline =
+                changelogs.iter().find(|changelog| model.leader_of(model.log(**changelog)).is_none());
             let reason = if is_blocked {
                 WaitReason::OpenChangelogTransaction.into()
             } else if model.client(owner).is_in_round {
@@ -329,7 +331,9 @@ impl Diagnosis<'_> {
                 self.restoration(owner)
             };
             Some(offline.map_or(reason, |log| unavailable(*log)))
-        } else if reader.planned.is_transactional && lacks_coordinator(|one| one.host == owner, model) {
+        } else if reader.planned.is_transactional
+            && lacks_coordinator(|producer| producer.host == owner, model)
+        {
             Some(WaitReason::NoTransactionCoordinator.into())
         } else if partition.is_repeating() {
             Some(WaitReason::Redelivery.into())
@@ -425,7 +429,12 @@ impl Diagnosis<'_> {
     /// Returns the reason if a partition of a topic that the member writes to accepts no writes.
     fn unavailable_output(&self, owner: HostId) -> Option<Condition> {
         let model = self.model;
-        let topics = model.config().producers.iter().filter(|one| one.host == owner).map(|one| &one.topic);
+        let topics = model
+            .config()
+            .producers
+            .iter()
+            .filter(|producer| producer.host == owner)
+            .map(|producer| &producer.topic);
         let log = topics
             .flat_map(|topic| model.logs_of(topic))
             .find(|log| !log.is_deleted && !model.is_writable(log))?;
@@ -449,8 +458,9 @@ impl Diagnosis<'_> {
 
 /// Returns whether the partition of `__transaction_state` of one of these producers is unavailable.
 fn lacks_coordinator(is_meant: impl Fn(&ProducerSpec) -> bool, model: &Model) -> bool {
-    let producers = model.config().producers.iter().filter(|one| is_meant(one));
-    let mut logs = producers.filter_map(|one| model.transaction_log(one.transactional_id.as_ref()?));
+    let producers = model.config().producers.iter().filter(|producer| is_meant(producer));
+    let mut logs =
+        producers.filter_map(|producer| model.transaction_log(producer.transactional_id.as_ref()?));
     logs.any(|log| !model.is_writable(model.log(log)))
 }
 
@@ -464,7 +474,7 @@ fn open_transaction(log: &LogModel, first: Offset, model: &Model) -> Condition {
     let age_ms = log
         .batch_at(&log.committed, first)
         .map_or(0, |batch| model.now().as_unix_ms().saturating_sub(batch.max_timestamp));
-    if lacks_coordinator(|one| one.host == owner.host, model) {
+    if lacks_coordinator(|producer| producer.host == owner.host, model) {
         WaitReason::NoTransactionCoordinator.into()
     } else if has_loss && age_ms > limit.as_millis() as i64 && model.is_fault_free_for(limit, &[]) {
         WaitReason::HangingTransaction.into()

@@ -195,9 +195,11 @@ impl Reader {
     /// Records that a member's process has started again.
     pub fn on_restart(&mut self, host: HostId, now: Instant) {
         let assignment = self.assignments.get(&host).map(|event| (host, *event));
-        let owned =
-            self.partitions.values_mut().filter(|one| assignment.is_some() && one.owner == assignment);
-        owned.for_each(|one| one.abandoned_at = Some(now));
+        let owned = self
+            .partitions
+            .values_mut()
+            .filter(|partition| assignment.is_some() && partition.owner == assignment);
+        owned.for_each(|partition| partition.abandoned_at = Some(now));
     }
 
     /// Returns the member whose previous process still has the partition at the coordinator.

@@ -69,16 +69,16 @@ impl Stalls {
 
     /// Returns the number of other times at which a log waited at least half as long for the same reason.
     fn recurrences(&self, period: &Period) -> u32 {
-        let is_similar = |one: &&Period| {
-            one.reason == period.reason
-                && (one.to - one.from) * 2 >= period.to - period.from
-                && (one.to <= period.from || one.from >= period.to)
+        let is_similar = |wait: &&Period| {
+            wait.reason == period.reason
+                && (wait.to - wait.from) * 2 >= period.to - period.from
+                && (wait.to <= period.from || wait.from >= period.to)
         };
         // The waits are in the order of their ends.
         let (mut count, mut end) = (0, Instant::ZERO);
-        for one in self.long_waits.iter().filter(is_similar) {
-            if one.from >= end {
-                (count, end) = (count + 1, one.to);
+        for wait in self.long_waits.iter().filter(is_similar) {
+            if wait.from >= end {
+                (count, end) = (count + 1, wait.to);
             }
         }
         count
@@ -96,7 +96,7 @@ impl Stalls {
         let with_others = |(stall, period): &(Stall, Period)| {
             let others = self.long_waits.iter().filter(|_| stall.kind == StallKind::Processing);
             let logs: VecSet<usize> =
-                others.filter(|one| period.is_shared_by(one)).map(|one| one.log).collect();
+                others.filter(|wait| period.is_shared_by(wait)).map(|wait| wait.log).collect();
             let recurrences = if stall.kind == StallKind::Processing { self.recurrences(period) } else { 0 };
             Stall { other_partitions: logs.len() as u32, recurrences, ..stall.clone() }
         };

@@ -18,7 +18,11 @@ fn measured(trace: TraceBuilder) -> Group {
 }
 
 fn stalls(group: &Group) -> Vec<(StallKind, u64, bool)> {
-    group.stalls.iter().map(|one| (one.kind, one.duration_us() / 1_000_000, one.is_resolved)).collect()
+    group
+        .stalls
+        .iter()
+        .map(|stall| (stall.kind, stall.duration_us() / 1_000_000, stall.is_resolved))
+        .collect()
 }
 
 #[test]

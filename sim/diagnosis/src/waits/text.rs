@@ -166,7 +166,7 @@ fn describe_skew(topic: &str, model: &Model) -> Option<String> {
     /// With fewer records, the difference may be chance.
     const MIN_RECORDS: i64 = 100;
     // Records without a key go to one partition only until a batch is full (KIP-794).
-    model.config().producers.iter().find(|one| one.topic == topic && one.partitions_by_key)?;
+    model.config().producers.iter().find(|producer| producer.topic == topic && producer.partitions_by_key)?;
     let logs = || model.logs_of(topic).filter(|log| !log.is_deleted);
     let hot = logs().max_by_key(|log| log.committed.end())?;
     let (most, total) = (hot.committed.end(), logs().map(|log| log.committed.end()).sum::<i64>());

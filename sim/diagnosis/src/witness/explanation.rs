@@ -247,10 +247,10 @@ impl<'a> Selector<'a> {
         let is_relevant = match &event.change {
             ShareChange::Loaded { .. } | ShareChange::Written { error: Some(_), .. } => true,
             ShareChange::Acquired { records, .. } => {
-                records.iter().any(|one| has(one.first_offset, one.last_offset))
+                records.iter().any(|batch| has(batch.first_offset, batch.last_offset))
             }
             ShareChange::Changed { records, .. } => {
-                records.iter().any(|(_, one)| has(one.first_offset, one.last_offset))
+                records.iter().any(|(_, batch)| has(batch.first_offset, batch.last_offset))
             }
             ShareChange::DeadLettered { offsets: (first, last), .. } => has(*first, *last),
             _ => false,

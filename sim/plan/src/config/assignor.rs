@@ -32,7 +32,7 @@ impl Assignor {
     /// Returns the assignor with this protocol name or Java class name.
     pub fn find(name: &str) -> Option<Assignor> {
         let class = name.strip_prefix("org.apache.kafka.clients.consumer.");
-        Assignor::ALL.into_iter().find(|one| one.name() == name || class == Some(one.class()))
+        Assignor::ALL.into_iter().find(|assignor| assignor.name() == name || class == Some(assignor.class()))
     }
 
     /// Returns the name of the Java class, without its package.

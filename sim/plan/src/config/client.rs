@@ -439,7 +439,7 @@ impl ConsumerConfig {
     /// Returns whether members of a classic group keep their partitions during a rebalance, which requires every
     /// configured assignor to be cooperative.
     pub fn is_cooperative(&self) -> bool {
-        self.assignors.iter().all(|one| *one == Assignor::CooperativeSticky)
+        self.assignors.iter().all(|assignor| *assignor == Assignor::CooperativeSticky)
     }
 }
 

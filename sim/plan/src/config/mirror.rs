@@ -170,8 +170,9 @@ impl ShorterRetention {
         };
         let pairs = limits(source).into_iter().zip(limits(copy));
         let all = ["retention.ms", "retention.bytes"].into_iter().zip(pairs);
-        all.map(|(name, (source, copy))| ShorterRetention { name, source, copy })
-            .find(|one| one.copy >= 0 && (one.source < 0 || one.copy < one.source))
+        all.map(|(name, (source, copy))| ShorterRetention { name, source, copy }).find(|retention| {
+            retention.copy >= 0 && (retention.source < 0 || retention.copy < retention.source)
+        })
     }
 }
 

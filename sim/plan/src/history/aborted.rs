@@ -14,7 +14,8 @@ pub type AbortedTransactions = Vec<(Offset, ProducerId)>;
 /// Returns the aborted transactions listed in a Fetch response. There are none with `read_uncommitted`.
 pub fn aborted_in(data: &PartitionData) -> AbortedTransactions {
     let named = data.aborted_transactions.iter().flatten();
-    let mut aborted: AbortedTransactions = named.map(|one| (one.first_offset, one.producer_id.0)).collect();
+    let mut aborted: AbortedTransactions =
+        named.map(|transaction| (transaction.first_offset, transaction.producer_id.0)).collect();
     aborted.sort_unstable();
     aborted
 }

@@ -37,7 +37,7 @@ impl InFlightRecords {
     /// Marks records as completed. Passes the send times of those that were in flight to `completed`, each with a
     /// number of records.
     pub fn remove(&mut self, values: &[Value], completed: &mut dyn FnMut(Instant, u64)) {
-        for run in values.chunk_by(|one, next| one.0 + 1 == next.0) {
+        for run in values.chunk_by(|previous, next| previous.0 + 1 == next.0) {
             self.remove_range(run[0].0..run[0].0 + run.len() as u64, completed);
         }
         while self.sent.pop_front_if(|first| first.ids.is_empty()).is_some() {}

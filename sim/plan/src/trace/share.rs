@@ -27,7 +27,7 @@ fn list(items: impl Iterator<Item = String>) -> String {
 
 /// Returns the runs of consecutive offsets in a list of records.
 pub fn offset_runs(records: &[(Offset, Value)]) -> impl Iterator<Item = Range<Offset>> {
-    records.chunk_by(|one, next| one.0 + 1 == next.0).map(|run| run[0].0..run[run.len() - 1].0 + 1)
+    records.chunk_by(|previous, next| previous.0 + 1 == next.0).map(|run| run[0].0..run[run.len() - 1].0 + 1)
 }
 
 /// Describes why a dead letter is not written.
@@ -61,8 +61,8 @@ pub fn describe_share(ShareEvent { group, log, change }: &ShareEvent) -> String 
             )
         }
         ShareChange::Acquired { member, records, .. } => {
-            let ranges = records.iter().map(|one| {
-                format!("{} (count {})", offsets(one.first_offset, one.last_offset), one.delivery_count)
+            let ranges = records.iter().map(|batch| {
+                format!("{} (count {})", offsets(batch.first_offset, batch.last_offset), batch.delivery_count)
             });
             format!("{member} acquires {}", list(ranges))
         }

@@ -150,7 +150,7 @@ fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
         loss.cluster = (*loss.partition.topic != *METADATA_TOPIC).then(|| site.name.clone());
     }
     use CheckResult::{Held, PermittedLoss, Vacuous, Violated};
-    let rank = |result| [Vacuous, Held, PermittedLoss, Violated].iter().position(|one| *one == result);
+    let rank = |result| [Vacuous, Held, PermittedLoss, Violated].iter().position(|ranked| *ranked == result);
     if rank(own.result) > rank(finding.result) {
         (finding.result, finding.count) = (own.result, 0);
     }

@@ -49,7 +49,7 @@ fn peers(data: &EventData) -> impl Iterator<Item = HostId> {
     use WorldEvent::{
         DroppedConnectionUsed, ErrorInjected, InitProducerIdArrived, MessageDropped, MessageHeld,
     };
-    let (one, other) = match data {
+    let (first, second) = match data {
         EventData::World(MessageHeld { from, to, .. } | MessageDropped { from, to, .. }) => {
             (Some(from), Some(to))
         }
@@ -61,7 +61,7 @@ fn peers(data: &EventData) -> impl Iterator<Item = HostId> {
         ) => (Some(broker), None),
         _ => (None, None),
     };
-    one.into_iter().chain(other).copied()
+    first.into_iter().chain(second).copied()
 }
 
 impl Cluster {

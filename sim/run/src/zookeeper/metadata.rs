@@ -182,8 +182,10 @@ impl Znodes<'_> {
             }
             (Some(before), None) => Some(deleted(topic, &before)),
             (Some(before), Some(after)) => {
-                let moved =
-                    after.partitions.keys().filter(|one| before.replicas(**one) != after.replicas(**one));
+                let moved = after
+                    .partitions
+                    .keys()
+                    .filter(|partition| before.replicas(**partition) != after.replicas(**partition));
                 let event = |number: &i32| {
                     let partition = TopicPartition::new(topic, *number);
                     let (data, stat) = self.tree.get(&znodes::partition_state(&partition))?;

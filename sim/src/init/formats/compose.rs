@@ -60,7 +60,7 @@ pub fn read(
             count(service["deploy"]["replicas"].as_str().or(service["scale"].as_str()), "replicas")?;
         nodes.extend(std::iter::repeat_n((service, settings), replicas.unwrap_or(1)));
     }
-    if quorums.iter().any(|one| quorums.iter().any(|other| one.is_disjoint(other))) {
+    if quorums.iter().any(|quorum| quorums.iter().any(|other| quorum.is_disjoint(other))) {
         return Err(FileError::SeveralClusters);
     }
     if nodes.is_empty() {
@@ -184,10 +184,12 @@ fn settings(
 fn has_logs_in_tmpfs(service: &Value, settings: &ConfigMap) -> bool {
     const DEFAULTS: &str = "/var/lib/kafka/data,/bitnami/kafka/data,/tmp/kraft-combined-logs,/tmp/kafka-logs";
     let dirs = settings.get("log.dirs").or(settings.get("log.dir")).map_or(DEFAULTS, String::as_str);
-    let volumes =
-        items(&service["volumes"]).iter().filter(|one| one["type"] == "tmpfs").map(|one| &one["target"]);
+    let volumes = items(&service["volumes"])
+        .iter()
+        .filter(|volume| volume["type"] == "tmpfs")
+        .map(|volume| &volume["target"]);
     let mut mounts =
-        items(&service["tmpfs"]).iter().chain(volumes).filter_map(|one| one.as_str()?.split(':').next());
+        items(&service["tmpfs"]).iter().chain(volumes).filter_map(|mount| mount.as_str()?.split(':').next());
     mounts
         .any(|mount| broker::config::split_list(dirs).any(|dir| std::path::Path::new(dir).starts_with(mount)))
 }

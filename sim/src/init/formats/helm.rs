@@ -229,7 +229,7 @@ fn settings(
         // `$` marks a value that comes from elsewhere (`valueFrom`).
         let listed = items(&layer["extraEnvVars"])
             .iter()
-            .map(|one| (text(&one["name"]), one["value"].as_str().unwrap_or("$").to_owned()));
+            .map(|variable| (text(&variable["name"]), variable["value"].as_str().unwrap_or("$").to_owned()));
         let variables =
             listed.chain(flatten(&layer["customEnv"])).chain(flatten(&layer["envOverrides"])).collect();
         let image = if matches!(chart, Chart::Bitnami | Chart::OldBitnami) { "bitnami" } else { "apache/" };

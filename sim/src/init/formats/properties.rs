@@ -115,8 +115,8 @@ pub fn read(description: &mut ClusterDescription, file: &str, settings: ConfigMa
     }
     // One file may configure both kinds of client.
     for (own, other) in [(Section::Producer, Section::Consumer), (Section::Consumer, Section::Producer)] {
-        let is_only = |one, not, name: &str| {
-            LANGUAGE.configs.find(one, name).is_some() && LANGUAGE.configs.find(not, name).is_none()
+        let is_only = |section, not, name: &str| {
+            LANGUAGE.configs.find(section, name).is_some() && LANGUAGE.configs.find(not, name).is_none()
         };
         if own == section || settings.keys().any(|name| is_only(own, other, name)) {
             let mut settings = settings.clone();

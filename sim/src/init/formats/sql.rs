@@ -21,7 +21,7 @@ const SAMPLES: u32 = 4;
 pub fn is_script(name: &str) -> bool {
     Path::new(name)
         .extension()
-        .is_some_and(|end| ["sql", "ksql"].iter().any(|one| end.eq_ignore_ascii_case(one)))
+        .is_some_and(|end| ["sql", "ksql"].iter().any(|known| end.eq_ignore_ascii_case(known)))
 }
 
 /// Adds the script as an application that has the name of its file.
@@ -127,7 +127,8 @@ fn sample(kind: &Type, digit: u32) -> String {
         Type::Array(element) => format!("[{}]", sample(element, digit)),
         Type::Map(_, value) => format!("{{ k{digit} = {} }}", sample(value, digit)),
         Type::Struct(fields) => {
-            let field = |one: &Column| format!("{} = {}", toml_key(&one.name), sample(&one.kind, digit));
+            let field =
+                |column: &Column| format!("{} = {}", toml_key(&column.name), sample(&column.kind, digit));
             format!("{{ {} }}", Vec::from_iter(fields.iter().map(field)).join(", "))
         }
         _ => digit.to_string(),

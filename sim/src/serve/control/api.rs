@@ -205,7 +205,7 @@ impl Api {
         match tokio::time::timeout(FAULT_TIMEOUT, result.recv()).await {
             Ok(Some(Ok(fired))) => {
                 let (description, targets) =
-                    fired.map(|one| (one.description, one.targets)).unwrap_or_default();
+                    fired.map(|fault| (fault.description, fault.targets)).unwrap_or_default();
                 Ok(ok(&json!({ "id": id, "done": true, "description": description, "targets": targets })))
             }
             Ok(Some(Err(reason))) => {

@@ -225,7 +225,8 @@ fn a_partition_with_unread_records_does_not_explain_the_loss_of_others() {
     for (unread, polled_to, is_explained) in
         [((2, 3), 0, true), ((3, 3), 0, false), ((0, 1), 0, false), ((-1, -1), 2, true), ((-1, -1), 3, false)]
     {
-        let finding = outcome.check_results.findings.iter_mut().find(|one| one.check == UNREAD).unwrap();
+        let finding =
+            outcome.check_results.findings.iter_mut().find(|finding| finding.check == UNREAD).unwrap();
         finding.permitted.iter_mut().for_each(|loss| loss.offsets = unread);
         history.keys.iter_mut().for_each(|key| (key.end, key.polled_to) = (None, polled_to));
         let find = disagreement(&history, &outcome.check_results);

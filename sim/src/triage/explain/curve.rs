@@ -41,11 +41,15 @@ pub(super) fn measure(context: &ExplainContext<'_>) -> (Vec<CurvePoint>, Option<
 /// Returns the first of these events or, if that only ends a fault or a phase, the fault that fires in the
 /// same step as a result.
 fn decisive_event<'a>(events: &[&'a TraceEvent]) -> &'a TraceEvent {
-    let is_boundary = |one: &&TraceEvent| {
-        matches!(one.data, EventData::World(WorldEvent::FaultHealed { .. } | WorldEvent::PhaseStarted { .. }))
+    let is_boundary = |event: &&TraceEvent| {
+        matches!(
+            event.data,
+            EventData::World(WorldEvent::FaultHealed { .. } | WorldEvent::PhaseStarted { .. })
+        )
     };
-    let next = events.iter().copied().take_while(|one| one.at == events[0].at).find(|one| !is_boundary(one));
-    next.filter(|one| matches!(one.data, EventData::World(WorldEvent::FaultFired { .. })))
+    let next =
+        events.iter().copied().take_while(|event| event.at == events[0].at).find(|event| !is_boundary(event));
+    next.filter(|event| matches!(event.data, EventData::World(WorldEvent::FaultFired { .. })))
         .unwrap_or(events[0])
 }
 

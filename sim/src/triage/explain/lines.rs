@@ -57,10 +57,13 @@ pub(super) fn choose(context: &ExplainContext<'_>, report: &Report, faults: &[Ex
 /// recent. Restarts come last, because they only undo other faults.
 fn needed(context: &ExplainContext<'_>, faults: &[Experiment], cause: &Symptom) -> Vec<Step> {
     let is_idle = |event| faults.iter().any(|row| row.event == Some(event) && row.effect == Effect::None);
-    let mut needed: Vec<&Fault> = context.firings().iter().rev().filter(|one| !is_idle(one.event)).collect();
+    let mut needed: Vec<&Fault> =
+        context.firings().iter().rev().filter(|fault| !is_idle(fault.event)).collect();
     let is_informative =
-        |one: &Fault| one.kind == "hold" || one.mode.as_ref().is_some_and(|mode| mode != "process");
-    sort_by_key(&mut needed, |one| (one.event > cause.event(), !is_informative(one), one.kind == "restart"));
+        |fault: &Fault| fault.kind == "hold" || fault.mode.as_ref().is_some_and(|mode| mode != "process");
+    sort_by_key(&mut needed, |fault| {
+        (fault.event > cause.event(), !is_informative(fault), fault.kind == "restart")
+    });
     needed.into_iter().map(fault_step).collect()
 }
 
@@ -100,7 +103,7 @@ fn add(lines: &mut Vec<Step>, step: &Step) {
 /// Returns the first violation before the symptom, of a check at any level. It names the mechanism.
 fn first_violation(context: &ExplainContext<'_>) -> Option<Symptom> {
     let all = context.outcome.check_results.findings.iter().flat_map(Symptom::of_finding);
-    all.filter(|one| one.anomaly().is_none() && one.event() < context.symptom.event())
+    all.filter(|symptom| symptom.anomaly().is_none() && symptom.event() < context.symptom.event())
         .min_by_key(Symptom::event)
 }
 

@@ -111,7 +111,7 @@ impl ExplainContext<'_> {
         let (done, workers) = (reruns.sample.runs, self.effort.workers);
         let count = runs.saturating_sub(done) as usize;
         let results = suite::parallel_map(count, workers, self.effort.interrupted, |n| run(done + n as u32));
-        results.into_iter().flatten().for_each(|one| reruns.add(one));
+        results.into_iter().flatten().for_each(|rerun| reruns.add(rerun));
     }
 
     /// Returns whether a continuation is inconclusive. A fault that matched no target or had no effect still
@@ -120,11 +120,12 @@ impl ExplainContext<'_> {
         let mut waiting = outcome
             .unfired
             .iter()
-            .filter(|one| !matches!(one.reason, UnfiredReason::NoTarget | UnfiredReason::NoEffect));
+            .filter(|unfired| !matches!(unfired.reason, UnfiredReason::NoTarget | UnfiredReason::NoEffect));
         let has_fired = |faults: &[Fault], id: &str| faults.iter().any(|firing| firing.id == id);
         outcome.end_reason != EndReason::Settled
-            || waiting
-                .any(|one| has_fired(self.firings(), &one.id) && !has_fired(&outcome.stats.faults, &one.id))
+            || waiting.any(|unfired| {
+                has_fired(self.firings(), &unfired.id) && !has_fired(&outcome.stats.faults, &unfired.id)
+            })
     }
 
     /// Describes what else went wrong in a rerun that avoided the original failure.
@@ -136,7 +137,7 @@ impl ExplainContext<'_> {
         let [before, now] = [self.outcome, outcome].map(|run| {
             run.measurements()
                 .flat_map(|measured| measured.availability.values())
-                .map(|one| one.unwritable_us)
+                .map(|availability| availability.unwritable_us)
                 .max()
                 .unwrap_or(0)
         });

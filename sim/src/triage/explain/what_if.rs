@@ -140,11 +140,11 @@ fn with_the_same_faults(
     };
     let mut first = first_rerun(&plan)?;
     for firing in context.firings() {
-        let is_missing = !first.stats.faults.iter().any(|one| one.id == firing.id)
+        let is_missing = !first.stats.faults.iter().any(|fired| fired.id == firing.id)
             && !context.symptom.has_same_effect_in(&first);
         let others = plan.sites.iter_mut().flat_map(|sites| &mut sites.others);
         let mut planned = plan.faults.iter_mut().chain(others.flat_map(|other| &mut other.faults));
-        let Some(fault) = planned.find(|one| is_missing && !one.is_chaos && one.id == firing.id) else {
+        let Some(fault) = planned.find(|fault| is_missing && !fault.is_chaos && fault.id == firing.id) else {
             continue;
         };
         (fault.scope, fault.trigger) = (FaultScope::Run, PlannedTrigger::At { at_us: firing.fired_at_us });

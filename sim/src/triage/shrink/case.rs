@@ -73,7 +73,7 @@ impl Case {
         if old.symptom.anomaly().is_none() && !is_bounded {
             return true;
         }
-        Symptom::all(&self.outcome).iter().all(|one| one.find_in(&old.outcome).is_some())
+        Symptom::all(&self.outcome).iter().all(|symptom| symptom.find_in(&old.outcome).is_some())
             && has_producers(self) == has_producers(old)
             && broken(self).is_subset(&broken(old))
     }
@@ -103,7 +103,7 @@ impl Case {
 
 /// Returns a file's warnings, by the names that `allow` uses.
 pub(super) fn warnings(parsed: &Parsed) -> VecSet<&'static str> {
-    parsed.warnings.diagnostics.iter().map(|one| one.code.trim_start_matches("scn::")).collect()
+    parsed.warnings.diagnostics.iter().map(|diagnostic| diagnostic.code.trim_start_matches("scn::")).collect()
 }
 
 /// Changes to a scenario file that the shrinker tries together.

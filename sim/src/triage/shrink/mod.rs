@@ -191,7 +191,8 @@ impl Shrinker {
         if let Some(symptom) = self.symptom_in(&outcome) {
             return Some(Case { draft, parsed, outcome, symptom });
         }
-        let violations = Symptom::all(&outcome).into_iter().filter(|one| one.verdict() == Verdict::Violation);
+        let violations =
+            Symptom::all(&outcome).into_iter().filter(|symptom| symptom.verdict() == Verdict::Violation);
         let symptom =
             violations.min_by_key(Symptom::event).filter(|first| !self.known.contains(first.check))?;
         self.others.entry(symptom.check).or_insert(Case { draft, parsed, outcome, symptom });

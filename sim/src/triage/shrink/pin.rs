@@ -73,24 +73,24 @@ fn counts_in(scenario: &Scenario, plan: &Plan) -> Vec<(String, u64)> {
             .consumers
             .iter()
             .enumerate()
-            .map(|(n, one)| (format!("consumer.{n}.count"), clients(&one.name))),
+            .map(|(n, consumer)| (format!("consumer.{n}.count"), clients(&consumer.name))),
     );
     counts.extend(
         scenario
             .groups
             .iter()
             .enumerate()
-            .map(|(n, one)| (format!("group.{n}.members"), clients(one.name()))),
+            .map(|(n, group)| (format!("group.{n}.members"), clients(group.name()))),
     );
     counts.extend(
         scenario
             .transforms
             .iter()
             .enumerate()
-            .map(|(n, one)| (format!("transform.{n}.members"), clients(&one.name))),
+            .map(|(n, transform)| (format!("transform.{n}.members"), clients(&transform.name))),
     );
     let share_groups = scenario.share_groups.iter().enumerate();
-    counts.extend(share_groups.map(|(n, one)| (format!("share_group.{n}.members"), clients(one.name()))));
+    counts.extend(share_groups.map(|(n, group)| (format!("share_group.{n}.members"), clients(group.name()))));
     for (n, table) in scenario.streams.iter().enumerate() {
         counts.push((format!("stream.{n}.instances"), clients(&table.name)));
     }
@@ -122,7 +122,7 @@ fn rate(interval_us: u64) -> String {
 fn intervals(scenario: &Scenario, plan: &Plan) -> impl Iterator<Item = (usize, u64)> {
     scenario.producers.iter().enumerate().filter_map(|(n, table)| {
         let host = plan.client(&format!("{}-0", table.name))?;
-        let first = plan.producers.iter().find(|one| one.host == host)?;
+        let first = plan.producers.iter().find(|producer| producer.host == host)?;
         Some((n, first.interval_us))
     })
 }
@@ -169,7 +169,7 @@ fn planned_fault<'a>(plan: &'a Plan, firing: &Firing) -> Option<&'a PlannedFault
 /// and the `on` trigger that matches it.
 pub(super) fn points_before(names: &[&str], firing: &Firing, outcome: &Outcome) -> Vec<(u64, Point)> {
     let outcome =
-        outcome.clusters().find(|one| planned_fault(&one.plan, firing).is_some()).unwrap_or(outcome);
+        outcome.clusters().find(|cluster| planned_fault(&cluster.plan, firing).is_some()).unwrap_or(outcome);
     let (mut view, begin) = (ClusterView::new(&outcome.plan), clients_start_event(outcome));
     let mut points: Vec<(u64, Point)> = Vec::new();
     for event in outcome.trace.iter().flatten().take_while(|event| event.event < firing.event) {
@@ -194,9 +194,9 @@ fn pinned_action(plan: &Plan, fault: &PlannedFault, firing: &Firing) -> Option<F
     } else if let FaultAction::Partition { shape, .. } = &mut action {
         match shape {
             PartitionShape::Halves(Halves::Drawn { .. }) | PartitionShape::Bridge { .. } => {
-                let (one, other) = random_sides(plan, fault)?;
-                let (one, other) = (union_of(plan, one)?, union_of(plan, other)?);
-                *shape = PartitionShape::Halves(Halves::Given { one, other });
+                let (left, right) = random_sides(plan, fault)?;
+                let (left, right) = (union_of(plan, left)?, union_of(plan, right)?);
+                *shape = PartitionShape::Halves(Halves::Given { one: left, other: right });
             }
             PartitionShape::Ring { ring: target } | PartitionShape::Isolate { isolate: target, .. } => {
                 *target = affected?
@@ -210,5 +210,5 @@ fn pinned_action(plan: &Plan, fault: &PlannedFault, firing: &Firing) -> Option<F
 /// Returns the target that names exactly these hosts, or `None` if there are none.
 fn union_of(plan: &Plan, hosts: impl IntoIterator<Item = HostId>) -> Option<Target> {
     let target = |host| target_of(host, plan).unwrap_or(Target::Client(plan.host_name(host).to_owned()));
-    hosts.into_iter().map(target).reduce(|all, one| all + one)
+    hosts.into_iter().map(target).reduce(|all, next| all + next)
 }

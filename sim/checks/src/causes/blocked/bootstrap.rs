@@ -28,7 +28,8 @@ impl BootstrapWaits {
     /// Starts and ends periods. `is_cut_off` selects the hosts behind a network fault.
     pub fn update(&mut self, is_cut_off: impl Fn(HostId) -> bool, model: &Model) {
         for (client, _) in model.clients() {
-            let open = self.0.get_mut(&client).and_then(|all| all.last_mut()).filter(|one| one.end.is_none());
+            let open =
+                self.0.get_mut(&client).and_then(|all| all.last_mut()).filter(|wait| wait.end.is_none());
             match (model.unusable_list(client, &is_cut_off), open) {
                 (None, Some(wait)) => wait.end = Some(model.now()),
                 (Some(list), None) => {

@@ -218,7 +218,8 @@ fn exited(error: impl ToString, cause: ExitCause) -> Cause {
 
 /// Returns the leader epoch of a transactional producer's partition of `__transaction_state`.
 fn coordinator_epoch(host: HostId, model: &Model) -> Option<LeaderEpoch> {
-    let id = model.config().producers.iter().find(|one| one.host == host)?.transactional_id.as_ref()?;
+    let id =
+        model.config().producers.iter().find(|producer| producer.host == host)?.transactional_id.as_ref()?;
     Some(model.log(model.transaction_log(id)?).partition.as_ref()?.leader_epoch)
 }
 
@@ -253,7 +254,8 @@ impl Incarnation {
         let Some(began) = self.transaction_began.take() else { return };
         let lasted = model.elapsed_for_transactions(host, began);
         let mut producers = model.config().producers.iter();
-        self.has_timed_out |= producers.any(|one| one.host == host && lasted >= one.transaction_timeout);
+        self.has_timed_out |=
+            producers.any(|producer| producer.host == host && lasted >= producer.transaction_timeout);
     }
 
     /// Returns the earliest arrival of a response that the client reads now. Only a pause delays reading, and the

@@ -50,7 +50,7 @@ fn partition(index: usize, log: &LogModel, model: &Model) -> Option<Taint> {
     let has_lost_its_leader =
         is_election_blocked && state.leader.is_some_and(|node| model.is_node_out_of_service(node));
     let is_readable = leader
-        .is_some_and(|one| one.high_watermark >= committed.max(log.epoch_start.unwrap_or(0)))
+        .is_some_and(|replica| replica.high_watermark >= committed.max(log.epoch_start.unwrap_or(0)))
         && !model.has_no_broker_left()
         && !has_lost_its_leader
         && !log.is_unannounced();
@@ -128,8 +128,11 @@ pub fn host_blocks(known: &[Blocking], model: &Model) -> Vec<Blocking> {
     };
     all.extend(model.out_of_service().filter_map(|(host, _)| of_host(host)).map(Blocking::permanent));
     if let Some(quorum) = quorum(model) {
-        let hosts =
-            config.producers.iter().map(|one| one.host).chain(config.consumers.iter().map(|one| one.host));
+        let hosts = config
+            .producers
+            .iter()
+            .map(|producer| producer.host)
+            .chain(config.consumers.iter().map(|consumer| consumer.host));
         let groups = config.groups.keys().map(|name| Subject::Group(name.as_str().into()));
         let clients =
             hosts.map(Subject::Client).chain(groups).filter(|client| !client.works_without_controller(model));
@@ -142,8 +145,8 @@ pub fn host_blocks(known: &[Blocking], model: &Model) -> Vec<Blocking> {
         let lost = spec.members.iter().filter_map(|member| of_host(*member));
         let last = lost.max_by_key(|taint| taint.opened).filter(|_| is_empty);
         all.extend(last.map(|taint| Blocking::permanent(taint.derive(group()))));
-        let writers = config.producers.iter().filter(|one| spec.members.contains(&one.host));
-        let mut ids = writers.filter_map(|one| one.transactional_id.as_ref());
+        let writers = config.producers.iter().filter(|producer| spec.members.contains(&producer.host));
+        let mut ids = writers.filter_map(|producer| producer.transactional_id.as_ref());
         let (offsets, transactions) = (
             config.broker().offsets_topic_replication_factor,
             config.broker().transaction_topic_replication_factor,

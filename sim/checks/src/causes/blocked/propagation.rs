@@ -156,7 +156,7 @@ impl Causes {
         let mut all = Vec::from_iter(
             lost.map(|taint| Blocking::permanent(taint.derive_as(Consequence::OpenTransaction, scope()))),
         );
-        for writer in model.config().producers.iter().filter(|one| one.transactional_id.is_some()) {
+        for writer in model.config().producers.iter().filter(|producer| producer.transactional_id.is_some()) {
             let commits_here = || {
                 model.config().group_of(writer.host).and_then(|group| model.offsets_log(group)) == Some(index)
             };
@@ -202,8 +202,9 @@ impl Causes {
             spec.members.iter().filter_map(|member| self.throttled(*member, CONSUMER_RATE, model));
         all.extend(throttled.map(|block| block.derive(group().whole())));
         let offsets = model.offsets_log(name);
-        let mut writers = model.config().producers.iter().filter(|one| one.transactional_id.is_some());
-        let writes_in_transactions = writers.any(|one| spec.members.contains(&one.host));
+        let mut writers =
+            model.config().producers.iter().filter(|producer| producer.transactional_id.is_some());
+        let writes_in_transactions = writers.any(|producer| spec.members.contains(&producer.host));
         for block in known {
             let is_changelog = |log: usize| {
                 model

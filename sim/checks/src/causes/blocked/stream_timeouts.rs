@@ -78,10 +78,14 @@ impl StreamTimeouts {
                 *oldest = sent_at.min(*oldest);
             }
             EventData::World(WorldEvent::Started { .. }) => {
-                self.failures.iter_mut().rfind(|one| one.host == host)?.restarted_at.get_or_insert(event.at);
+                self.failures
+                    .iter_mut()
+                    .rfind(|failure| failure.host == host)?
+                    .restarted_at
+                    .get_or_insert(event.at);
             }
             EventData::World(WorldEvent::Stopped { kind: StopKind::Halt { reason } }) => {
-                let failure = self.failures.iter().rfind(|one| one.host == host)?;
+                let failure = self.failures.iter().rfind(|failure| failure.host == host)?;
                 (!failure.is_replaced && failure.restarted_at.is_none()).then_some(())?;
                 let error = reason.client_error().filter(|error| *error == failure.call.exception())?;
                 let exit = ContributingEvent::event(event, format!("{} exits: {reason}", model.name(host)));

@@ -90,31 +90,37 @@ impl Throttles {
             .map(|(log, _)| log)
             .filter(|log| model.is_throttled_replica(*log, by, side, model.ago(longest)))
             .collect();
-        let own = self.transfers.iter().filter(|one| match side {
-            ThrottleSide::Leader => one.leader == Some(by),
-            ThrottleSide::Follower => one.follower == by,
+        let own = self.transfers.iter().filter(|transfer| match side {
+            ThrottleSide::Leader => transfer.leader == Some(by),
+            ThrottleSide::Follower => transfer.follower == by,
         });
-        let bytes: u64 = own.filter(|one| logs.contains(&one.log)).map(|one| u64::from(one.bytes)).sum();
+        let bytes: u64 = own
+            .filter(|transfer| logs.contains(&transfer.log))
+            .map(|transfer| u64::from(transfer.bytes))
+            .sum();
         2 * bytes >= rate.unsigned_abs().saturating_mul(shortest.as_secs())
             || !model.is_fault_free_for(longest, &[])
     }
 
     fn record_lagging(&self, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
-        let is_legitimate = |one: &&ThrottledFollower| {
-            let at = model.last_throttled_at(one);
-            model.broker_configs_on(one.by, at).any(|config| one.side.rate(config) == Some(one.rate))
-                && model.is_throttled_replica(one.log, one.by, one.side, at)
-                && self.was_exceeded(one.by, one.side, EFFECT_TIME, model)
+        let is_legitimate = |follower: &&ThrottledFollower| {
+            let at = model.last_throttled_at(follower);
+            model
+                .broker_configs_on(follower.by, at)
+                .any(|config| follower.side.rate(config) == Some(follower.rate))
+                && model.is_throttled_replica(follower.log, follower.by, follower.side, at)
+                && self.was_exceeded(follower.by, follower.side, EFFECT_TIME, model)
         };
-        for one in model.followers_not_catching_up().iter().filter(is_legitimate) {
-            let state = model.log(one.log).partition.as_ref().zip(model.node_of(one.follower));
+        for follower in model.followers_not_catching_up().iter().filter(is_legitimate) {
+            let state = model.log(follower.log).partition.as_ref().zip(model.node_of(follower.follower));
             let reason = BlockReason::ReplicationThrottle {
-                config: one.side.rate_config(),
-                rate: one.rate,
-                follower: model.name(one.follower),
+                config: follower.side.rate_config(),
+                rate: follower.rate,
+                follower: model.name(follower.follower),
                 is_new: state.is_some_and(|(state, node)| state.adding.contains(&node)),
             };
-            let scope = Subject::Replica(one.log, one.follower).over(model.missing_offsets(one));
+            let scope =
+                Subject::Replica(follower.log, follower.follower).over(model.missing_offsets(follower));
             taints.add_for_current_event(Taint::new(Cause::Blocked(reason), scope, event.event));
         }
     }
@@ -136,12 +142,15 @@ mod tests {
     /// and the settle phase ends with this ISR.
     fn result(rates: &[&str], replicas: &str, records: i64, final_isr: &[i32]) -> CheckResult {
         let (mut config, side) = (config(), ThrottleSide::Leader);
-        let one = |name: &str, value: &str| ConfigMap::from([(name.to_owned(), value.to_owned())]);
+        let config_with = |name: &str, value: &str| ConfigMap::from([(name.to_owned(), value.to_owned())]);
         config = config.with_setting(side.replicas_config(), replicas);
         for rate in rates {
             config = config.with_operation(
                 rate,
-                Operation::Alter { whose: AlterTarget::Brokers, config: one(side.rate_config(), rate) },
+                Operation::Alter {
+                    whose: AlterTarget::Brokers,
+                    config: config_with(side.rate_config(), rate),
+                },
             );
         }
         let mut trace = TraceBuilder::started(config);

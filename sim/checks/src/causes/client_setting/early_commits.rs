@@ -82,7 +82,7 @@ impl EarlyCommits {
                 return true;
             }
             *first = last + 1;
-            first < end && poison().any(|one| one.host == host && one.reaction == OnFailure::Crash)
+            first < end && poison().any(|poison| poison.host == host && poison.reaction == OnFailure::Crash)
         });
     }
 

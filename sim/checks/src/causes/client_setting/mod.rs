@@ -190,8 +190,8 @@ impl Behaviour for ClientSetting {
     fn text(&self) -> String {
         match self {
             ClientSetting::NotIdempotent { reason, .. } => not_idempotent(*reason),
-            ClientSetting::Partitioners([(one, hash), (other, other_hash)]) => format!(
-                "{one} partitions keys by {} and {other} by {}, so the order of a key is not kept",
+            ClientSetting::Partitioners([(producer, hash), (other, other_hash)]) => format!(
+                "{producer} partitions keys by {} and {other} by {}, so the order of a key is not kept",
                 hash.name(),
                 other_hash.name()
             ),

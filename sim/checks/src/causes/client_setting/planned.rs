@@ -10,7 +10,8 @@ use crate::causes::scopes::records_of;
 use crate::causes::{Detector, Taint, Taints};
 
 fn uncommitted_readers(config: &CheckerConfig) -> impl Iterator<Item = HostId> {
-    let consumers = config.consumers.iter().filter(|one| !one.is_read_committed).map(|one| one.host);
+    let consumers =
+        config.consumers.iter().filter(|consumer| !consumer.is_read_committed).map(|consumer| consumer.host);
     let groups = config.groups.values().filter(|group| !group.is_read_committed);
     consumers.chain(groups.flat_map(|group| group.members.iter().copied()))
 }
@@ -37,9 +38,9 @@ impl Detector for PlannedSettings {
                 .filter(|other| other.topic == producer.topic && other.number > producer.number)
             {
                 if let Some((hash, other_hash)) =
-                    producer.key_hash.zip(other.key_hash).filter(|(one, other)| one != other)
+                    producer.key_hash.zip(other.key_hash).filter(|(hash, other_hash)| hash != other_hash)
                 {
-                    let name = |one: &ProducerSpec| config.plan.host_name(one.host).to_owned();
+                    let name = |spec: &ProducerSpec| config.plan.host_name(spec.host).to_owned();
                     let setting =
                         ClientSetting::Partitioners([(name(producer), hash), (name(other), other_hash)]);
                     add(setting, Subject::SharedKeys(producer.number, other.number).whole());

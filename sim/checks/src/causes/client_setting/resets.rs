@@ -54,7 +54,7 @@ fn open_transaction(log: &LogModel, model: &Model) -> Option<Offset> {
 fn first_recent_batch_end(age: Duration, group: &GroupSpec, log: &LogModel, model: &Model) -> Option<Offset> {
     let (config, now) = (model.config(), model.now());
     let clients: Vec<HostId> =
-        config.producers.iter().map(|one| one.host).chain(group.members.iter().copied()).collect();
+        config.producers.iter().map(|producer| producer.host).chain(group.members.iter().copied()).collect();
     let is_fault_free = model.is_fault_free_for(RECOVERY_TIME, &clients);
     let mut writers = config.producers.iter().filter(|producer| *producer.topic == *log.id.partition.topic);
     let is_prompt =

@@ -48,8 +48,11 @@ impl Detector for Retries {
         if let Some(partition) =
             step.log.filter(|_| step.takeover.is_some()).map(|log| &model.log(log).id.partition)
         {
-            let pending =
-                model.config().producers.iter().filter_map(|one| model.client(one.host).pending(partition));
+            let pending = model
+                .config()
+                .producers
+                .iter()
+                .filter_map(|producer| model.client(producer.host).pending(partition));
             pending.for_each(|[(oldest, _), (newest, _)]| add(partition, (oldest, newest), false));
         }
     }

@@ -167,7 +167,7 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
         model.fault_at(host, crash.event).into_iter().chain([crash])
     };
     let mut responsible: Vec<ContributingEvent> = lossy.into_iter().flat_map(with_fault).collect();
-    sort_by_key(&mut responsible, |one| one.event);
+    sort_by_key(&mut responsible, |step| step.event);
     Some(LossAllowance { reason, responsible })
 }
 
@@ -175,7 +175,7 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
 fn if_no_disk_is_left(log: &LogModel, crashes: CrashPattern, model: &Model) -> Option<LossReason> {
     let replicas = &log.partition.as_ref()?.replicas;
     let is_emptied = |host| {
-        log.replica(host).is_some_and(|one| one.lost.is_some() || one.power_loss.is_some())
+        log.replica(host).is_some_and(|replica| replica.lost.is_some() || replica.power_loss.is_some())
             && has_new_disk(log, host, model)
     };
     (replicas.len() > 1 && replicas.iter().all(|node| model.host_of(*node).is_some_and(is_emptied)))

@@ -130,11 +130,13 @@ impl Coordinators {
     pub fn lost_ids<'a>(&'a self, model: &'a Model) -> impl Iterator<Item = &'a str> {
         let is_lost =
             move |host| self.lost.iter().any(|lost| lost.client == host && lost.commits_to_recover > 0);
-        let producers = model.config().producers.iter().filter(move |one| is_lost(one.host));
+        let producers = model.config().producers.iter().filter(move |producer| is_lost(producer.host));
         let foreign = self.foreign.iter().filter(|(_, (_, log, offset, epoch))| {
             model.log(*log).forks.iter().any(|fork| fork.contains_batch(*offset, *epoch))
         });
-        producers.filter_map(|one| one.transactional_id.as_deref()).chain(foreign.map(|(id, _)| &**id))
+        producers
+            .filter_map(|producer| producer.transactional_id.as_deref())
+            .chain(foreign.map(|(id, _)| &**id))
     }
 
     /// Returns the loss of a state of a producer that has written with this epoch before.
@@ -202,8 +204,9 @@ impl Coordinators {
                 transactional_id, producer_id, producer_epoch, state, ..
             } => {
                 let producer = (*producer_id, *producer_epoch);
-                let mut clients =
-                    Vec::from_iter(model.config().producers_with_id(transactional_id).map(|one| one.host));
+                let mut clients = Vec::from_iter(
+                    model.config().producers_with_id(transactional_id).map(|producer| producer.host),
+                );
                 clients.dedup();
                 if clients.is_empty() && model.config().plan.has_other_clusters() {
                     self.record_foreign_state(transactional_id, producer, host, model);
@@ -256,17 +259,17 @@ impl Coordinators {
     fn derive(&mut self, log: usize, first: usize, model: &Model, taints: &mut Taints) {
         let mut lost = Vec::new();
         let stored = self.stored.entry(log).or_default();
-        for one in stored.split_off(first) {
+        for commit in stored.split_off(first) {
             let holds = |taint: &&Taint| {
-                taint.scope.range.contains(&one.offset) && Some(one.epoch) <= taint.scope.epoch
+                taint.scope.range.contains(&commit.offset) && Some(commit.epoch) <= taint.scope.epoch
             };
-            let without_marker = || match one.content {
-                State::Commits(..) => taints.at(&Subject::Transactions(log), one.offset),
+            let without_marker = || match commit.content {
+                State::Commits(..) => taints.at(&Subject::Transactions(log), commit.offset),
                 _ => None,
             };
             match taints.of(&Subject::Branch(log)).rev().find(holds).or_else(without_marker) {
-                Some(parent) => lost.push((Taint { consequence: None, ..parent.clone() }, one.content)),
-                None => stored.push(one),
+                Some(parent) => lost.push((Taint { consequence: None, ..parent.clone() }, commit.content)),
+                None => stored.push(commit),
             }
         }
         for (parent, content) in lost {
@@ -291,7 +294,8 @@ impl Coordinators {
         taints: &mut Taints,
     ) {
         let config = model.config();
-        let Some(all) = config.producers.iter().find(|one| one.host == client).map(records_of) else {
+        let Some(all) = config.producers.iter().find(|producer| producer.host == client).map(records_of)
+        else {
             return;
         };
         let child =

@@ -100,10 +100,11 @@ impl Forks {
     /// Returns the reason why the replica on `host` may lack the committed record at `from`.
     fn allowance(&self, log: usize, host: HostId, from: Offset, model: &Model) -> Option<LossAllowance> {
         let mut leader_changes = self.leader_changes.get(&log).into_iter().flatten().rev();
-        let pending = leader_changes.find(|one| one.is_pending).map(|one| one.allowance.clone());
+        let pending = leader_changes.find(|change| change.is_pending).map(|change| change.allowance.clone());
         let truncated = || {
             let mut branches = self.branches.get(&log)?.iter();
-            let branch = branches.find(|one| one.lacking.contains(&host) && one.offsets.contains(&from))?;
+            let branch =
+                branches.find(|branch| branch.lacking.contains(&host) && branch.offsets.contains(&from))?;
             Some(branch.allowance.clone())
         };
         pending.or_else(|| budget::replica_allowance(model.log(log), host, from, model)).or_else(truncated)
@@ -118,7 +119,8 @@ impl Forks {
         let log = model.log(index);
         let isr =
             || log.partition.iter().flat_map(|state| &state.isr).filter_map(|node| model.host_of(*node));
-        let is_complete = |host| log.replica(host).is_some_and(|one| one.chain.contains(&log.committed));
+        let is_complete =
+            |host| log.replica(host).is_some_and(|replica| replica.chain.contains(&log.committed));
         let new_leader = event.host.filter(|_| step.takeover.is_some());
         for branch in branches {
             if new_leader.is_some_and(|leader| branch.holders.contains(&leader)) {
@@ -148,8 +150,8 @@ impl Forks {
             None if step.is_current_leader => of_leader?,
             None => leader_changes
                 .iter()
-                .find(|one| one.epoch > fork.epoch)
-                .map(|one| one.allowance.clone())
+                .find(|change| change.epoch > fork.epoch)
+                .map(|change| change.allowance.clone())
                 .or(of_leader)?,
         };
         let scope = Scope { epoch: Some(fork.epoch), ..Subject::Branch(log).over(fork.offsets.clone()) };
@@ -167,12 +169,12 @@ impl Forks {
     fn allow_replicas(&self, index: usize, event: u64, model: &Model, taints: &mut Taints) {
         let log = model.log(index);
         let is_pending =
-            self.leader_changes.get(&index).is_some_and(|all| all.iter().any(|one| one.is_pending));
+            self.leader_changes.get(&index).is_some_and(|all| all.iter().any(|change| change.is_pending));
         if !is_pending
-            && self.branches.get(&index).into_iter().flatten().all(|one| one.lacking.is_empty())
+            && self.branches.get(&index).into_iter().flatten().all(|branch| branch.lacking.is_empty())
             && log.committed_under_old_min_isr.is_none()
             && log.committed_without.is_empty()
-            && log.replicas.values().all(|one| one.lost.is_none())
+            && log.replicas.values().all(|replica| replica.lost.is_none())
         {
             return;
         }

@@ -110,8 +110,9 @@ fn of_members(
         let of_host = known.iter().find(|block| block.taint.scope.subject == Subject::Client(host));
         exit_of(host).map(Blocking::permanent).or(of_host.cloned())
     };
-    let subscribers =
-        || members.iter().filter(|one| one.topics.iter().any(|own| own == topic)).map(|one| one.host);
+    let subscribers = || {
+        members.iter().filter(|member| member.topics.iter().any(|own| own == topic)).map(|member| member.host)
+    };
     if subscribers().any(|host| model.is_running(host) && block_of(host).is_none()) {
         return None;
     }

@@ -96,7 +96,7 @@ impl Discards {
                 let is_discard = |trigger| !matches!(trigger, Trigger::Accept | Trigger::Gap);
                 for (trigger, batch) in records
                     .iter()
-                    .filter(|(trigger, one)| is_discard(*trigger) && one.state > RecordState::Acquired)
+                    .filter(|(trigger, batch)| is_discard(*trigger) && batch.state > RecordState::Acquired)
                 {
                     let failures = self.partitions.get_or_insert_with(key, Failures::default);
                     for offset in batch_offsets(batch) {
@@ -235,7 +235,7 @@ impl Failures {
             };
             (offset, attempts)
         }));
-        for run in reasons.chunk_by(|one, next| one.1 == next.1) {
+        for run in reasons.chunk_by(|previous, next| previous.1 == next.1) {
             let (cause, offsets) =
                 (ShareCause::DeliveryLimit { limit, attempts: run[0].1 }, run[0].0..run[run.len() - 1].0 + 1);
             self.exhausted.push(taint(cause, key, offsets, "the delivery limit is reached by", observed));

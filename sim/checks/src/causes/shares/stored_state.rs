@@ -84,7 +84,8 @@ impl StoredState {
                 taints.add(reused);
             } else if model.share_state_log(key) == Some(log) {
                 let lost = writes.all.iter().filter(|(_, offset)| *offset >= from).map(|(began, _)| *began);
-                if let Some(first) = lost.chain(partition.pending.values().map(|one| one.event)).min() {
+                if let Some(first) = lost.chain(partition.pending.values().map(|pending| pending.event)).min()
+                {
                     let scope = subject(key).over(events(first..event.event));
                     taints.add(branch.derive_as(Consequence::ShareState, scope));
                 }
@@ -133,9 +134,9 @@ impl StoredState {
             }
             ShareChange::Acquired { records, .. } => {
                 let epoch = partition.loads.get(&broker).map(|load| load.leader_epoch);
-                let known = records
-                    .iter()
-                    .flat_map(|one| partition.acknowledgements_of(one.first_offset..one.last_offset + 1));
+                let known = records.iter().flat_map(|batch| {
+                    partition.acknowledgements_of(batch.first_offset..batch.last_offset + 1)
+                });
                 for (later, _) in known.filter(|(other, _)| Some(other.leader_epoch) > epoch) {
                     let (cause, scope) =
                         (Cause::ShareGroup(ShareCause::StaleLeader), subject(key).at(later.event as i64));
@@ -144,8 +145,9 @@ impl StoredState {
             }
             ShareChange::Changed { records, .. } => {
                 let Some((from, reused)) = writes.stale_loads.get(&broker) else { return };
-                let completed =
-                    records.iter().filter(|(_, one)| one.state > broker::wire::share::RecordState::Acquired);
+                let completed = records
+                    .iter()
+                    .filter(|(_, batch)| batch.state > broker::wire::share::RecordState::Acquired);
                 for offsets in completed.map(|(_, batch)| batch_offsets(batch)) {
                     taints.add(reused.derive(reads(key).over(offsets.start.max(*from)..offsets.end)));
                 }

@@ -182,9 +182,9 @@ fn a_generation_may_repeat_once_and_only_if_its_record_was_lost() {
         write(coordinator.assign(1));
         coordinator.trace.verdict("group-owners")
     };
-    assert_explained(&owners(|one| one.isolate().assign(2).fail_over().assign(2)), CommittedSuffixLost);
-    assert_violated(&owners(|one| one.assign(2).isolate().commit_offset(1).fail_over().assign(2)));
-    assert_violated(&owners(|one| one.isolate().assign(2).fail_over().assign(2).assign(2)));
+    assert_explained(&owners(|trace| trace.isolate().assign(2).fail_over().assign(2)), CommittedSuffixLost);
+    assert_violated(&owners(|trace| trace.assign(2).isolate().commit_offset(1).fail_over().assign(2)));
+    assert_violated(&owners(|trace| trace.isolate().assign(2).fail_over().assign(2).assign(2)));
 }
 
 #[test]
@@ -205,15 +205,15 @@ fn a_lost_member_id_explains_only_the_fencing_of_the_process_that_received_it() 
         trace.halt(CONSUMER, ErrorCode::FencedInstanceId);
         coordinator.trace.verdict("no-fatal-errors")
     };
-    assert_explained(&fenced(|one| join(one.isolate()).fail_over()), CommittedSuffixLost);
-    assert_violated(&fenced(|one| join(one).isolate().commit_offset(1).fail_over()));
-    assert_violated(&fenced(|one| join(restart(join(one.isolate()).fail_over()))));
+    assert_explained(&fenced(|trace| join(trace.isolate()).fail_over()), CommittedSuffixLost);
+    assert_violated(&fenced(|trace| join(trace).isolate().commit_offset(1).fail_over()));
+    assert_violated(&fenced(|trace| join(restart(join(trace.isolate()).fail_over()))));
 }
 
 /// Returns the finding for a trace in which transactions 0 to 2 are stored, the state of transaction 3 is
 /// lost, `later` more commit, and record `n` is delivered twice.
 fn duplicate_after_lost_state(later: u64, n: u64) -> Finding {
-    let config = config().with_producer(|one| one.transactional_id = Some("copy".to_owned()));
+    let config = config().with_producer(|producer| producer.transactional_id = Some("copy".to_owned()));
     let mut coordinator = Coordinator::new(config, TRANSACTION_STATE_TOPIC);
     coordinator.transact(0, 0).transact(1, 1).transact(2, 2).isolate().transact(3, 3).fail_over();
     (0..later).for_each(|more| _ = coordinator.transact(4 + more, 3 + more as ProducerEpoch));
@@ -238,7 +238,7 @@ fn lost_transaction_state_explains_nothing_after_two_more_commits() {
 #[test]
 fn lost_transaction_state_explains_only_the_exit_of_a_fenced_or_unknown_producer() {
     let finding = |error: ErrorCode| {
-        let config = config().with_producer(|one| one.transactional_id = Some("copy".to_owned()));
+        let config = config().with_producer(|producer| producer.transactional_id = Some("copy".to_owned()));
         let mut coordinator = Coordinator::new(config, TRANSACTION_STATE_TOPIC);
         coordinator.transact(0, 0).isolate().transact(1, 1).fail_over();
         coordinator.trace.halt(PRODUCER, error);

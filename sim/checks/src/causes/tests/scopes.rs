@@ -135,7 +135,7 @@ fn committed_suffix_lost(case: Case) -> Finding {
 fn weak_ack(case: Case) -> Finding {
     let mut config = config();
     config.producers.push(ProducerSpec { number: 2, ..config.producers[0].clone() });
-    let mut trace = TraceBuilder::started(config.with_producer(|one| one.acks = Acks::Leader));
+    let mut trace = TraceBuilder::started(config.with_producer(|producer| producer.acks = Acks::Leader));
     trace.write(0, &[], batch(0, 3, 0, 1));
     match case {
         Inside => trace.ack_as(Acks::Leader, 0, values(0..3)),
@@ -428,7 +428,8 @@ fn resent_write(case: Case) -> Finding {
 /// A broker gets only one of two partitions from a new controller, and a key moves. `Outside`: it gets them
 /// after its registration, when it must get all. `After`: records of one partition are reordered.
 fn partial_metadata(case: Case) -> Finding {
-    let mut trace = zk_mode::started_with(config().with_producer(|one| one.partitions_by_key = true));
+    let mut trace =
+        zk_mode::started_with(config().with_producer(|producer| producer.partitions_by_key = true));
     trace.add_partition().send(values(0..3)).active(0, 1, false).active(1, 2, true);
     trace.update_metadata(2, 2, case == Outside).update_metadata(2, 2, true).send(values(3..5));
     if case == After {

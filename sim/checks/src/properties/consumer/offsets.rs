@@ -22,9 +22,9 @@ pub struct OffsetsConsistent {
 }
 
 /// Returns whether two records are from one producer, or from two with the same `transactional.id`.
-fn may_share_producer_id(one: Value, other: Value, model: &Model) -> bool {
+fn may_share_producer_id(left: Value, right: Value, model: &Model) -> bool {
     let id = |value| model.config().producer_of(value)?.transactional_id.as_deref();
-    one.load() == other.load() || id(one).is_some() && id(one) == id(other)
+    left.load() == right.load() || id(left).is_some() && id(left) == id(right)
 }
 
 impl Check for OffsetsConsistent {

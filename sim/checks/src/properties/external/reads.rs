@@ -45,7 +45,7 @@ pub fn aborted_reads(_: &EndOfRun, model: &Model, findings: &mut Findings) {
         let groups = model.external().reads.groups.iter();
         for (_, group) in groups.filter(|((of, _), group)| *of == log && group.readers.contains(client)) {
             let processed =
-                group.processed.ranges().flat_map(|one| reads.passed.overlaps(one.start, one.end));
+                group.processed.ranges().flat_map(|range| reads.passed.overlaps(range.start, range.end));
             processed.for_each(|(from, to)| delivered.insert_range(from, to));
         }
         let aborted = model.log(log).aborted_ranges(0, delivered.end());
@@ -54,9 +54,9 @@ pub fn aborted_reads(_: &EndOfRun, model: &Model, findings: &mut Findings) {
             let place = describe(&model.log(log).id.partition, &(from..to));
             let summary = format!("{place}: delivered to client {client}, but their transaction was aborted");
             let scopes = match is_read_committed {
-                true => {
-                    [Subject::Transactions(log), Subject::Branch(log)].map(|one| one.over(from..to)).to_vec()
-                }
+                true => [Subject::Transactions(log), Subject::Branch(log)]
+                    .map(|subject| subject.over(from..to))
+                    .to_vec(),
                 false => vec![Subject::Client(reads.host).whole()],
             };
             let anomaly = Anomaly::new(AnomalyKind::AbortedRead, scopes, summary).at(log, from..to);
@@ -126,7 +126,8 @@ fn unfetched_report(
     passed: &RangeSet,
     model: &Model,
 ) -> Option<String> {
-    let (from, to) = progress.processed.ranges().flat_map(|one| passed.gaps(one.start, one.end)).next()?;
+    let (from, to) =
+        progress.processed.ranges().flat_map(|range| passed.gaps(range.start, range.end)).next()?;
     let place = describe(&log.id.partition, &(from..to));
     (!model.was_deleted(&log.id.partition)).then(|| {
         format!(
@@ -156,8 +157,8 @@ impl GroupInLog<'_> {
         let (deleted, kept) = (offsets.start..first_kept, first_kept..offsets.end);
         let anomaly = |kind, offsets: &Range<Offset>| {
             let own = Subject::Reads(self.log, Reader::Group(self.id.clone()));
-            let scopes =
-                [Subject::Log(self.log), Subject::Branch(self.log), own].map(|one| one.over(offsets.clone()));
+            let scopes = [Subject::Log(self.log), Subject::Branch(self.log), own]
+                .map(|subject| subject.over(offsets.clone()));
             let anomaly = Anomaly::new(kind, scopes, self.summary("never fetched these records", offsets));
             Anomaly { is_passed: true, ..anomaly.at(self.log, offsets.clone()).in_group(self.id).since(0) }
         };
@@ -187,9 +188,9 @@ impl GroupInLog<'_> {
             self.summary(&format!("never processed {}", counted(count, "record")), &(first..offsets.end));
         let mut violation = Violation::detected_at_end(end, self.model, Some(self.log), summary);
         let commit = self.progress.committed.iter().map(|(_, commit)| commit);
-        violation
-            .steps
-            .extend(commit.map(|one| EvidenceStep::new(one.event, one.at, None, one.description.clone())));
+        violation.steps.extend(
+            commit.map(|step| EvidenceStep::new(step.event, step.at, None, step.description.clone())),
+        );
         broker::collections::sort_by_key(&mut violation.steps, |step| step.event);
         findings.violation_with_count(count, violation.in_group(self.id).with_offsets(first, offsets.end));
     }

@@ -91,7 +91,7 @@ impl GroupOwners {
     fn forget_if_deleted(&mut self, group: &str, members: &[Arc<str>]) {
         let is_kept = |last: &Generation| {
             let has_offsets = last.offsets.values().any(|is_stored| *is_stored);
-            !last.has_member_left || has_offsets || last.members.iter().any(|one| members.contains(one))
+            !last.has_member_left || has_offsets || last.members.iter().any(|member| members.contains(member))
         };
         self.generations.retain(|other, last| **other != *group || is_kept(last));
     }
@@ -127,7 +127,7 @@ fn find_double_assignment(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> Opt
     // By topic: the partition numbers, each with the index of its member.
     let mut owned: VecMap<&str, Vec<(i32, usize)>> = VecMap::new();
     for (slot, (_, assigned)) in assignment.iter().enumerate() {
-        for neighbours in assigned.chunk_by(|one, next| Arc::ptr_eq(&one.topic, &next.topic)) {
+        for neighbours in assigned.chunk_by(|previous, next| Arc::ptr_eq(&previous.topic, &next.topic)) {
             let numbers = neighbours.iter().map(|partition| (partition.partition, slot));
             owned.entry(&neighbours[0].topic).or_default().extend(numbers);
         }
@@ -135,9 +135,9 @@ fn find_double_assignment(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> Opt
     owned.into_iter().filter(|(_, owned)| !covers_topic_once(owned)).find_map(|(topic, mut owned)| {
         owned.sort_unstable();
         let twice = owned.windows(2).find(|pair| pair[0].0 == pair[1].0)?;
-        let ((number, one), (_, other)) = (twice[0], twice[1]);
+        let ((number, left), (_, right)) = (twice[0], twice[1]);
         let partition = TopicPartition::new(topic, number);
-        Some(format!("{partition} is assigned to both {} and {}", assignment[one].0, assignment[other].0))
+        Some(format!("{partition} is assigned to both {} and {}", assignment[left].0, assignment[right].0))
     })
 }
 
@@ -444,10 +444,10 @@ mod tests {
             ];
             let assigned =
                 |numbers: &[i32]| numbers.iter().map(|n| TopicPartition::new("orders", *n)).collect();
-            for (one, other, is_shared) in cases {
+            for (left, right, is_shared) in cases {
                 let assignment: [(Arc<str>, Vec<TopicPartition>); 2] =
-                    [("a".into(), assigned(one)), ("b".into(), assigned(other))];
-                assert_eq!(find_double_assignment(&assignment).is_some(), is_shared, "{one:?} {other:?}");
+                    [("a".into(), assigned(left)), ("b".into(), assigned(right))];
+                assert_eq!(find_double_assignment(&assignment).is_some(), is_shared, "{left:?} {right:?}");
             }
         }
 

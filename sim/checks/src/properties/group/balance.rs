@@ -22,8 +22,8 @@ pub struct GroupBalanced;
 fn imbalance(assignment: &[(Arc<str>, Vec<TopicPartition>)], group: &GroupSpec) -> Option<String> {
     let most = assignment.iter().map(|(_, partitions)| partitions.len()).max()?;
     assignment.iter().filter(|(_, few)| few.len() + 1 < most).find_map(|(taker, few)| {
-        let may_take = |one: &&TopicPartition| {
-            group.all_subscribe_to(&one.topic) || few.iter().any(|own| own.topic == one.topic)
+        let may_take = |partition: &&TopicPartition| {
+            group.all_subscribe_to(&partition.topic) || few.iter().any(|own| own.topic == partition.topic)
         };
         assignment.iter().filter(|(_, many)| few.len() + 1 < many.len()).find_map(|(owner, many)| {
             let (partition, many, few) = (many.iter().find(may_take)?, many.len(), few.len());

@@ -49,7 +49,7 @@ impl CommitFencing {
     ) {
         let reported = self.reported[group];
         let Some(moved) =
-            model.offset_moves_of(group, partition).next_back().filter(|one| one.event > reported)
+            model.offset_moves_of(group, partition).next_back().filter(|moved| moved.event > reported)
         else {
             return;
         };

@@ -249,8 +249,8 @@ mod tests {
             trace
         };
         let found = permitted(skipping(true));
-        assert!(found.iter().all(|one| one.2 == NO_OFFSET), "{found:?}");
-        assert_eq!(found.iter().map(|one| one.1).sum::<u64>(), 2 + 4);
+        assert!(found.iter().all(|loss| loss.2 == NO_OFFSET), "{found:?}");
+        assert_eq!(found.iter().map(|loss| loss.1).sum::<u64>(), 2 + 4);
         assert_eq!(skipping(false).outcome(NAME), CheckResult::Violated);
     }
 
@@ -400,7 +400,7 @@ mod tests {
             if reads_on {
                 trace.poll(0, values(0..3));
             }
-            assert_eq!(permitted(trace).iter().map(|one| one.1).sum::<u64>(), wanted);
+            assert_eq!(permitted(trace).iter().map(|loss| loss.1).sum::<u64>(), wanted);
         }
     }
 

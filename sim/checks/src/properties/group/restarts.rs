@@ -31,7 +31,7 @@ impl GroupRestarts {
     pub fn observe<'a>(&mut self, event: &'a TraceEvent, model: &Model) -> Option<&'a Arc<str>> {
         let (group, epoch, is_all, members): (_, _, _, Vec<&Arc<str>>) = match &event.data {
             EventData::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) => {
-                (group, *group_epoch, *is_all, members.iter().map(|one| &one.member).collect())
+                (group, *group_epoch, *is_all, members.iter().map(|joined| &joined.member).collect())
             }
             EventData::Node(Observation::GroupAssigned { group, generation, assignment }) => {
                 (group, *generation, false, assignment.iter().map(|(member, _)| member).collect())

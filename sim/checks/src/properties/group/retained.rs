@@ -63,7 +63,8 @@ impl Group {
         }
         let has: VecSet<&TopicPartition> = held().collect();
         let is_deleted = |topic: &str| model.config().deleted_topics().any(|other| other == topic);
-        let revoked = kept.iter().find(|one| !has.contains(one) && !is_deleted(&one.topic)).cloned();
+        let revoked =
+            kept.iter().find(|partition| !has.contains(partition) && !is_deleted(&partition.topic)).cloned();
         if epoch == self.target_epoch {
             *kept = held().cloned().collect();
         } else {

@@ -574,7 +574,7 @@ mod tests {
             let result = last_leader_loses(down, true);
             assert_eq!(result.result, CheckResult::PermittedLoss);
             let causes: Vec<_> =
-                result.permitted[0].responsible.iter().filter_map(|one| one.fault.clone()).collect();
+                result.permitted[0].responsible.iter().filter_map(|step| step.fault.clone()).collect();
             assert_eq!(causes, ["crash-1#1", "crash-0#1"]);
             assert_eq!(
                 last_leader_loses(down, false).result,

@@ -194,9 +194,10 @@ impl CandidatesKept {
         for (node, omission, violation) in self.pending_violations.drain(..) {
             let is_justified = match omission {
                 Omission::NotUsed => self.stopped.contains(&node),
-                Omission::NotEligible { topic } => {
-                    self.cleared.iter().any(|one| one.as_deref().is_none_or(|one| *one == *topic))
-                }
+                Omission::NotEligible { topic } => self
+                    .cleared
+                    .iter()
+                    .any(|cleared| cleared.as_deref().is_none_or(|cleared| *cleared == *topic)),
             };
             if !is_justified && !self.registered.contains(&node) {
                 findings.violation(violation);

@@ -122,8 +122,9 @@ fn check_transition(
 ) -> Option<String> {
     let before = change.before.as_ref()?;
     // ZooKeeper has the assignment in another znode than the state, whose version is the partition epoch.
-    let state =
-        |one: &'_ PartitionSnapshot| (one.partition_epoch, one.leader_epoch, one.leader, one.isr.clone());
+    let state = |snapshot: &'_ PartitionSnapshot| {
+        (snapshot.partition_epoch, snapshot.leader_epoch, snapshot.leader, snapshot.isr.clone())
+    };
     if model.cluster().is_zookeeper_mode() && state(before) == state(current) {
         return None;
     }

@@ -241,7 +241,7 @@ impl IsrStable {
         let removed =
             before.isr.iter().filter(|member| !now.isr.contains(member) && now.replicas.contains(member));
         let is_shutting_down =
-            |member: NodeId| model.cluster().broker(member).is_some_and(|one| one.is_shutting_down);
+            |member: NodeId| model.cluster().broker(member).is_some_and(|broker| broker.is_shutting_down);
         let mut flapping = None;
         for member in removed.filter(|member| !is_shutting_down(**member)) {
             findings.evaluations += 1;

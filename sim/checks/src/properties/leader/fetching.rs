@@ -128,17 +128,25 @@ fn find_difference(
     follower_view: &[FetchSessionPartition],
     leader_view: &[FetchSessionPartition],
 ) -> Option<String> {
-    let key = |one: &FetchSessionPartition| {
-        (one.log.topic_id, one.log.partition.partition, one.fetch_offset, one.leader_epoch)
+    let key = |partition: &FetchSessionPartition| {
+        (
+            partition.log.topic_id,
+            partition.log.partition.partition,
+            partition.fetch_offset,
+            partition.leader_epoch,
+        )
     };
     if follower_view.iter().map(key).eq(leader_view.iter().map(key)) {
         return None;
     }
-    let has = |all: &[FetchSessionPartition], one| all.iter().any(|other| key(other) == key(one));
-    let missing = follower_view.iter().find(|one| !has(leader_view, one));
-    let surplus = leader_view.iter().find(|one| !has(follower_view, one));
-    let describe = |one: &FetchSessionPartition| {
-        format!("{} at offset {} in epoch {}", one.log.partition, one.fetch_offset, one.leader_epoch)
+    let has = |all: &[FetchSessionPartition], partition| all.iter().any(|other| key(other) == key(partition));
+    let missing = follower_view.iter().find(|partition| !has(leader_view, partition));
+    let surplus = leader_view.iter().find(|partition| !has(follower_view, partition));
+    let describe = |partition: &FetchSessionPartition| {
+        format!(
+            "{} at offset {} in epoch {}",
+            partition.log.partition, partition.fetch_offset, partition.leader_epoch
+        )
     };
     let description = match (missing, surplus) {
         (Some(missing), Some(surplus)) => {
@@ -250,10 +258,10 @@ mod tests {
         use super::*;
 
         fn report_session(is_leader: bool, session_epoch: i32, offsets: &[i64]) -> Observation {
-            let one =
+            let partition_at =
                 |offset: &i64| FetchSessionPartition { log: log(), fetch_offset: *offset, leader_epoch: 0 };
             let peer = NodeId(if is_leader { 1 } else { 0 });
-            let partitions = offsets.iter().map(one).collect();
+            let partitions = offsets.iter().map(partition_at).collect();
             Observation::FetchSessionPartitions { peer, session_id: 9, session_epoch, is_leader, partitions }
         }
 

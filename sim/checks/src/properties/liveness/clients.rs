@@ -88,10 +88,10 @@ impl GroupsConverge {
     ) -> VecMap<&TopicPartition, usize> {
         let mut owners: VecMap<&TopicPartition, usize> = VecMap::new();
         for (member, (_, assigned)) in
-            members.iter().filter_map(|one| Some((*one, self.assignments.get(one)?)))
+            members.iter().filter_map(|member| Some((*member, self.assignments.get(member)?)))
         {
             let count = usize::from(!model.exceeds_poll_interval(member, spec));
-            assigned.iter().for_each(|one| *owners.entry(one).or_default() += count);
+            assigned.iter().for_each(|partition| *owners.entry(partition).or_default() += count);
         }
         owners.values_mut().for_each(|count| *count = (*count).max(1));
         owners
@@ -258,7 +258,7 @@ impl Check for GroupsConverge {
         let before =
             self.assignments.insert(host, (event.at, assigned.clone())).map(|(_, assigned)| assigned);
         // A new owner has read nothing of the partition yet, and never will if it has no eligible leader.
-        let is_new = |one: &&TopicPartition| !before.iter().flatten().any(|known| known == *one);
+        let is_new = |partition: &&TopicPartition| !before.iter().flatten().any(|known| known == *partition);
         for partition in assigned.iter().filter(is_new) {
             self.reset_progress(host, partition, model);
         }
@@ -295,7 +295,7 @@ impl Check for GroupsConverge {
                 let group_name = || group.as_str().into();
                 let scopes = || {
                     [Subject::Group(group_name()), Subject::Reads(index, Reader::Group(group_name()))]
-                        .map(|one| one.at(Offset::MAX - 1))
+                        .map(|subject| subject.at(Offset::MAX - 1))
                         .to_vec()
                 };
                 for problem in [
@@ -328,7 +328,7 @@ impl Check for WritesResolve {
             let subjects =
                 [Subject::Client(host)].into_iter().chain(group.map(|group| Subject::Group(group.into())));
             let scopes = subjects.map(Subject::whole).collect();
-            let producer = model.config().producers.iter().find(|one| one.host == host);
+            let producer = model.config().producers.iter().find(|producer| producer.host == host);
             // The settle phase has stopped waiting for this producer, so its records will not be written in
             // this run.
             if let Some(producer) = producer.filter(|_| records > 0 && group.is_none() && end.is_drained) {

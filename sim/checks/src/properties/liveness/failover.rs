@@ -305,7 +305,7 @@ impl GroupFailover {
 fn writes_to((name, group): (&str, &GroupSpec), topic: &str, model: &Model) -> bool {
     match (model.config().streams.get(name), &group.output_topic) {
         (Some(stream), _) => {
-            topic == TRANSACTION_STATE_TOPIC || stream.topology.topics.iter().any(|one| *one.name == *topic)
+            topic == TRANSACTION_STATE_TOPIC || stream.topology.topics.iter().any(|used| *used.name == *topic)
         }
         (None, Some(output)) => topic == TRANSACTION_STATE_TOPIC || topic == output,
         (None, None) => false,
@@ -495,7 +495,7 @@ impl Check for PartitionsReassigned {
             (EventData::World(data), _) => self.on_world_event(event, data, step, model),
             (EventData::Client(HistoryEvent::GroupAssigned { group, partitions, .. }), Some(host)) => {
                 if let Some(state) = self.groups.get_mut(&**group) {
-                    state.orphans.retain(|one, _| !partitions.contains(one));
+                    state.orphans.retain(|partition, _| !partitions.contains(partition));
                 }
                 self.assigned.insert(host, partitions.clone());
             }

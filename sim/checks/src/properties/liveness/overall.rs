@@ -26,8 +26,8 @@ pub struct Liveness {
 /// input is reported, so their uncommitted output is not counted again.
 fn has_only_stuck_writers(topic: &str, model: &Model) -> bool {
     let config = model.config();
-    config.producers.iter().filter(|one| one.topic == topic).all(|one| {
-        config.group_of(one.host).is_some_and(|name| {
+    config.producers.iter().filter(|producer| producer.topic == topic).all(|producer| {
+        config.group_of(producer.host).is_some_and(|name| {
             let group = &config.groups[name];
             group.output_topic.is_some()
                 && (model.blocking_setting(name).is_some() || model.repeated_slow_poll(group).is_some())
@@ -94,10 +94,10 @@ impl Liveness {
 fn must_settle_without_quorum(model: &Model) -> bool {
     let config = model.config();
     let members = config.groups.values().flat_map(|group| group.members.iter().copied());
-    let mut readers = config.consumers.iter().map(|one| one.host).chain(members);
-    let mut writers = config.producers.iter().filter(|one| one.transactional_id.is_some());
+    let mut readers = config.consumers.iter().map(|consumer| consumer.host).chain(members);
+    let mut writers = config.producers.iter().filter(|producer| producer.transactional_id.is_some());
     readers.any(|host| !model.needs_controller(host))
-        && !writers.any(|one| model.needs_controller(one.host))
+        && !writers.any(|producer| model.needs_controller(producer.host))
         && config.deleted_topics().next().is_none()
         && !config.has_streams()
 }

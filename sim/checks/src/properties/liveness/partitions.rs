@@ -209,20 +209,20 @@ impl Check for IsrFull {
         if !event.starts_settle_phase() {
             return;
         }
-        for one in model.followers_not_catching_up() {
-            let (offsets, log) = (model.missing_offsets(&one), model.log(one.log));
+        for follower in model.followers_not_catching_up() {
+            let (offsets, log) = (model.missing_offsets(&follower), model.log(follower.log));
             let summary = format!(
                 "{} on {} is throttled and {} offsets behind, expected it to catch up",
                 log.id,
-                model.name(one.follower),
+                model.name(follower.follower),
                 offsets.end - offsets.start
             );
-            let scope = Subject::Replica(one.log, one.follower).over(offsets.clone());
+            let scope = Subject::Replica(follower.log, follower.follower).over(offsets.clone());
             let records = (offsets.end - offsets.start).unsigned_abs();
             findings.count_comparison(1);
             findings.anomaly(
                 Anomaly::new(AnomalyKind::Lagging, [scope], summary)
-                    .at(one.log, offsets)
+                    .at(follower.log, offsets)
                     .with_record_count(records),
             );
         }

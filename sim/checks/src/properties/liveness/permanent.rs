@@ -44,7 +44,7 @@ pub(super) fn report_unavailable(model: &Model, findings: &mut Findings) {
 /// Returns whether a group or a transactional id of the scenario is stored in this log.
 fn has_coordinator_in_use(log: usize, model: &Model) -> bool {
     let config = model.config();
-    let mut ids = config.producers.iter().filter_map(|one| one.transactional_id.as_ref());
+    let mut ids = config.producers.iter().filter_map(|producer| producer.transactional_id.as_ref());
     config.groups.keys().any(|group| model.offsets_log(group) == Some(log))
         || ids.any(|id| model.transaction_log(id) == Some(log))
 }

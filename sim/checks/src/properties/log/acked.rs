@@ -146,7 +146,7 @@ fn missing(lost: &[AckedBatch], (log, host): (usize, HostId), event: &TraceEvent
     );
     let subjects = [Subject::Branch(log), Subject::Log(log), Subject::Replica(log, host)];
     let mut scopes: Vec<Scope> =
-        subjects.into_iter().filter(|_| is_acks_all).map(|one| one.over(from..to)).collect();
+        subjects.into_iter().filter(|_| is_acks_all).map(|subject| subject.over(from..to)).collect();
     let newest = lost.iter().map(|batch| batch.first().0).fold(value.0, u64::max);
     let records_of = |partition| Subject::Records(partition).over(value.0 as i64..newest as i64 + 1);
     scopes.extend([None].into_iter().chain((!is_acks_all).then(|| Some(partition.clone()))).map(records_of));
@@ -294,8 +294,9 @@ mod tests {
                 (Acks::All, 1..3, CheckResult::Violated),
             ] {
                 let not_idempotent = Some(state::NotIdempotent::Disabled);
-                let config =
-                    config().with_producer(|one| (one.acks, one.not_idempotent) = (acks, not_idempotent));
+                let config = config().with_producer(|producer| {
+                    (producer.acks, producer.not_idempotent) = (acks, not_idempotent)
+                });
                 let mut trace = TraceBuilder::started(config);
                 trace.write(0, &[], batch(0, 2, 0, 1));
                 if acks == Acks::All {
@@ -310,7 +311,8 @@ mod tests {
 
         #[test]
         fn under_acks_1_each_record_is_lost_once_whatever_the_old_leader_holds() {
-            let mut trace = TraceBuilder::started(config().with_producer(|one| one.acks = Acks::Leader));
+            let mut trace =
+                TraceBuilder::started(config().with_producer(|producer| producer.acks = Acks::Leader));
             // Broker 0 acknowledges without replication and crashes. Broker 1 acknowledges other records at
             // the same offsets, and keeps them.
             trace.write(0, &[], batch(0, 2, 0, 1)).ack_as(Acks::Leader, 0, values(1..3));

@@ -156,7 +156,9 @@ impl TombstonesSeen {
         let config = model.config();
         match config.group_of(host) {
             Some(group) => Some((*config.groups[group].members.first()?, 0)),
-            None if config.consumers.iter().any(|one| one.host == host && one.is_verifier) => None,
+            None if config.consumers.iter().any(|consumer| consumer.host == host && consumer.is_verifier) => {
+                None
+            }
             None => Some((host, self.incarnations.get(&host).copied().unwrap_or(0))),
         }
     }

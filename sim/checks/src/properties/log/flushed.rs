@@ -98,7 +98,10 @@ fn in_sync_hosts(
 ) -> impl Iterator<Item = HostId> {
     view.isr.iter().filter_map(move |node| model.host_of(*node)).filter(move |host| {
         *host == leader
-            || model.log(log).replica(*host).is_some_and(|one| one.fetch_epoch == Some(view.leader_epoch))
+            || model
+                .log(log)
+                .replica(*host)
+                .is_some_and(|replica| replica.fetch_epoch == Some(view.leader_epoch))
     })
 }
 

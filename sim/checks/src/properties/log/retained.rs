@@ -145,7 +145,8 @@ impl Check for RetentionLegal {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let Some((deletion, log)) = step.deletion.as_ref().filter(|one| one.is_by_retention).zip(step.log)
+        let Some((deletion, log)) =
+            step.deletion.as_ref().filter(|deletion| deletion.is_by_retention).zip(step.log)
         else {
             return;
         };

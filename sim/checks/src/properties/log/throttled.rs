@@ -139,10 +139,10 @@ impl Traffic {
 
     /// Returns the bytes that were in a broker's quota window at every time from `since` until now.
     fn bytes_in_window(&self, by: HostId, since: Instant, window: Duration, model: &Model) -> u64 {
-        let charged = self.0.iter().take_while(|one| one.latest <= since);
+        let charged = self.0.iter().take_while(|charge| charge.latest <= since);
         charged
-            .filter(|one| model.elapsed_on(by, one.earliest) < window - ROUNDING)
-            .map(|one| one.bytes)
+            .filter(|charge| model.elapsed_on(by, charge.earliest) < window - ROUNDING)
+            .map(|charge| charge.bytes)
             .sum()
     }
 }
@@ -212,14 +212,15 @@ impl ReplicationThrottled {
         model: &Model,
         findings: &mut Findings,
     ) {
-        let Some(follower) = self.followers.get(&(log, host)).filter(|one| one.last.at < event.at) else {
+        let Some(follower) = self.followers.get(&(log, host)).filter(|follower| follower.last.at < event.at)
+        else {
             return;
         };
         let state = model.log(log).partition.as_ref().zip(model.node_of(host));
         let is_out_of_sync = |throttle: &&Throttle| match throttle.side {
             ThrottleSide::Leader => state.is_some_and(|(state, node)| !state.isr.contains(&node)),
             // The last response had at least the high watermark from before it was requested.
-            ThrottleSide::Follower => follower.previous.is_some_and(|one| end < one.high_watermark),
+            ThrottleSide::Follower => follower.previous.is_some_and(|previous| end < previous.high_watermark),
         };
         for throttle in follower.throttles.iter().filter(is_out_of_sync) {
             let Some(traffic) = self.traffic.get(throttle) else { continue };

@@ -209,7 +209,7 @@ fn copied_late(copied: &CopiedPartition) -> Vec<bool> {
         .records
         .iter()
         .enumerate()
-        .filter_map(|(n, one)| Some((*one.copies.first()?, one.first_read, n)));
+        .filter_map(|(n, record)| Some((*record.copies.first()?, record.first_read, n)));
     let mut firsts = Vec::from_iter(firsts);
     firsts.sort_unstable();
     let (mut late, mut newest) = (vec![false; copied.records.len()], None);
@@ -239,10 +239,10 @@ impl SiteCheck for FailoverReadsAll {
         for (id, group) in &sites.groups {
             let delivered = group.delivered(..);
             for (index, input) in sites.inputs_of(group) {
-                let is_unread = |one: &Record| {
-                    sites.is_due(group, input, one)
-                        && !delivered.contains(&one.value())
-                        && !sites.is_ahead_of(id, input, one)
+                let is_unread = |record: &Record| {
+                    sites.is_due(group, input, record)
+                        && !delivered.contains(&record.value())
+                        && !sites.is_ahead_of(id, input, record)
                 };
                 report_unread(sites, (id, sites.groups_at.unwrap_or(0)), index, is_unread, findings);
             }

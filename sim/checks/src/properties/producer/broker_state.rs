@@ -33,8 +33,8 @@ impl ProducerBatches {
     fn summarise(&mut self, end: Offset) {
         let mut seen = VecSet::new();
         self.entries.reverse();
-        self.entries.retain(|one| {
-            one.state.last_offset >= end || seen.insert((one.state.producer_id, one.is_control))
+        self.entries.retain(|entry| {
+            entry.state.last_offset >= end || seen.insert((entry.state.producer_id, entry.is_control))
         });
         self.entries.reverse();
         self.entries.shrink_to_fit();

@@ -269,7 +269,8 @@ mod tests {
     #[test]
     fn a_batch_is_retried_at_most_retries_times() {
         for (retries, expected) in [(2, Held), (3, Violated)] {
-            let mut trace = TraceBuilder::started(config().with_producer(|one| one.limits.retries = 2));
+            let mut trace =
+                TraceBuilder::started(config().with_producer(|producer| producer.limits.retries = 2));
             trace.send(values(0..1));
             (0..retries).for_each(|_| _ = trace.client(PRODUCER, retried(ErrorCode::NetworkException)));
             assert_eq!(trace.outcome("retries-legal"), expected, "{retries} retries");

@@ -441,11 +441,11 @@ mod tests {
             trace.send(values(1..7));
             for n in 0..batches {
                 let epoch = if n + 1 == batches { last_epoch } else { 0 };
-                let one = batch(n.into(), 1, epoch, 1);
+                let appended = batch(n.into(), 1, epoch, 1);
                 trace.write(
                     0,
                     &[],
-                    BatchSummary { producer_id: 7, producer_epoch: 0, base_sequence: n, ..one },
+                    BatchSummary { producer_id: 7, producer_epoch: 0, base_sequence: n, ..appended },
                 );
             }
             trace.poll(0, values(1..2)).ack(4, values(5..6));
@@ -488,7 +488,7 @@ mod tests {
     fn application_resend_is_a_permitted_duplicate() {
         // Record 1 expires, and so does its resend, record 7. Record 8 is the last resend.
         for (held, wanted) in [(vec![1, 8], CheckResult::PermittedLoss), (vec![2, 8], CheckResult::Held)] {
-            let mut trace = TraceBuilder::started(config().with_producer(|one| one.resends = true));
+            let mut trace = TraceBuilder::started(config().with_producer(|producer| producer.resends = true));
             for (failed, value) in [(1, 7), (7, 8)] {
                 let (failed, value) = (values(failed..8)[0], values(value..9)[0]);
                 trace.client(PRODUCER, HistoryEvent::SentAgain { value, original: failed });

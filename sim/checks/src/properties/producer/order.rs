@@ -127,8 +127,8 @@ impl MovedKeys {
 /// Returns the records of a topic whose keys decide their partitions, sorted; nothing if every key is in one
 /// partition.
 fn keyed(end: &EndOfRun, topic: &str, model: &Model, findings: &mut Findings) -> Vec<KeyedRecord> {
-    let keyed_writers = model.config().producers.iter().filter(|one| one.partitions_by_key);
-    let loads: Vec<u32> = keyed_writers.map(|one| one.number).collect();
+    let keyed_writers = model.config().producers.iter().filter(|producer| producer.partitions_by_key);
+    let loads: Vec<u32> = keyed_writers.map(|producer| producer.number).collect();
     let records = || {
         let matching = end.logs.iter().filter(|(partition, _)| *partition.topic == *topic);
         let all = matching.flat_map(|(partition, records)| {
@@ -161,7 +161,8 @@ fn follows_hash((key, value, partition): KeyedRecord, topic: &str, model: &Model
 /// Reports records whose key another producer sent only to other partitions. Each producer is compared with the
 /// first producer of the key that uses the same hash function, then with the first producer of the key.
 fn compare_producers(sent: &[KeyedRecord], topic: &str, model: &Model, findings: &mut Findings) {
-    let hash = |records: &[KeyedRecord]| model.config().producer_of(records[0].1).map(|one| one.key_hash);
+    let hash =
+        |records: &[KeyedRecord]| model.config().producer_of(records[0].1).map(|producer| producer.key_hash);
     let mut displaced: VecMap<(u32, u32), (u32, u64)> = VecMap::new();
     for of_one_key in sent.chunk_by(|a, b| a.0 == b.0) {
         let producers: Vec<&[KeyedRecord]> = of_one_key.chunk_by(|a, b| a.1.load() == b.1.load()).collect();
@@ -186,12 +187,12 @@ fn compare_producers(sent: &[KeyedRecord], topic: &str, model: &Model, findings:
             }
         }
     }
-    for ((one, other), (key, records)) in displaced {
+    for ((load, other_load), (key, records)) in displaced {
         let summary = format!(
-            "{topic}: producers {one} and {other} sent key k{key} to different partitions, expected one"
+            "{topic}: producers {load} and {other_load} sent key k{key} to different partitions, expected one"
         );
         let anomaly =
-            Anomaly::new(AnomalyKind::Reordered, [Subject::SharedKeys(one, other).whole()], summary);
+            Anomaly::new(AnomalyKind::Reordered, [Subject::SharedKeys(load, other_load).whole()], summary);
         findings.anomaly(anomaly.in_topic(topic).with_record_count(records));
     }
 }
@@ -212,8 +213,8 @@ impl Check for KeyOrder {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        let writers = model.config().producers.iter().filter(|one| one.partitions_by_key);
-        let topics: VecSet<&str> = writers.map(|one| one.topic.as_str()).collect();
+        let writers = model.config().producers.iter().filter(|producer| producer.partitions_by_key);
+        let topics: VecSet<&str> = writers.map(|producer| producer.topic.as_str()).collect();
         for topic in topics.into_iter().filter(|topic| model.partition_count(topic) > 1) {
             let sent = keyed(end, topic, model, findings);
             compare_producers(&sent, topic, model, findings);
@@ -312,7 +313,7 @@ impl ProducerOrder {
             // An acknowledgement with an old offset does not mean that the log is reordered: the leader
             // treated the batch as a duplicate.
             let is_transactional =
-                model.config().producer_of(value).is_some_and(|one| one.transactional_id.is_some());
+                model.config().producer_of(value).is_some_and(|producer| producer.transactional_id.is_some());
             let is_false_duplicate = is_transactional && reader.is_none() && offset <= old_offset;
             let kind = if scopes.len() > 2 || is_false_duplicate {
                 AnomalyKind::Conflict
@@ -383,7 +384,8 @@ impl Check for ProducerOrder {
                 // Only a delay of the earlier record can change the order, unless sequence numbers were
                 // involved.
                 let suspects = [Some(overtaken), self.idempotent.contains(&value.load()).then_some(value)];
-                let scopes = suspects.into_iter().flatten().flat_map(|one| Scope::of_record(partition, one));
+                let scopes =
+                    suspects.into_iter().flatten().flat_map(|suspect| Scope::of_record(partition, suspect));
                 findings.anomaly(
                     Anomaly::new(AnomalyKind::Reordered, scopes, summary).at(index, offset..offset + 1),
                 );
@@ -509,8 +511,9 @@ mod tests {
         #[test]
         fn with_one_request_in_flight_a_retry_explains_no_reordering() {
             for (in_order, expected) in [(false, CheckResult::PermittedLoss), (true, CheckResult::Violated)] {
-                let config = config().with_producer(|one| {
-                    (one.not_idempotent, one.retries_in_order) = (Some(NotIdempotent::Disabled), in_order)
+                let config = config().with_producer(|producer| {
+                    (producer.not_idempotent, producer.retries_in_order) =
+                        (Some(NotIdempotent::Disabled), in_order)
                 });
                 let mut trace = TraceBuilder::started(config);
                 trace.send(values(0..2)).retry(values(0..1)).poll(0, values(1..2)).poll(1, values(0..1));

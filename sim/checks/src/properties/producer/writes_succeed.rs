@@ -160,7 +160,7 @@ mod tests {
 
     /// Returns a configuration with `delivery.timeout.ms=5000`.
     fn short_timeout_config() -> CheckerConfig {
-        config().with_producer(|one| one.limits.delivery_timeout = Duration::from_secs(5))
+        config().with_producer(|producer| producer.limits.delivery_timeout = Duration::from_secs(5))
     }
 
     #[test]
@@ -173,7 +173,8 @@ mod tests {
     #[test]
     fn a_send_may_fail_only_after_all_its_retries() {
         for (retries, expected) in [(1, CheckResult::Violated), (2, CheckResult::PermittedLoss)] {
-            let mut trace = TraceBuilder::started(config().with_producer(|one| one.limits.retries = 2));
+            let mut trace =
+                TraceBuilder::started(config().with_producer(|producer| producer.limits.retries = 2));
             trace.send(values(0..4)).retry(values(2..4));
             (0..retries).for_each(|_| _ = trace.retry(values(0..2)));
             trace.fail(ErrorCode::NotEnoughReplicas.into(), values(0..2));
@@ -243,13 +244,14 @@ mod tests {
         trace.fail(ErrorCode::InvalidRecord.into(), values(7..9));
         let result = trace.verdict(NAME);
         assert_eq!((result.result, result.examined), (CheckResult::PermittedLoss, 8));
-        let listed: Vec<_> = result.permitted.iter().map(|one| (one.records, one.reason.as_str())).collect();
+        let listed: Vec<_> =
+            result.permitted.iter().map(|loss| (loss.records, loss.reason.as_str())).collect();
         let (late, keyless) = (
             "TimeoutException (delivery.timeout.ms=5000)",
             "INVALID_RECORD (cleanup.policy=compact, no key)",
         );
         assert_eq!(listed, [(4, late), (2, keyless)]);
-        assert!(result.permitted.iter().all(|one| one.anomaly == Harm::Failed));
+        assert!(result.permitted.iter().all(|loss| loss.anomaly == Harm::Failed));
     }
 
     #[test]
@@ -293,21 +295,22 @@ mod tests {
             values: values(1..4),
         };
         for (in_log, lost) in [(1..4, None), (2..3, Some(2))] {
-            let mut trace = TraceBuilder::started(config().with_producer(|one| one.acks = Acks::None));
+            let mut trace =
+                TraceBuilder::started(config().with_producer(|producer| producer.acks = Acks::None));
             trace
                 .client(PRODUCER, sent_without_acks())
                 .crash(1, plan::trace::CrashMode::Process)
                 .add_final_records(0, None, values(in_log));
             let result = trace.verdict(NAME);
             let loss = result.permitted.first();
-            assert_eq!(loss.map(|one| (one.anomaly, one.records)), lost.map(|lost| (Harm::Lost, lost)));
+            assert_eq!(loss.map(|loss| (loss.anomaly, loss.records)), lost.map(|lost| (Harm::Lost, lost)));
         }
     }
 
     #[test]
     fn record_refused_by_the_client_has_no_partition() {
         let mut trace =
-            TraceBuilder::with(config().with_producer(|one| one.limits.max_record_bytes = 2 << 20));
+            TraceBuilder::with(config().with_producer(|producer| producer.limits.max_record_bytes = 2 << 20));
         let (error, setting) = (ClientError::RecordTooLarge, "max.request.size=1048576".to_owned());
         let value = values(3..4)[0];
         trace.client(
@@ -434,7 +437,8 @@ mod tests {
             (2 << 20, ExitReason::client(ErrorCode::InvalidTxnState), CheckResult::Violated),
         ] {
             let mut trace = TraceBuilder::started(
-                transform_config().with_producer(|one| one.limits.max_record_bytes = largest_record),
+                transform_config()
+                    .with_producer(|producer| producer.limits.max_record_bytes = largest_record),
             );
             trace
                 .send(values(1..2))

@@ -240,14 +240,14 @@ impl SingleActiveController {
 
     /// Returns the start and a description of the current overlap if it exceeds the bound at `now`.
     fn exceeded_bound(&self, now: Instant, model: &Model) -> Option<(Instant, String)> {
-        let (since, [one, other]) = self.since?;
+        let (since, [first, second]) = self.since?;
         let lasted = now - since;
-        let bound = self.bound + model.clock_drift(one, since).1 + model.clock_drift(other, since).1;
+        let bound = self.bound + model.clock_drift(first, since).1 + model.clock_drift(second, since).1;
         (lasted > bound).then(|| {
-            let (one, other) = (model.name(one), model.name(other));
+            let (first, second) = (model.name(first), model.name(second));
             let (ms, bound) = (lasted.as_millis(), bound.as_millis());
             let description = format!(
-                "{one} and {other} are both the active controller for {ms} ms ({bound} ms are allowed)"
+                "{first} and {second} are both the active controller for {ms} ms ({bound} ms are allowed)"
             );
             (since, description)
         })

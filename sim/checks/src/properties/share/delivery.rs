@@ -50,7 +50,7 @@ impl Check for ReadsCommitted {
                     "{member} acquires offset {offset} of an aborted transaction, expected read_committed to skip it"
                 );
                 let scopes = [Subject::Transactions(*index), Subject::Branch(*index)]
-                    .map(|one| one.over(offsets.clone()));
+                    .map(|subject| subject.over(offsets.clone()));
                 findings.anomaly(
                     changed
                         .anomaly(AnomalyKind::AbortedRead, scopes.into(), offsets, &text)
@@ -199,7 +199,7 @@ impl Check for DeliversAll {
         for (group, spec) in &model.config().share_groups {
             let mut own = model.shares().partitions.iter().filter(|((id, _), _)| id == group);
             if spec.members.iter().any(|member| member.work.poison.is_some())
-                && own.all(|(_, one)| one.poison.count() == 0)
+                && own.all(|(_, member)| member.poison.count() == 0)
             {
                 findings.skip(1, "no member processed the poison record: change `poison.at`, or run longer");
             }

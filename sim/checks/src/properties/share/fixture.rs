@@ -201,7 +201,7 @@ impl Trace {
     #[track_caller]
     pub fn violates(&mut self, check: &str, text: &str) {
         let finding = self.finding(check);
-        assert!(finding.violations.iter().any(|one| one.summary.contains(text)), "{finding:?}");
+        assert!(finding.violations.iter().any(|violation| violation.summary.contains(text)), "{finding:?}");
     }
 
     #[track_caller]

@@ -172,7 +172,7 @@ impl StartOffset {
             let text =
                 format!("the start offset advances to {to}, expected it to stop at offset {first}, {state}");
             let scopes = [Subject::Branch(*index), Subject::Transactions(*index)]
-                .map(|one| one.over(first..offsets.end));
+                .map(|subject| subject.over(first..offsets.end));
             let anomaly = changed.anomaly(AnomalyKind::Skipped, scopes.into(), first..offsets.end, &text);
             findings.anomaly(anomaly.counting_readable(is_read_committed).since(0));
         }

@@ -65,7 +65,7 @@ impl Check for GlobalTablesRestored {
             EventData::Client(HistoryEvent::Stream(StreamEvent::Holds { changelog, offset, .. })) => {
                 let progress =
                     model.log_of(changelog).and_then(|log| self.starting.get_mut(&instance)?.get_mut(&log));
-                progress.into_iter().for_each(|one| one.restored = one.restored.max(*offset));
+                progress.into_iter().for_each(|progress| progress.restored = progress.restored.max(*offset));
             }
             EventData::Client(HistoryEvent::Stream(StreamEvent::Running { task, .. })) => {
                 for (index, Restoration { restored, end, forks }) in

@@ -67,7 +67,7 @@ pub fn committed_records<'a>(
             let is_aborted = group.is_read_committed && log.aborted_between(*offset, offset + 1) > 0;
             let is_own = value
                 .and_then(|value| config.producer_of(value))
-                .is_some_and(|one| group.members.contains(&one.host));
+                .is_some_and(|producer| group.members.contains(&producer.host));
             Some((*offset, is_own, topology.topics[topic].codec.decode(raw).filter(|_| !is_aborted)?))
         },
     )

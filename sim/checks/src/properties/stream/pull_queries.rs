@@ -125,7 +125,7 @@ fn compare(
     let history = StoreHistory::new(records.map(|(offset, _, record)| (offset, record)));
     let mut results = BTreeMap::new();
     for (event, ServedQuery { query, offset, rows, .. }) in
-        events.iter().filter_map(|one| Some((one, served_by(one)?)))
+        events.iter().filter_map(|event| Some((event, served_by(event)?)))
     {
         if !known.contains(offset) {
             findings.skip(1, super::UNKNOWN_CHANGELOG);
@@ -165,7 +165,7 @@ impl Check for PullQueryResults {
             EventData::Client(HistoryEvent::Stream(stream_event)) => match *stream_event {
                 StreamEvent::Opened { task } => self.on_opened(name, thread, task, model),
                 StreamEvent::Closed { task, is_clean } => {
-                    self.on_closed(name, thread, is_clean, |one| one == task)
+                    self.on_closed(name, thread, is_clean, |closed| closed == task)
                 }
                 _ => self.on_served(name, thread, event, model, findings),
             },
@@ -209,11 +209,14 @@ impl Check for PullQueryAvailability {
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (name, measured) in self.0.finish(model) {
             findings.count_comparison(measured.sent);
-            let outage = measured.longest_outage().map(|one| {
-                let (length, since) = (seconds(one.duration_us), seconds(one.t_us));
+            let outage = measured.longest_outage().map(|outage| {
+                let (length, since) = (seconds(outage.duration_us), seconds(outage.t_us));
                 (
-                    one.duration_us,
-                    format!("`{}` failed for {length} from {since} on, because {}", one.query, one.reason),
+                    outage.duration_us,
+                    format!(
+                        "`{}` failed for {length} from {since} on, because {}",
+                        outage.query, outage.reason
+                    ),
                 )
             });
             let staleness = (

@@ -37,9 +37,9 @@ impl Instances {
             (*tasks, *threads) = (*tasks + thread.tasks.len(), *threads + 1);
         }
         loads.len() > 1
-            && loads
-                .values()
-                .all(|one| loads.values().all(|other| one.0.saturating_sub(1) * other.1 <= other.0 * one.1))
+            && loads.values().all(|load| {
+                loads.values().all(|other| load.0.saturating_sub(1) * other.1 <= other.0 * load.1)
+            })
     }
 
     /// Updates the state with an event. Returns the instance if it joined a generation or opened a task.
@@ -119,9 +119,9 @@ impl Check for TaskOwnedOnce {
             findings.count_comparison(1);
             let other = self.owners.insert((name.clone(), *generation, *task), host);
             if let Some(other) = other.filter(|other| *other != host) {
-                let (one, other, task) = (model.name(other), model.name(host), task_name(*task));
+                let (previous_owner, owner, task) = (model.name(other), model.name(host), task_name(*task));
                 let summary = format!(
-                    "{one} and {other} both own task {task} in generation {generation}, expected one \
+                    "{previous_owner} and {owner} both own task {task} in generation {generation}, expected one \
                      owner"
                 );
                 // A coordinator that has lost a generation reuses its number.
@@ -174,13 +174,13 @@ impl Check for TasksBalanced {
                 || config.groups[name].members.iter().filter_map(|member| self.instances.0.get(member));
             let grace_period = spec.probing_interval + model.clock_loss() + Duration::from_secs(1);
             let waits = instances()
-                .any(|one| one.warming_since.is_some_and(|since| end.at < since + grace_period))
+                .any(|instance| instance.warming_since.is_some_and(|since| end.at < since + grace_period))
                 || self
                     .in_handover
                     .iter()
                     .any(|((of, _), since)| of == name && end.at < *since + MAX_HANDOVER);
-            let counts: VecSet<usize> = instances().map(|one| one.tasks.len()).collect();
-            let is_agreed = instances().map(|one| one.generation).collect::<VecSet<_>>().len() == 1;
+            let counts: VecSet<usize> = instances().map(|instance| instance.tasks.len()).collect();
+            let is_agreed = instances().map(|instance| instance.generation).collect::<VecSet<_>>().len() == 1;
             let Some((least, most)) = counts.first().zip(counts.last()).filter(|_| is_agreed && !waits)
             else {
                 continue;

@@ -82,18 +82,20 @@ impl Check for TransactionsCommit {
         for producer in &model.config().producers {
             let replays = producer.has_checkpoints();
             let all = self.0.get(&producer.host).into_iter().flatten();
-            for one in all.filter(|one| one.is_checkpointed || !replays) {
-                findings.count_comparison(one.sent);
-                let Some(records) = one.records.clone().filter(|_| one.is_aborted(model)) else { continue };
+            for commit in all.filter(|commit| commit.is_checkpointed || !replays) {
+                findings.count_comparison(commit.sent);
+                let Some(records) = commit.records.clone().filter(|_| commit.is_aborted(model)) else {
+                    continue;
+                };
                 let summary = format!(
                     "a transaction of {} with {} records was aborted, expected it to commit",
                     model.name(producer.host),
-                    one.sent
+                    commit.sent
                 );
                 let mut scopes = vec![Subject::Records(None).over(records)];
-                scopes.extend(one.location.map(|(log, at)| Subject::Transactions(log).at(at)));
+                scopes.extend(commit.location.map(|(log, at)| Subject::Transactions(log).at(at)));
                 let anomaly =
-                    Anomaly::new(AnomalyKind::Uncommitted, scopes, summary).with_record_count(one.sent);
+                    Anomaly::new(AnomalyKind::Uncommitted, scopes, summary).with_record_count(commit.sent);
                 findings.anomaly(anomaly.in_topic(&producer.topic).since(0));
             }
         }

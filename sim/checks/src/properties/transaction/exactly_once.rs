@@ -61,15 +61,17 @@ pub struct ExactlyOnce {
 
 impl ExactlyOnce {
     fn source(&mut self, group: &str, log: usize) -> usize {
-        self.sources.iter().position(|one| one.log == log && one.group == group).unwrap_or_else(|| {
-            self.sources.push(InputLog {
-                group: group.to_owned(),
-                log,
-                copied: RangeSet::default(),
-                last_delivered: -1,
-            });
-            self.sources.len() - 1
-        })
+        self.sources.iter().position(|source| source.log == log && source.group == group).unwrap_or_else(
+            || {
+                self.sources.push(InputLog {
+                    group: group.to_owned(),
+                    log,
+                    copied: RangeSet::default(),
+                    last_delivered: -1,
+                });
+                self.sources.len() - 1
+            },
+        )
     }
 
     fn record_output(&mut self, host: HostId, value: Value, (source, offset): (usize, Offset), event: u64) {
@@ -292,11 +294,15 @@ impl ExactlyOnce {
 
 /// Returns a client that reads everything that a group writes, and only what is committed.
 fn reader_of(group: &GroupSpec, model: &Model) -> Option<HostId> {
-    let whole =
-        model.config().consumers.iter().filter(|one| one.partitions.is_none() && !one.resets_to_latest);
-    let mut readers =
-        whole.filter(|one| one.is_read_committed && Some(&one.topic) == group.output_topic.as_ref());
-    readers.next_back().map(|one| one.host)
+    let whole = model
+        .config()
+        .consumers
+        .iter()
+        .filter(|consumer| consumer.partitions.is_none() && !consumer.resets_to_latest);
+    let mut readers = whole.filter(|consumer| {
+        consumer.is_read_committed && Some(&consumer.topic) == group.output_topic.as_ref()
+    });
+    readers.next_back().map(|consumer| consumer.host)
 }
 
 impl Check for ExactlyOnce {
@@ -718,7 +724,7 @@ mod tests {
             (2 << 30, ExitReason::ControlledShutdown, (CheckResult::Violated, 0)),
         ] {
             let mut trace =
-                copied(transform_config().with_producer(|one| one.limits.batch_size = batch_size));
+                copied(transform_config().with_producer(|producer| producer.limits.batch_size = batch_size));
             trace
                 .poll_output(0, values(1..2))
                 .fail(ERROR.into(), values(2..4))

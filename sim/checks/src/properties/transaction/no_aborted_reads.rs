@@ -79,7 +79,7 @@ impl NoAbortedReads {
         let (_, received) =
             self.received.entry((log, is_read_committed)).or_insert_with(|| (host, RangeSet::default()));
         let is_aborted = |value: Value| is_read_committed && self.aborted.contains(value.0 as i64);
-        for run in records.chunk_by(|one, next| is_aborted(one.1) == is_aborted(next.1)) {
+        for run in records.chunk_by(|previous, next| is_aborted(previous.1) == is_aborted(next.1)) {
             match is_aborted(run[0].1) {
                 true => run.iter().for_each(|(offset, value)| {
                     findings.anomaly(aborted_record(*value, (host, log, *offset), model))

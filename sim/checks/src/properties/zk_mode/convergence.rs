@@ -47,14 +47,17 @@ impl<G: Goal> Check for Converges<G> {
     }
 
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
-        let Some((one, other)) = model.fault_free_since(&[]).zip(model.undisturbed_since()) else { return };
+        let Some((faults_ended, undisturbed)) = model.fault_free_since(&[]).zip(model.undisturbed_since())
+        else {
+            return;
+        };
         let Some(problem) = self.goal.problem(model) else {
             self.last = None;
             return findings.count_comparison(1);
         };
         let since =
             self.last.take().filter(|(last, _)| *last == problem).map_or(event.at, |(_, since)| since);
-        let (config, fault_free) = (model.config(), event.at - one.max(other));
+        let (config, fault_free) = (model.config(), event.at - faults_ended.max(undisturbed));
         let request_timeout = config.nodes().map(|node| node.request_timeout).max();
         let bound =
             config.broker_session_timeout + request_timeout.unwrap_or_default() + model.nodes_clock_loss();

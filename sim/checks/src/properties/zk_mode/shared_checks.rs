@@ -214,8 +214,10 @@ fn the_checks_stop_only_where_a_follower_differs_in_rewritten_offsets() {
             false => trace.append(2, broker::trace::AppendRole::Follower, batch(2, 2, 1, 9)),
         };
         let results = trace.finish();
-        let violated =
-            results.findings.iter().any(|one| one.check == "log-matching" && one.result == Violated);
+        let violated = results
+            .findings
+            .iter()
+            .any(|finding| finding.check == "log-matching" && finding.result == Violated);
         assert_eq!((results.stopped_at.is_some(), violated), (is_rewritten, !is_rewritten));
     }
 }

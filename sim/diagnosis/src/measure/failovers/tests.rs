@@ -161,7 +161,7 @@ fn two_failovers_without_a_success_between_end_together_and_the_time_counts_once
     trace.write(2, &[], batch(2, 1, 2, 5)).ack(2, values(3..4));
     let acked = trace.at().0;
     let (failovers, availability) = measured(trace);
-    assert_eq!(failovers.iter().map(|one| one.first_ack_us).collect::<Vec<_>>(), [Some(acked); 2]);
+    assert_eq!(failovers.iter().map(|failover| failover.first_ack_us).collect::<Vec<_>>(), [Some(acked); 2]);
     assert_eq!(failovers[0].unavailable_us, Some(acked - first_fault));
     assert_eq!(failovers[1].unavailable_us, Some(acked - second_fault));
     let [window] = &availability.windows[..] else { panic!("{:?}", availability.windows) };
@@ -208,7 +208,7 @@ fn truncated_records_are_attributed_to_the_last_failover() {
     let mut trace = failover();
     trace.elect(Some(2), 2, &[1, 2]).lead(2, 2, 2).truncate(0, 2, 1);
     let (failovers, _) = measured(trace);
-    assert_eq!(failovers.iter().map(|one| one.truncated_records).collect::<Vec<_>>(), [0, 1]);
+    assert_eq!(failovers.iter().map(|failover| failover.truncated_records).collect::<Vec<_>>(), [0, 1]);
 }
 
 #[test]

@@ -52,8 +52,8 @@ impl Positions {
 /// Returns the fetch offsets in a request.
 pub(super) fn offsets(request: &FetchRequest, topics: &TopicNames) -> Vec<(TopicPartition, Offset)> {
     let all = request.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().filter_map(|one| {
-            Some((topics.partition(&topic.topic, topic.topic_id, one.partition)?, one.fetch_offset))
+        topic.partitions.iter().filter_map(|data| {
+            Some((topics.partition(&topic.topic, topic.topic_id, data.partition)?, data.fetch_offset))
         })
     });
     all.collect()

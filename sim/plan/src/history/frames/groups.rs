@@ -92,13 +92,16 @@ fn committed(
     topics: &TopicNames,
 ) -> Vec<(TopicPartition, Offset)> {
     let accepted = response.topics.iter().flat_map(|topic| {
-        let accepted = topic.partitions.iter().filter(|one| one.error_code == 0);
-        accepted.filter_map(|one| topics.partition(&topic.name, topic.topic_id, one.partition_index))
+        let accepted = topic.partitions.iter().filter(|answer| answer.error_code == 0);
+        accepted.filter_map(|answer| topics.partition(&topic.name, topic.topic_id, answer.partition_index))
     });
     let accepted: VecSet<TopicPartition> = accepted.collect();
     let requested = request.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().filter_map(|one| {
-            Some((topics.partition(&topic.name, topic.topic_id, one.partition_index)?, one.committed_offset))
+        topic.partitions.iter().filter_map(|committed| {
+            Some((
+                topics.partition(&topic.name, topic.topic_id, committed.partition_index)?,
+                committed.committed_offset,
+            ))
         })
     });
     requested.filter(|(partition, _)| accepted.contains(partition)).collect()
@@ -110,13 +113,16 @@ fn committed_in_transaction(
     topics: &TopicNames,
 ) -> Vec<(TopicPartition, Offset)> {
     let accepted = response.topics.iter().flat_map(|topic| {
-        let accepted = topic.partitions.iter().filter(|one| one.error_code == 0);
-        accepted.filter_map(|one| topics.partition(&topic.name, TopicId::nil(), one.partition_index))
+        let accepted = topic.partitions.iter().filter(|answer| answer.error_code == 0);
+        accepted.filter_map(|answer| topics.partition(&topic.name, TopicId::nil(), answer.partition_index))
     });
     let accepted: VecSet<TopicPartition> = accepted.collect();
     let requested = request.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().filter_map(|one| {
-            Some((topics.partition(&topic.name, TopicId::nil(), one.partition_index)?, one.committed_offset))
+        topic.partitions.iter().filter_map(|committed| {
+            Some((
+                topics.partition(&topic.name, TopicId::nil(), committed.partition_index)?,
+                committed.committed_offset,
+            ))
         })
     });
     requested.filter(|(partition, _)| accepted.contains(partition)).collect()
@@ -131,16 +137,16 @@ fn fetched(
 ) -> Vec<ExternalEvent> {
     let known = |offset: Offset| (offset >= 0).then_some(offset);
     let single = response.topics.iter().filter(|_| response.error_code == 0).flat_map(|topic| {
-        topic.partitions.iter().filter(|one| one.error_code == 0).filter_map(|one| {
-            let partition = topics.partition(&topic.name, TopicId::nil(), one.partition_index)?;
-            Some((partition, known(one.committed_offset)))
+        topic.partitions.iter().filter(|answer| answer.error_code == 0).filter_map(|answer| {
+            let partition = topics.partition(&topic.name, TopicId::nil(), answer.partition_index)?;
+            Some((partition, known(answer.committed_offset)))
         })
     });
     let several = response.groups.iter().filter(|group| group.error_code == 0).map(|group| {
         let offsets = group.topics.iter().flat_map(|topic| {
-            topic.partitions.iter().filter(|one| one.error_code == 0).filter_map(|one| {
-                let partition = topics.partition(&topic.name, topic.topic_id, one.partition_index)?;
-                Some((partition, known(one.committed_offset)))
+            topic.partitions.iter().filter(|answer| answer.error_code == 0).filter_map(|answer| {
+                let partition = topics.partition(&topic.name, topic.topic_id, answer.partition_index)?;
+                Some((partition, known(answer.committed_offset)))
             })
         });
         (group.group_id.as_str(), Vec::from_iter(offsets))

@@ -128,7 +128,7 @@ impl FrameDecoder {
             Request::ElectLeaders(_) => admin_request.map(Awaited::Election),
             Request::Produce(request) => {
                 let sent = self.producers.on_request(&client, connection.number, &request, &self.topics);
-                events.extend(sent.iter().map(|one| ExternalEvent::Sent(one.sent.clone())));
+                events.extend(sent.iter().map(|batch| ExternalEvent::Sent(batch.sent.clone())));
                 connection.has_unacknowledged_writes |= request.acks == 0;
                 (request.acks != 0).then_some(Awaited::Produce(sent))
             }
@@ -158,7 +158,8 @@ impl FrameDecoder {
     /// Returns the events of a response that a client on `host` receives.
     pub fn on_response(&mut self, host: HostId, id: ConnectionId, frame: &Bytes) -> Vec<ExternalEvent> {
         let Some(connection) = self.connections.get_mut(&(host, id)) else { return Vec::new() };
-        let is_answered = |one: &PendingRequest| frame.get(4..8) == Some(&one.correlation_id.to_be_bytes());
+        let is_answered =
+            |request: &PendingRequest| frame.get(4..8) == Some(&request.correlation_id.to_be_bytes());
         let position = connection.pending.iter().position(is_answered);
         let Some(PendingRequest { api, client, awaited, .. }) =
             position.and_then(|position| connection.pending.remove(position))

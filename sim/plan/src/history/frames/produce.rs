@@ -288,18 +288,17 @@ impl Producers {
         topics: &TopicNames,
     ) -> Vec<ExternalEvent> {
         let results = response.responses.iter().flat_map(|topic| {
-            topic
-                .partition_responses
-                .iter()
-                .filter_map(|one| Some((topics.partition(&topic.name, topic.topic_id, one.index)?, one)))
+            topic.partition_responses.iter().filter_map(|answer| {
+                Some((topics.partition(&topic.name, topic.topic_id, answer.index)?, answer))
+            })
         });
         let mut results: VecMap<_, _> = results.collect();
         let result_of = |batch: InFlightBatch| match results.remove(&batch.sent.producer.partition) {
-            Some(one) if one.error_code == 0 => {
+            Some(answer) if answer.error_code == 0 => {
                 self.acknowledge(&batch.sent);
-                ExternalEvent::Acked { batch: batch.sent, base_offset: one.base_offset }
+                ExternalEvent::Acked { batch: batch.sent, base_offset: answer.base_offset }
             }
-            other => self.fail(batch, other.and_then(|one| ErrorCode::try_from_code(one.error_code))),
+            other => self.fail(batch, other.and_then(|answer| ErrorCode::try_from_code(answer.error_code))),
         };
         sent.into_iter().map(result_of).collect()
     }
