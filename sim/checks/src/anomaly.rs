@@ -260,11 +260,12 @@ impl Scope {
 
     /// Returns the scopes of offsets that a reader did not receive.
     pub fn of_unread(log: usize, offsets: Range<Offset>, is_read_committed: bool) -> Vec<Scope> {
-        let transactional = [Subject::Transactions(log), Subject::Reads(log, Reader::ReadCommitted)];
-        let subjects =
-            [Subject::Log(log), Subject::Branch(log), Subject::Reads(log, Reader::Standalone)].into_iter();
-        let subjects = subjects.chain(transactional.into_iter().filter(|_| is_read_committed));
-        subjects.map(|subject| subject.over(offsets.clone())).collect()
+        let mut subjects =
+            vec![Subject::Log(log), Subject::Branch(log), Subject::Reads(log, Reader::Standalone)];
+        if is_read_committed {
+            subjects.extend([Subject::Transactions(log), Subject::Reads(log, Reader::ReadCommitted)]);
+        }
+        subjects.into_iter().map(|subject| subject.over(offsets.clone())).collect()
     }
 
     /// Returns the scopes of offsets that no member of a group received.

@@ -131,7 +131,9 @@ impl Checker {
         checks.extend(CHECKS.iter().filter(is_enabled).map(checker));
         let mut subscribers = vec![Vec::new(); Interest::KINDS];
         for (index, checker) in checks.iter().enumerate() {
-            checker.check.interest().numbers().for_each(|kind| subscribers[kind].push(index));
+            for kind in checker.check.interest().numbers() {
+                subscribers[kind].push(index);
+            }
         }
         let (coverage, meter) = (Coverage::default(), Meter::default());
         let (causes, model) = (Causes::new(&config), Model::new(config));
@@ -170,8 +172,12 @@ impl Checker {
         }
         self.causes.observe(event, &step, &self.model);
         self.stopped_at = self.causes.is_metadata_lost().then_some(event.event);
-        if let Some(log) = step.log.filter(|_| step.is_summarised) {
-            self.checks.iter_mut().for_each(|checker| checker.check.summarise(log, &self.model));
+        if let Some(log) = step.log
+            && step.is_summarised
+        {
+            for checker in &mut self.checks {
+                checker.check.summarise(log, &self.model);
+            }
         }
         // Ignore the logs of a deleted topic: their replicas are removed one by one.
         let is_deleted = |log: usize| self.model.log(log).is_deleted;

@@ -302,8 +302,11 @@ impl Finding {
             format!("{records} records {}: {}", loss.anomaly, loss.reason)
         });
         let causes: Vec<&str> = self.causes.iter().map(|cause| cause.name()).collect();
-        let explained =
-            (!causes.is_empty()).then(|| format!("{} explained by {}", self.explained, causes.join(", ")));
+        let explained = if !causes.is_empty() {
+            Some(format!("{} explained by {}", self.explained, causes.join(", ")))
+        } else {
+            None
+        };
         violation.or(harm).or(explained)
     }
 

@@ -40,10 +40,12 @@ impl ExplainedAnomalies {
             let explanation = taints.explain(&anomaly, event.event);
             if let Some(count) = anomaly.fixed_count() {
                 let offsets = anomaly.offsets.as_ref();
-                match explanation.parts.first().filter(|_| explanation.unexplained.is_empty()) {
-                    Some(part) => self.add(&anomaly, part, (count, offsets), event, model),
-                    None if findings.violations.len() >= Findings::MAX_VIOLATIONS => findings.count += count,
-                    None => findings
+                match explanation.parts.first() {
+                    Some(part) if explanation.unexplained.is_empty() => {
+                        self.add(&anomaly, part, (count, offsets), event, model)
+                    }
+                    _ if findings.violations.len() >= Findings::MAX_VIOLATIONS => findings.count += count,
+                    _ => findings
                         .violation_with_count(count.max(1), violation(&anomaly, offsets, event, model)),
                 }
                 continue;
@@ -185,7 +187,9 @@ fn remove_uncopied(findings: &mut [Finding]) {
             own.records = own.records.saturating_sub(uncopied.records.min(shared as u64));
             own.records > 0
         };
-        findings.iter_mut().for_each(|finding| finding.permitted.retain_mut(has_others));
+        for finding in findings.iter_mut() {
+            finding.permitted.retain_mut(has_others);
+        }
     }
 }
 
@@ -196,9 +200,11 @@ fn violation(
     event: &TraceEvent,
     model: &Model,
 ) -> Violation {
-    let summary = match offsets.filter(|_| offsets != anomaly.offsets.as_ref()) {
-        Some(part) => format!("{}; no cause explains offsets {}..{}", anomaly.summary, part.start, part.end),
-        None => anomaly.summary.clone(),
+    let summary = match offsets {
+        Some(part) if offsets != anomaly.offsets.as_ref() => {
+            format!("{}; no cause explains offsets {}..{}", anomaly.summary, part.start, part.end)
+        }
+        _ => anomaly.summary.clone(),
     };
     let mut violation = Violation::detected_at(event, model, anomaly.log, summary);
     violation.rule = anomaly.rule;
@@ -228,7 +234,7 @@ impl Anomaly {
     fn records_in(&self, part: &Range<i64>, model: &Model) -> Option<(u64, Range<i64>)> {
         if let RecordCount::Readable { is_read_committed } = self.record_count {
             let count = model.log(self.log?).readable_between(part.start, part.end, is_read_committed);
-            return (count > 0).then(|| (count, part.clone()));
+            return if count > 0 { Some((count, part.clone())) } else { None };
         }
         let shift = self.offsets.as_ref().map_or(0, |offsets| offsets.start - self.scopes[0].range.start);
         Some(((part.end - part.start) as u64, part.start + shift..part.end + shift))

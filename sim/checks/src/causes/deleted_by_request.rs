@@ -53,7 +53,9 @@ impl Detector for Deletions {
             }
             _ => {}
         }
-        step.topic_deletion.iter().for_each(|topic_deletion| delete_topic(topic_deletion, observed, taints));
+        if let Some(topic_deletion) = &step.topic_deletion {
+            delete_topic(topic_deletion, observed, taints);
+        }
     }
 }
 
@@ -68,7 +70,10 @@ impl Deletions {
             Some(response) => *self.high_watermarks.get(&response)?.get(&index)?,
             None => log.max_high_watermark,
         };
-        is_targeted.then_some(if *before < 0 { committed } else { committed.min(*before) })
+        if !is_targeted {
+            return None;
+        }
+        Some(if *before < 0 { committed } else { committed.min(*before) })
     }
 
     /// Records the part of a deletion that a request covers, and the part of the rest that retention covers.

@@ -73,8 +73,10 @@ pub fn quorum_taint(Observed { event, model, .. }: Observed<'_>) -> Option<Taint
     let responsible: Vec<ContributingEvent> =
         wiped.iter().filter_map(|host| model.fault_at(*host, u64::MAX)).collect();
     let cause = Cause::MetadataLost(ReplacedDisks { lost, controllers: members(quorum).count(), quorum });
-    (!responsible.is_empty())
-        .then(|| Taint::new(cause, Subject::Quorum.whole(), event.event).with_responsible(responsible))
+    if responsible.is_empty() {
+        return None;
+    }
+    Some(Taint::new(cause, Subject::Quorum.whole(), event.event).with_responsible(responsible))
 }
 
 impl Behaviour for MigrationBreakdown {

@@ -80,7 +80,10 @@ impl Outages {
                 self.update(index, model);
             }
             (EventData::Node(Observation::IsrCommitted { .. }), _) if model.cluster().is_zookeeper_mode() => {
-                return step.log.into_iter().for_each(|log| self.update(log, model));
+                if let Some(log) = step.log {
+                    self.update(log, model);
+                }
+                return;
             }
             _ if step.started_serving.is_some() => self.update_all(model),
             (
@@ -193,8 +196,11 @@ impl Outages {
         }
         if before.zip(log.partition.as_ref()).is_some_and(|(before, now)| before.leader != now.leader) {
             self.elections.push((index, model.now(), log.partition.as_ref().and_then(|state| state.leader)));
-            let former =
-                before.and_then(|before| before.leader).filter(|_| model.cluster().is_zookeeper_mode());
+            let former = if model.cluster().is_zookeeper_mode() {
+                before.and_then(|before| before.leader)
+            } else {
+                None
+            };
             let is_zombie = |node| {
                 is_working(log, node, model)
                     && model.cluster().is_fenced(node) == Some(true)
@@ -227,9 +233,14 @@ impl Outages {
             .cluster()
             .nodes()
             .filter(|(node, host)| !model.is_running(*host) || model.cluster().has_stale_registration(*node));
-        self.absent_nodes =
-            (running * 2 > voters && !has_fault).then(|| absent.map(|(node, _)| node).collect());
-        model.logs().for_each(|(index, _)| self.update(index, model));
+        self.absent_nodes = if running * 2 > voters && !has_fault {
+            Some(absent.map(|(node, _)| node).collect())
+        } else {
+            None
+        };
+        for (index, _) in model.logs() {
+            self.update(index, model);
+        }
     }
 
     /// Returns whether `absent_nodes` suffices to show that a partition accepts writes.
@@ -257,7 +268,8 @@ impl Outages {
     /// others follow from.
     fn current_cause(&self, index: usize, model: &Model) -> Option<WriteWait> {
         let log = model.log(index);
-        if let Some(reason) = self.write_behind.filter(|_| model.write_behind_since() <= Some(log.changed_at))
+        if let Some(reason) = self.write_behind
+            && model.write_behind_since() <= Some(log.changed_at)
         {
             return Some(WriteWait(WaitReason::ZookeeperWriteBehind, Detail::Note(reason)));
         }
@@ -283,35 +295,37 @@ impl Outages {
         };
         let is_quorum_split =
             lacks_leader && (network_faults(model).next().is_some() || self.has_slow_majority(model));
-        Some(match () {
-            () if state.replicas.iter().any(is_full) && !model.is_writable(log) => {
-                WaitReason::DiskFull.into()
-            }
-            () if !state.isr.iter().chain(&state.elr).any(works) => WaitReason::NoEligibleReplica.into(),
+        Some(if state.replicas.iter().any(is_full) && !model.is_writable(log) {
+            WaitReason::DiskFull.into()
+        } else if !state.isr.iter().chain(&state.elr).any(works) {
+            WaitReason::NoEligibleReplica.into()
+        } else if state.isr.len() < wanted
+            && state.leader.is_some_and(|leader| serves(&leader))
+            && state.replicas.iter().filter(|node| works(node)).count() < wanted
+        {
             // A quorum would not end this outage.
-            () if state.isr.len() < wanted
-                && state.leader.is_some_and(|leader| serves(&leader))
-                && state.replicas.iter().filter(|node| works(node)).count() < wanted =>
-            {
-                below_min_isr
+
+            below_min_isr
+        } else if (voters > 0 && running * 2 <= voters) || is_quorum_split {
+            WriteWait(no_quorum(quorum), Detail::Quorum { running, voters })
+        } else if let Some(block) = model.election_block(log)
+            && !model.is_writable(log)
+        {
+            block.outage().into()
+        } else if state.leader.is_none() {
+            WaitReason::NoEligibleReplica.into()
+        } else if state.isr.len() < wanted {
+            let running = state.replicas.iter().filter(|node| works(node));
+            match running.filter_map(|node| self.throttles.get(&(index, *node))).min() {
+                Some(rate) => WriteWait(WaitReason::ReplicationThrottled, Detail::Throttle(*rate)),
+                None => below_min_isr,
             }
-            () if (voters > 0 && running * 2 <= voters) || is_quorum_split => {
-                WriteWait(no_quorum(quorum), Detail::Quorum { running, voters })
-            }
-            () if let Some(block) = model.election_block(log).filter(|_| !model.is_writable(log)) => {
-                block.outage().into()
-            }
-            () if state.leader.is_none() => WaitReason::NoEligibleReplica.into(),
-            () if state.isr.len() < wanted => {
-                let running = state.replicas.iter().filter(|node| works(node));
-                match running.filter_map(|node| self.throttles.get(&(index, *node))).min() {
-                    Some(rate) => WriteWait(WaitReason::ReplicationThrottled, Detail::Throttle(*rate)),
-                    None => below_min_isr,
-                }
-            }
-            () if !state.leader.iter().all(serves) => WaitReason::LeaderUnreachable.into(),
-            () if !state.isr.iter().all(serves) => WaitReason::FollowerUnreachable.into(),
-            () => return self.active_fault(state, model),
+        } else if !state.leader.iter().all(serves) {
+            WaitReason::LeaderUnreachable.into()
+        } else if !state.isr.iter().all(serves) {
+            WaitReason::FollowerUnreachable.into()
+        } else {
+            return self.active_fault(state, model);
         })
     }
 
@@ -325,18 +339,18 @@ impl Outages {
             network_faults(model).partition(|fault| slows_replication(fault));
         let network = || others.iter().flat_map(|fault| &fault.targets);
         let between_nodes = others.iter().filter(|fault| fault.may_affect(Traffic::Nodes));
-        match () {
-            () if network().any(is_leader) => Some(WaitReason::LeaderUnreachable.into()),
-            () if network().any(is_producer) => Some(WaitReason::ProducerIsolated.into()),
-            () if between_nodes.flat_map(|fault| &fault.targets).any(is_in_sync) => {
-                Some(WaitReason::FollowerUnreachable.into())
-            }
-            () if state.isr.len() > 1
-                && slow_links.iter().flat_map(|fault| &fault.targets).any(is_in_sync) =>
-            {
-                Some(WaitReason::SlowReplication.into())
-            }
-            () => slow_disks(model).any(is_in_sync).then_some(WaitReason::SlowDisk.into()),
+        if network().any(is_leader) {
+            Some(WaitReason::LeaderUnreachable.into())
+        } else if network().any(is_producer) {
+            Some(WaitReason::ProducerIsolated.into())
+        } else if between_nodes.flat_map(|fault| &fault.targets).any(is_in_sync) {
+            Some(WaitReason::FollowerUnreachable.into())
+        } else if state.isr.len() > 1 && slow_links.iter().flat_map(|fault| &fault.targets).any(is_in_sync) {
+            Some(WaitReason::SlowReplication.into())
+        } else if slow_disks(model).any(is_in_sync) {
+            Some(WaitReason::SlowDisk.into())
+        } else {
+            None
         }
     }
 }
@@ -363,7 +377,10 @@ fn slow_disks(model: &Model) -> impl Iterator<Item = &HostId> {
 pub fn main_cause(times: &VecMap<WriteWait, Duration>, period: Duration) -> Option<WriteWait> {
     let total: Duration = times.values().copied().sum();
     let (cause, _) = times.iter().max_by_key(|(_, time)| **time)?;
-    (total * 4 >= period).then_some(*cause)
+    if total * 4 < period {
+        return None;
+    }
+    Some(*cause)
 }
 
 /// Returns the reason if a client used dropped connections for at least `time`, and at all, during a
@@ -376,7 +393,10 @@ pub fn idle_connection(
 ) -> Option<WriteWait> {
     let timeout = model.dropped_connections().first()?.idle_timeout;
     let used = model.time_on_dropped_connections(client, period);
-    (used >= time && !used.is_zero()).then_some(WriteWait::idle_connection(timeout))
+    if used < time || used.is_zero() {
+        return None;
+    }
+    Some(WriteWait::idle_connection(timeout))
 }
 
 fn is_working(log: &LogModel, node: NodeId, model: &Model) -> bool {
@@ -401,9 +421,11 @@ pub fn write_behind(model: &Model) -> Option<&'static str> {
     model.write_behind_since()?;
     let has_failed =
         model.cluster().kraft_controller().is_some_and(|host| model.cluster().needs_restart(host));
-    Some(match () {
-        () if !model.has_zookeeper_quorum() => "no ZooKeeper quorum",
-        () if has_failed => "the migration driver had failed",
-        () => "ZkWriteBehindLag",
+    Some(if !model.has_zookeeper_quorum() {
+        "no ZooKeeper quorum"
+    } else if has_failed {
+        "the migration driver had failed"
+    } else {
+        "ZkWriteBehindLag"
     })
 }

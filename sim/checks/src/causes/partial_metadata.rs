@@ -28,14 +28,18 @@ impl Detector for PartialTopics {
             return;
         };
         for (topic, partial) in model.partial_topics() {
-            if let Some(since) = partial.listed_since.as_ref().filter(|_| self.0.insert(topic.clone())) {
+            if let Some(since) = partial.listed_since.as_ref()
+                && self.0.insert(topic.clone())
+            {
                 let cause = Cause::PartialMetadata(PartialTopic(topic.clone()));
                 repartition(topic, &cause, since, model, taints);
                 // The records that were sent before that partition had a state may have moved too.
                 let producers = model.config().producers.iter().filter(|producer| *producer.topic == **topic);
-                for producer in producers.filter(|_| model.has_late_partition(topic)) {
-                    let scope = Subject::Keys(topic.clone()).over(records_of(producer));
-                    taints.add(Taint::caused_by(cause.clone(), scope, since.clone()));
+                if model.has_late_partition(topic) {
+                    for producer in producers {
+                        let scope = Subject::Keys(topic.clone()).over(records_of(producer));
+                        taints.add(Taint::caused_by(cause.clone(), scope, since.clone()));
+                    }
                 }
             }
         }

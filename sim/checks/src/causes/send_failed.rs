@@ -72,7 +72,9 @@ impl Sends {
             }
             _ => return None,
         };
-        self.invalid_timestamps.extend(matches!(limit, Limit::Timestamp).then_some(host));
+        if matches!(limit, Limit::Timestamp) {
+            self.invalid_timestamps.insert(host);
+        }
         let cause = Cause::SendFailed(SendFailure { error: *error, limit, names: model.config().names });
         taints.add_for_current_event(Taint::new(cause.clone(), Subject::Response(host).whole(), event.event));
         Some(cause)
@@ -105,7 +107,10 @@ impl Sends {
             .max(first.0)
             .max(log.committed_at)
             .max(log.changed_at);
-        is_possible.then(|| (event.at - since).saturating_sub(model.clock_loss()))
+        if !is_possible {
+            return None;
+        }
+        Some((event.at - since).saturating_sub(model.clock_loss()))
     }
 }
 
@@ -125,8 +130,11 @@ fn refusal(
     if code == ErrorCode::OutOfOrderSequenceNumber && limits.library.behaviour().reuses_sequences {
         let acked = model.client(host).acked.get(partition)?;
         let log = model.log(acked.log?);
-        return (log.is_deleted || log.is_forked_at(acked.offset))
-            .then_some(Limit::SequenceGap(limits.library));
+        return if log.is_deleted || log.is_forked_at(acked.offset) {
+            Some(Limit::SequenceGap(limits.library))
+        } else {
+            None
+        };
     }
     if code == ErrorCode::UnknownTopicOrPartition && limits.library.is_librdkafka() {
         return model.deleted_logs(partition).next().map(|_| Limit::DeletedPartition);
@@ -175,12 +183,19 @@ fn topic_limit(rejection: ErrorCode, own: &SendLimits, configs: &[TopicConfig]) 
         ErrorCode::MessageTooLarge if exceeds(own.max_record_bytes, topic.max_message_bytes) => {
             Some(Limit::MessageSize { is_per_batch: !own.splits_batches })
         }
-        ErrorCode::MessageTooLarge => (!own.splits_batches
-            && exceeds(own.batch_size, topic.max_message_bytes))
-        .then_some(Limit::MessageSize { is_per_batch: true }),
+        ErrorCode::MessageTooLarge => {
+            if !own.splits_batches && exceeds(own.batch_size, topic.max_message_bytes) {
+                Some(Limit::MessageSize { is_per_batch: true })
+            } else {
+                None
+            }
+        }
         ErrorCode::RecordListTooLarge => {
-            exceeds(own.max_record_bytes.max(own.batch_size), topic.segment_bytes)
-                .then_some(Limit::SegmentSize)
+            if exceeds(own.max_record_bytes.max(own.batch_size), topic.segment_bytes) {
+                Some(Limit::SegmentSize)
+            } else {
+                None
+            }
         }
         ErrorCode::InvalidTimestamp => {
             let is_old = is_beyond(
@@ -191,7 +206,11 @@ fn topic_limit(rejection: ErrorCode, own: &SendLimits, configs: &[TopicConfig]) 
             (is_off && !topic.log_append_time).then_some(Limit::Timestamp)
         }
         ErrorCode::InvalidRecord => {
-            (topic.cleanup_policy.compacts && !own.has_keys).then_some(Limit::MissingKey)
+            if topic.cleanup_policy.compacts && !own.has_keys {
+                Some(Limit::MissingKey)
+            } else {
+                None
+            }
         }
         _ => None,
     })
@@ -210,8 +229,11 @@ fn exhausted_limit(
         return Some(Limit::DeliveryTimeout { ms: own.delivery_timeout.as_millis(), delay });
     }
     let spent_by = own.is_failed_connection(error).then_some(own.library);
-    (step.retries >= own.retries && (error.is_retriable() || is_sequence_error(error)))
-        .then_some(Limit::Retries { retries: own.retries, delay, spent_by })
+    if step.retries >= own.retries && (error.is_retriable() || is_sequence_error(error)) {
+        Some(Limit::Retries { retries: own.retries, delay, spent_by })
+    } else {
+        None
+    }
 }
 
 /// Returns whether the leader has rejected a batch's sequence number. Only some producers retry that (KIP-360).
@@ -281,14 +303,29 @@ fn client_side_limit(
         return None;
     }
     let waited = model.elapsed_on(host, model.client(host).last_sent_at);
-    (waited >= own.max_block).then_some(Limit::MaxBlock { ms: own.max_block.as_millis(), delay })
+    if waited < own.max_block {
+        return None;
+    }
+    Some(Limit::MaxBlock { ms: own.max_block.as_millis(), delay })
 }
 
 /// Returns the limit of the producer that a record of this size exceeds.
 pub fn exceeded_size_limit(own: &SendLimits, bytes: u64) -> Option<Limit> {
     match own.buffer_memory < own.max_request_size {
-        true => (bytes > own.buffer_memory).then_some(Limit::BufferMemory(own.buffer_memory)),
-        false => (bytes > own.max_request_size).then_some(Limit::RequestSize(own.max_request_size)),
+        true => {
+            if bytes > own.buffer_memory {
+                Some(Limit::BufferMemory(own.buffer_memory))
+            } else {
+                None
+            }
+        }
+        false => {
+            if bytes > own.max_request_size {
+                Some(Limit::RequestSize(own.max_request_size))
+            } else {
+                None
+            }
+        }
     }
 }
 

@@ -135,9 +135,9 @@ impl Detector for Sequences {
         let Observed { event, step, model } = observed;
         if let (Some(branch), Some(log), Some(fork)) = (branch, step.log, &step.fork) {
             let batches = model.log(log).discarded_batches(fork).filter(|batch| batch.producer_id >= 0);
-            batches.for_each(|batch| {
-                _ = self.lost.insert((log, batch.producer_id), (batch.producer_epoch, branch))
-            });
+            for batch in batches {
+                _ = self.lost.insert((log, batch.producer_id), (batch.producer_epoch, branch));
+            }
         }
         let Some(host) = event.host else { return };
         match (&event.data, step.log) {
@@ -275,7 +275,11 @@ impl Sequences {
         } else if self.has_expired(log, identity, model.host_of(by)?, model) {
             Some(producer_expired(model))
         } else {
-            self.is_evicted(log, identity).then_some(Cause::SequenceReset(ResetTrigger::TooManyInFlight))
+            if self.is_evicted(log, identity) {
+                Some(Cause::SequenceReset(ResetTrigger::TooManyInFlight))
+            } else {
+                None
+            }
         }
     }
 
@@ -310,9 +314,9 @@ impl Sequences {
         if logs().any(|log| !log.is_deleted && log.id.topic_id != topic_id) {
             self.stale_metadata.push((host, topic.to_owned()));
             let cause = reset_after(&Cause::TopicReplaced(ReplacedTopic(topic.into(), Carryover::Offset)));
-            logs().for_each(|log| {
-                taint_in_flight(cause.clone(), (host, &log.id.partition), None, observed, taints)
-            });
+            for log in logs() {
+                taint_in_flight(cause.clone(), (host, &log.id.partition), None, observed, taints);
+            }
         }
     }
 }

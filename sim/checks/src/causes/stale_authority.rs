@@ -116,9 +116,10 @@ fn stale_end_offset_taint(
     let started = model.client(client).started;
     let mut stale =
         log.replicas.iter().filter(|(host, replica)| Some(**host) != leader && replica.led_until >= started);
-    stale
-        .any(|(_, replica)| replica.high_watermark == end)
-        .then(|| Taint::new(StaleRole::Leader, Subject::Response(client).whole(), event.event))
+    if !stale.any(|(_, replica)| replica.high_watermark == end) {
+        return None;
+    }
+    Some(Taint::new(StaleRole::Leader, Subject::Response(client).whole(), event.event))
 }
 
 /// Taints an OffsetFetch response that may have stale offsets: the broker has been replaced as the group
@@ -182,7 +183,10 @@ pub fn fenced_by_new_coordinator(
     let mut others = log.replicas.iter().filter(|(other, _)| Some(**other) != model.leader_of(log));
     let has_changed =
         log.last_takeover_event > started || others.any(|(_, replica)| replica.led_until >= started);
-    (log.leaders.len() > 1 && has_changed).then(|| Taint::caused_by(cause, scope, exit))
+    if log.leaders.len() <= 1 || !has_changed {
+        return None;
+    }
+    Some(Taint::caused_by(cause, scope, exit))
 }
 
 /// Returns the cause to record for a static member that a delayed JoinGroup of its own, or of its previous process, has
@@ -202,5 +206,8 @@ pub fn fenced_by_late_join(
     let is_recent = model
         .undisturbed_since()
         .is_none_or(|since| event.at <= since + since.saturating_since(sent_at) + session * 2);
-    is_recent.then(|| Taint::caused_by(StaleRole::LateJoin, Subject::Client(host).whole(), exit))
+    if !is_recent {
+        return None;
+    }
+    Some(Taint::caused_by(StaleRole::LateJoin, Subject::Client(host).whole(), exit))
 }

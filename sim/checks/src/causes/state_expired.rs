@@ -176,13 +176,10 @@ impl ExpiredState {
 fn expire_tombstones(index: usize, Observed { event, step, model }: Observed<'_>, taints: &mut Taints) {
     let (log, subject) = (model.log(index), Subject::Tombstones(index));
     let configs = model.past_topic_configs(&log.id.partition.topic).iter();
-    let Some(ms) = configs
-        .map(|config| config.delete_retention_ms)
-        .min()
-        .filter(|_| !model.config().has_external_clients)
-    else {
+    let Some(ms) = configs.map(|config| config.delete_retention_ms).min() else { return };
+    if model.config().has_external_clients {
         return;
-    };
+    }
     for (record, status) in &step.removed {
         let (RecordKind::Tombstone { .. }, RecordStatus::Latest, Some(host)) =
             (record.kind, status, event.host)

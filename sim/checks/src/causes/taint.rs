@@ -96,7 +96,9 @@ impl Taint {
         let (end, last) =
             (self.scope.range.end, self.extensions.last().map_or(self.opened, |(event, _)| *event));
         if next.scope.range.end > end {
-            self.extensions.extend((next.opened > last).then_some((next.opened, end)));
+            if next.opened > last {
+                self.extensions.push((next.opened, end));
+            }
             self.scope.range.end = next.scope.range.end;
         }
     }
@@ -242,17 +244,19 @@ impl Taints {
                     .and_then(|observer| taint.closed_for.get(&observer).copied())
                     .or(taint.closed);
                 let is_open = taint.opened <= happened && closed.is_none_or(|closed| since <= closed);
-                let Some(range) = covered(taint, happened, scope, &anomaly.scopes[0]).filter(|_| is_open)
-                else {
+                let Some(range) = covered(taint, happened, scope, &anomaly.scopes[0]) else { continue };
+                if !is_open {
                     continue;
-                };
+                }
                 let entry = taint.cause.entry(anomaly.kind);
                 candidates.extend(entry.map(|(_, harm)| ExplainedPart { taint, harm: *harm, range }));
             }
         }
         sort_by_key(&mut candidates, |candidate| candidate.taint.opened);
         let mut explanation = Explanation { parts: Vec::new(), unexplained: vec![whole] };
-        candidates.into_iter().for_each(|candidate| explanation.subtract(&candidate));
+        for candidate in candidates {
+            explanation.subtract(&candidate);
+        }
         explanation
     }
 }
@@ -271,7 +275,10 @@ fn covered(taint: &Taint, event: u64, scope: &Scope, first: &Scope) -> Option<Ra
     if has_same_unit && scope.range == first.range {
         return Some(common);
     }
-    (common == scope.range).then(|| first.range.clone())
+    if common != scope.range {
+        return None;
+    }
+    Some(first.range.clone())
 }
 
 impl<'a> Explanation<'a> {

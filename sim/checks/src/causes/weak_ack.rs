@@ -117,7 +117,7 @@ impl WeakAcks {
 impl Failover {
     fn is_over(&mut self, Observed { event, model, .. }: Observed<'_>) -> bool {
         let log = model.log(self.log);
-        let leader = model.leader_of(log).filter(|_| log.epoch_start.is_some());
+        let leader = if log.epoch_start.is_some() { model.leader_of(log) } else { None };
         let mut leading = log.replicas.iter().filter(|(_, replica)| replica.led_until == u64::MAX);
         if leader.is_none() || leading.any(|(host, _)| Some(*host) != leader) {
             self.settled = None;

@@ -150,7 +150,9 @@ impl AvailabilityTracker {
             self.on_leader_lost(at);
         } else if !self.has_min_isr {
             self.interrupt(since, BELOW_MIN_ISR);
-            self.interrupted.iter_mut().for_each(|now| now.reason = BELOW_MIN_ISR);
+            if let Some(now) = &mut self.interrupted {
+                now.reason = BELOW_MIN_ISR;
+            }
         } else if has_shrunk {
             self.interrupt(since, "replica lost from the ISR");
         }
@@ -167,7 +169,10 @@ impl AvailabilityTracker {
     /// it may be a late response from a running stale leader about one of its own records.
     pub fn serving_epoch(&self, offset: Offset) -> Option<LeaderEpoch> {
         let is_from_current_leader = self.is_sole_leader || offset >= self.epoch_start;
-        (self.active_epoch > NO_EPOCH && is_from_current_leader).then_some(self.active_epoch)
+        if self.active_epoch <= NO_EPOCH || !is_from_current_leader {
+            return None;
+        }
+        Some(self.active_epoch)
     }
 
     /// Returns whether an acknowledgement proves that writes succeed again. One with `acks=1` does only if no
@@ -260,9 +265,11 @@ impl AvailabilityTracker {
             self.longest_transaction = self.longest_transaction.max(Some((time, offset)));
         }
         let is_idle = first.is_none() && self.waiting.values().all(InFlightRecords::is_empty);
-        self.ended_transaction = before
-            .filter(|_| is_idle && self.open_transaction_time >= STALL_THRESHOLD)
-            .map(|(offset, _)| offset);
+        self.ended_transaction = if is_idle && self.open_transaction_time >= STALL_THRESHOLD {
+            before.map(|(offset, _)| offset)
+        } else {
+            None
+        };
     }
 
     /// Records a delivery to a consumer that takes no processing time.
@@ -273,8 +280,10 @@ impl AvailabilityTracker {
             return;
         };
         // Before its first delivery, a consumer may not have been running. Only a transaction has surely delayed it.
-        let pause =
-            transaction.filter(|_| last.is_none()).map_or(at - since, |(time, _)| time.min(at - since));
+        let pause = match transaction {
+            Some((time, _)) if last.is_none() => time.min(at - since),
+            _ => at - since,
+        };
         let is_due_to_transaction = pause >= STALL_THRESHOLD && open_transaction_time >= pause / 2;
         if last.is_none() && !(is_due_to_transaction && pause >= LONG_TRANSACTION) {
             return;
@@ -283,12 +292,14 @@ impl AvailabilityTracker {
         if micros(pause) > self.availability.unreadable_us && !is_lingering {
             self.availability.unreadable_from_us = at.0 - micros(pause);
             self.availability.unreadable_us = micros(pause);
-            self.availability.unreadable_reason = is_due_to_transaction.then(|| {
+            self.availability.unreadable_reason = if is_due_to_transaction {
                 let located = model.log_of(partition).zip(transaction);
                 let owner =
                     located.and_then(|(log, (_, offset))| model.transaction_owner(model.log(log), offset));
-                model.config().describe_open_transaction(owner, pause)
-            });
+                Some(model.config().describe_open_transaction(owner, pause))
+            } else {
+                None
+            };
         }
     }
 

@@ -99,5 +99,8 @@ fn expired_early(
          retention.ms={ms}",
         seconds(micros(now - committed))
     );
-    (count > 0).then(|| (topic.to_string(), count, reason))
+    if count == 0 {
+        return None;
+    }
+    Some((topic.to_string(), count, reason))
 }

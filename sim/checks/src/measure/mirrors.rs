@@ -132,7 +132,7 @@ fn failover(sites: &SiteModel, index: usize) -> m::SiteFailover {
         is_planned: action.planned,
         recovery_point: MirrorLag::default(),
         recovery_time_us: longest(groups.values().map(|group| group.unavailable_us).chain(writes.clone())),
-        writes_unavailable_us: longest(writes.iter().copied()).filter(|_| !writes.is_empty()),
+        writes_unavailable_us: if writes.is_empty() { None } else { longest(writes.iter().copied()) },
         groups,
     }
 }

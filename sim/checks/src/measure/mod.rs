@@ -327,12 +327,11 @@ impl Meter {
         let newest = base_offset.map(|base| base + values.len() as Offset - 1);
         let is_on_leader = || newest.is_some_and(|newest| leader_has(partition, newest, model));
         let proves_availability = tracker.proves_availability(acks, is_on_leader);
-        let epoch = newest.filter(|_| proves_availability).and_then(|newest| tracker.serving_epoch(newest));
+        let epoch =
+            if proves_availability { newest.and_then(|newest| tracker.serving_epoch(newest)) } else { None };
         let Some(epoch) = epoch else {
-            return tracker.on_unproven_ack(
-                now,
-                sent_at.filter(|_| acks == Acks::All || acks == Acks::Leader && !is_on_leader()),
-            );
+            let is_counted = acks == Acks::All || acks == Acks::Leader && !is_on_leader();
+            return tracker.on_unproven_ack(now, if is_counted { sent_at } else { None });
         };
         tracker.succeeded(now, waited_since);
         observer.on_write(partition, epoch, waited_since, now);
@@ -342,16 +341,18 @@ impl Meter {
         let Some(host) = host else { return };
         if matches!(data, WorldEvent::Paused | WorldEvent::Resumed | WorldEvent::Started { .. }) {
             let from = (!matches!(data, WorldEvent::Paused)).then_some(event.at);
-            self.partitions.values_mut().for_each(|tracker| tracker.producer_waits.count_from(host, from));
+            for tracker in self.partitions.values_mut() {
+                tracker.producer_waits.count_from(host, from);
+            }
         }
         match data {
             WorldEvent::Stopped { kind: StopKind::End } => {}
             WorldEvent::Stopped { .. } | WorldEvent::Paused => {
                 self.causes.mark_down(host, event.event, event.at);
                 if matches!(data, WorldEvent::Stopped { .. }) {
-                    self.partitions
-                        .values_mut()
-                        .for_each(|tracker| tracker.on_producer_stopped(host, event.at));
+                    for tracker in self.partitions.values_mut() {
+                        tracker.on_producer_stopped(host, event.at);
+                    }
                 }
                 self.for_each_led_partition(host, model, |tracker| tracker.on_leader_lost(event.at));
             }

@@ -26,7 +26,9 @@ fn written(recent_records: i64, interval_ms: u64) -> TraceBuilder {
         let (base, records) =
             (batch.base_offset, values(batch.base_offset as u64..batch.last_offset as u64 + 1));
         trace.write(0, &[1, 2], batch).commit(0, 0, base, base + 2);
-        [1, 2].into_iter().for_each(|host| _ = trace.high_watermark(host, base, base + 2, base + 2, None));
+        for host in [1, 2] {
+            trace.high_watermark(host, base, base + 2, base + 2, None);
+        }
         trace.ack(base, records.clone()).poll(base, records).wait(interval_ms);
     }
     trace
@@ -91,7 +93,9 @@ fn an_old_batch_that_is_fetched_again_with_other_content_is_found() {
         let (mut trace, mut batches) = (long(), batches());
         batches[3].crc = crc;
         trace.crash(1, CrashMode::Wipe).open(1, 1, &[]);
-        batches.into_iter().for_each(|batch| _ = trace.append(1, AppendRole::Follower, batch));
+        for batch in batches {
+            trace.append(1, AppendRole::Follower, batch);
+        }
         assert_eq!(trace.outcome("log-matching"), expected);
     }
 }

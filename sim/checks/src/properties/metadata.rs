@@ -25,7 +25,10 @@ pub struct SnapshotAtLogStart {
 impl SnapshotAtLogStart {
     fn check_log_start(&self, key: (HostId, u32), start: Offset) -> Option<String> {
         let has_one = start == 0 || self.ends.get(&key).is_some_and(|ends| ends.contains(&start));
-        (!has_one).then(|| format!("the metadata log starts at offset {start}, but no snapshot ends there"))
+        if has_one {
+            return None;
+        }
+        Some(format!("the metadata log starts at offset {start}, but no snapshot ends there"))
     }
 
     fn written(&mut self, host: HostId, offset: Offset, epoch: LeaderEpoch, model: &Model) -> Option<String> {
@@ -38,8 +41,10 @@ impl SnapshotAtLogStart {
             ));
         }
         let found = log.committed.epoch_at(offset - 1)?;
-        (found != epoch)
-            .then(|| format!("the snapshot that ends at offset {offset} has epoch {epoch}, expected {found}"))
+        if found == epoch {
+            return None;
+        }
+        Some(format!("the snapshot that ends at offset {offset} has epoch {epoch}, expected {found}"))
     }
 }
 
@@ -56,9 +61,13 @@ impl Check for SnapshotAtLogStart {
             Observation::SnapshotLoaded { offset, .. } => {
                 self.ends.entry(key).or_default().insert(*offset);
                 let leads = model.leads_quorum(host);
-                leads.then(|| {
-                    format!("loaded a snapshot that ends at offset {offset} while it is the quorum leader")
-                })
+                if leads {
+                    Some(format!(
+                        "loaded a snapshot that ends at offset {offset} while it is the quorum leader"
+                    ))
+                } else {
+                    None
+                }
             }
             Observation::Truncated { log, to, reason: TruncationReason::Snapshot, .. }
                 if log.is_metadata() =>
@@ -160,7 +169,10 @@ impl Check for MetadataLogMatching {
         findings.examined += 1;
         let Some(other) = compared else { return };
         findings.evaluations += 1;
-        let Some(other) = other.filter(|_| self.reported.insert(host)) else { return };
+        let Some(other) = other else { return };
+        if !self.reported.insert(host) {
+            return;
+        }
         let (name, other) = (model.name(host), model.name(other));
         let summary =
             format!("{name}: {description} offset {offset} of the metadata log differs from that of {other}");
@@ -191,9 +203,9 @@ mod tests {
 
         fn outcome(records: &[Observation]) -> CheckResult {
             let mut trace = committed_quorum();
-            records.iter().for_each(|data| {
+            for data in records.iter() {
                 trace.node(0, data.clone());
-            });
+            }
             trace.outcome("snapshot-at-log-start")
         }
 
@@ -239,9 +251,9 @@ mod tests {
 
         fn outcome(records: &[(u32, Observation)]) -> CheckResult {
             let mut trace = TraceBuilder::with(quorum());
-            records.iter().for_each(|(host, data)| {
+            for (host, data) in records.iter() {
                 trace.node(*host, data.clone());
-            });
+            }
             trace.outcome("metadata-log-matching")
         }
 

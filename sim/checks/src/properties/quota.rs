@@ -63,7 +63,7 @@ impl ThrottlingLegal {
         };
         let (config, ms) = (model.config(), throttle_time.as_millis() as u64);
         let Some(rate) = model.lowest_quota(broker, client_id, quota, model.now()) else {
-            return (ms > 0).then(|| format!("throttles {client_id}, which has no {quota}"));
+            return if ms > 0 { Some(format!("throttles {client_id}, which has no {quota}")) } else { None };
         };
         let (shortest, longest) = windows(config);
         let traffic = self.traffic.entry((broker, client_id.clone(), quota)).or_default();
@@ -74,11 +74,13 @@ impl ThrottlingLegal {
             traffic.add(model.now(), bytes);
         }
         let most = (total * 1_000).div_ceil(rate).saturating_sub(shortest.as_millis() as u64);
-        (ms > most).then(|| {
-            format!(
-                "throttles {client_id} for {ms} ms after {total} bytes, expected at most {most} ms with {quota}={rate}"
-            )
-        })
+        if ms <= most {
+            return None;
+        }
+
+        Some(format!(
+            "throttles {client_id} for {ms} ms after {total} bytes, expected at most {most} ms with {quota}={rate}"
+        ))
     }
 }
 
@@ -89,9 +91,10 @@ fn bytes_sent(host: HostId, model: &Model) -> Option<u64> {
     let is_fault_free = model.fault_free_since(&[host]) == Some(Instant::ZERO)
         && model.config().altered_configs().next().is_none();
     // Twice the size, for batches that are split and for responses.
-    is_fault_free.then_some(
-        (newest.n() + 1).saturating_mul(2 * model.config().producer_of(newest)?.limits.max_record_bytes),
-    )
+    if !is_fault_free {
+        return None;
+    }
+    Some((newest.n() + 1).saturating_mul(2 * model.config().producer_of(newest)?.limits.max_record_bytes))
 }
 
 /// Returns why a client outside of a group should not be throttled, without relying on the sizes that brokers
@@ -111,9 +114,13 @@ fn check_client(host: HostId, model: &Model) -> Option<String> {
     let mut others = others.filter(|other| *other != host && model.client(*other).newest.is_some());
     let add = |sum: u64, other| Some(sum.saturating_add(bytes_sent(other, model)?));
     let (sent, window) = (others.try_fold(bytes_sent(host, model)?, add)?, windows(config).0.as_secs());
-    (sent < rate.saturating_mul(window)).then(|| {
-        format!("is throttled after sending at most {sent} bytes, which is within producer_byte_rate={rate} for {window} s")
-    })
+    if sent >= rate.saturating_mul(window) {
+        return None;
+    }
+
+    Some(format!(
+        "is throttled after sending at most {sent} bytes, which is within producer_byte_rate={rate} for {window} s"
+    ))
 }
 
 impl Check for ThrottlingLegal {
@@ -123,14 +130,19 @@ impl Check for ThrottlingLegal {
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
         // Outside clients may set quotas that the plan does not know.
-        let Some(host) = event.host.filter(|_| !model.config().has_external_clients) else { return };
+        let Some(host) = event.host else { return };
+        if model.config().has_external_clients {
+            return;
+        }
         let problem = match &event.data {
             EventData::Node(observation) => self.check_broker(host, observation, model),
             _ if model.config().group_of(host).is_none() => check_client(host, model),
             _ => return,
         };
         found.count_comparison(1);
-        if let Some(problem) = problem.filter(|_| self.reported.insert(host)) {
+        if let Some(problem) = problem
+            && self.reported.insert(host)
+        {
             let summary = format!("{} {problem}", model.name(host));
             found.report(event, model, None, summary);
         }

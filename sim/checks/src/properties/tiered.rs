@@ -91,8 +91,10 @@ impl Place<'_> {
         let is_future = newest >= model.wall_clock_ms(self.host);
         let lag =
             |tiering: Tiering| (if is_future { 0 } else { tiering.copy_lag_ms }, tiering.copy_lag_bytes);
-        (!self.has_reached(offsets, model, lag))
-            .then(|| "expected no upload yet by remote.log.copy.disable and remote.copy.lag.*".to_owned())
+        if self.has_reached(offsets, model, lag) {
+            return None;
+        }
+        Some("expected no upload yet by remote.log.copy.disable and remote.copy.lag.*".to_owned())
     }
 }
 
@@ -135,13 +137,17 @@ impl Check for LogComplete {
             change(event, step, model),
             Some((TieredChange::LocalDeleted { .. } | TieredChange::Removed(_), _))
         );
-        if let Some(index) = step.log.filter(|_| has_deleted || step.takeover.is_some()) {
+        if let Some(index) = step.log
+            && (has_deleted || step.takeover.is_some())
+        {
             self.evaluate(index, model, findings);
         }
     }
 
     fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        model.logs().for_each(|(index, _)| self.evaluate(index, model, findings));
+        for (index, _) in model.logs() {
+            self.evaluate(index, model, findings);
+        }
     }
 }
 
@@ -226,7 +232,10 @@ impl UploadsStable {
         let is_repeated = offsets.end <= end
             && at.is_known_from(offsets.start, model)
             && model.logs().all(|(_, log)| log.forks.is_empty());
-        is_repeated.then(|| format!("expected it to continue after the remote segments, at offset {end}"))
+        if !is_repeated {
+            return None;
+        }
+        Some(format!("expected it to continue after the remote segments, at offset {end}"))
     }
 }
 

@@ -37,7 +37,8 @@ impl Detector for Deployments {
                 let logs = model.logs().filter(|(_, log)| *log.id.partition.topic == **topic);
                 let reads = logs.map(|(log, _)| Subject::Reads(log, Reader::Group(name.as_str().into())));
                 let is_down = !group.members.iter().any(|host| model.is_running(*host));
-                let subjects = reads.chain(is_down.then(|| Subject::Group(name.as_str().into())));
+                let group_subject = if is_down { Some(Subject::Group(name.as_str().into())) } else { None };
+                let subjects = reads.chain(group_subject);
                 all.extend(
                     subjects.map(|subject| {
                         Blocking::permanent(Taint::new(cause.clone(), subject.whole(), since))

@@ -209,7 +209,11 @@ impl Exits {
 /// Returns the feature of a member's group protocol, if it is off and the member got UNSUPPORTED_VERSION.
 fn missing_feature(host: HostId, error: Option<ClientError>, model: &Model) -> Option<&'static str> {
     let feature = model.config().groups[model.config().group_of(host)?].feature?;
-    (error? == ErrorCode::UnsupportedVersion && model.may_be_feature_off(feature)).then_some(feature)
+    if error? == ErrorCode::UnsupportedVersion && model.may_be_feature_off(feature) {
+        Some(feature)
+    } else {
+        None
+    }
 }
 
 fn exited(error: impl ToString, cause: ExitCause) -> Cause {
@@ -227,8 +231,8 @@ impl Incarnation {
     fn observe(&mut self, host: HostId, data: &HistoryEvent, failure: Option<Cause>, model: &Model) {
         if !matches!(data, HistoryEvent::Failed { .. }) {
             let is_abort = matches!(data, HistoryEvent::TransactionEnded { is_committed: Some(false) });
-            (self.aborted_in, self.was_bumped) =
-                (is_abort.then(|| coordinator_epoch(host, model)).flatten(), false);
+            self.aborted_in = if is_abort { coordinator_epoch(host, model) } else { None };
+            self.was_bumped = false;
         }
         match data {
             HistoryEvent::Failed { error, .. } => {
@@ -331,8 +335,10 @@ impl Incarnation {
             return expired_id(host, model);
         }
         let exits = group.is_none_or(|name| config.groups[name].exits_when_fenced);
-        (self.has_timed_out && exits && follows_abort(error, producer, model))
-            .then(|| exited(reason, ExitCause::TransactionTimeout))
+        if !self.has_timed_out || !exits || !follows_abort(error, producer, model) {
+            return None;
+        }
+        Some(exited(reason, ExitCause::TransactionTimeout))
     }
 
     /// Returns whether the producer's epoch was bumped after an abort, and its coordinator has changed since.

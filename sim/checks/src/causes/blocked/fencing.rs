@@ -86,7 +86,8 @@ impl Fencings {
 
     /// Returns [`Fencings::of`] if the current process of the producer has an epoch that can be rejected.
     pub fn of_process(&self, host: HostId) -> Option<(Fencing, ContributingEvent)> {
-        self.of(host).filter(|_| self.0[&host].has_epoch)
+        let fencing = self.of(host)?;
+        if self.0[&host].has_epoch { Some(fencing) } else { None }
     }
 }
 

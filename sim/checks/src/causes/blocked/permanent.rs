@@ -143,7 +143,7 @@ pub fn host_blocks(known: &[Blocking], model: &Model) -> Vec<Blocking> {
         let group = || Subject::Group(name.as_str().into()).whole();
         let is_empty = spec.members.iter().all(|host| !model.is_running(*host) || of_host(*host).is_some());
         let lost = spec.members.iter().filter_map(|member| of_host(*member));
-        let last = lost.max_by_key(|taint| taint.opened).filter(|_| is_empty);
+        let last = if is_empty { lost.max_by_key(|taint| taint.opened) } else { None };
         all.extend(last.map(|taint| Blocking::permanent(taint.derive(group()))));
         let writers = config.producers.iter().filter(|producer| spec.members.contains(&producer.host));
         let mut ids = writers.filter_map(|producer| producer.transactional_id.as_ref());

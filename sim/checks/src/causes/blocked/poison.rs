@@ -80,8 +80,11 @@ impl Detector for PoisonRecords {
                 } else {
                     self.blocks.remove(&(group.clone(), log));
                 }
-                let id = taints.add(taint).filter(|_| *reaction == OnFailure::Crash);
-                self.crashes.entry((group, log)).or_default().extend(id);
+                let id = taints.add(taint);
+                let crashes = self.crashes.entry((group, log)).or_default();
+                if *reaction == OnFailure::Crash {
+                    crashes.extend(id);
+                }
             }
             // Retention, an automatic commit or a member of another version can take the group past the record.
             EventData::Client(
@@ -95,7 +98,9 @@ impl Detector for PoisonRecords {
                     .retain(|own, (offset, _)| *next <= *offset || Some(own) != key(partition).as_ref());
             }
             EventData::World(WorldEvent::Stopped { .. }) => {
-                self.exits.remove(&host).into_iter().for_each(|taint| taints.add_for_current_event(taint));
+                if let Some(taint) = self.exits.remove(&host) {
+                    taints.add_for_current_event(taint);
+                }
             }
             _ => {}
         }

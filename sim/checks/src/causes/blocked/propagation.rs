@@ -58,7 +58,9 @@ impl Causes {
             );
             all.extend(self.throttled(consumer.host, CONSUMER_RATE, model));
         }
-        config.producers.iter().for_each(|producer| all.extend(self.producer_blocks(producer, model)));
+        for producer in &config.producers {
+            all.extend(self.producer_blocks(producer, model));
+        }
         for (index, log) in
             model.logs().filter(|(_, log)| log.leaderless.is_some() || log.has_open_transaction())
         {
@@ -88,8 +90,11 @@ impl Causes {
         let client = || Subject::Client(producer.host);
         let mut all = Vec::from_iter(self.throttled(producer.host, PRODUCER_RATE, model));
         // An abort waits for AddPartitionsToTxn, which is retried for as long as the partition is unknown.
-        let failed =
-            model.client(producer.host).failed_in_deleted_log.filter(|_| producer.transactional_id.is_some());
+        let failed = if producer.transactional_id.is_some() {
+            model.client(producer.host).failed_in_deleted_log
+        } else {
+            None
+        };
         if let Some(deletion) = failed.and_then(|log| self.taints.of(&Subject::Log(log)).next_back()) {
             let cause = Cause::Blocked(BlockReason::OutputDeleted(producer.topic.as_str().into()));
             all.push(Blocking::temporary(Taint { cause, ..deletion.derive(client().whole()) }));
@@ -273,7 +278,9 @@ pub fn summary<'a>(blocks: impl Iterator<Item = &'a Blocking>, model: &Model) ->
             Subject::Quorum => blocked.is_quorum_lost |= is_outage,
             Subject::Log(log) if is_outage => {
                 blocked.unwritable.insert(partition(log));
-                blocked.unreadable.extend((block.taint.scope.range.start < 0).then(|| partition(log)));
+                if block.taint.scope.range.start < 0 {
+                    blocked.unreadable.insert(partition(log));
+                }
                 blocked.stuck.extend(model.election_block(model.log(*log)).map(|_| partition(log)));
             }
             Subject::Reads(log, Reader::Standalone) => _ = blocked.unreadable.insert(partition(log)),

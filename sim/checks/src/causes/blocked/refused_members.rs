@@ -115,7 +115,7 @@ impl Refusals {
         let is_justified = match response.error.code()? {
             ErrorCode::UnknownServerError => {
                 let (at, refusal) = self.failures.get(&(response.broker, group.into()))?;
-                return (*at >= response.requested_at).then(|| refusal.clone());
+                return if *at >= response.requested_at { Some(refusal.clone()) } else { None };
             }
             ErrorCode::GroupMaxSizeReached => {
                 members.is_none_or(|all| all.len() >= model.config().groups[group].max_size)
@@ -125,13 +125,20 @@ impl Refusals {
             }
             _ => false,
         };
-        is_justified.then_some(RefusalReason::Members)
+        if !is_justified {
+            return None;
+        }
+        Some(RefusalReason::Members)
     }
 
     /// Returns what has justified this error, if the current process of a member has received it.
     pub fn reason_for(&self, host: HostId, error: ErrorCode, model: &Model) -> Option<&RefusalReason> {
         let (response, refusal) = self.refused.get(&model.config().process_of(host))?;
-        (response.error == error && response.requested_at >= model.client(host).started_at).then_some(refusal)
+        if response.error == error && response.requested_at >= model.client(host).started_at {
+            Some(refusal)
+        } else {
+            None
+        }
     }
 
     /// Returns the cause to record for `subject` if a member's last attempt has failed at a batch that exceeds the
@@ -143,7 +150,10 @@ impl Refusals {
         };
         let limit = model.topic_configs(OFFSETS_TOPIC).iter().map(|config| config.max_message_bytes).min()?;
         let cause = Cause::Blocked(BlockReason::OversizedBatch { group: group.to_owned(), limit });
-        (*bytes as i64 > limit.into()).then(|| Taint::caused_by(cause, subject.whole(), rejection.clone()))
+        if *bytes as i64 <= limit.into() {
+            return None;
+        }
+        Some(Taint::caused_by(cause, subject.whole(), rejection.clone()))
     }
 }
 

@@ -86,7 +86,9 @@ impl StreamTimeouts {
             }
             EventData::World(WorldEvent::Stopped { kind: StopKind::Halt { reason } }) => {
                 let failure = self.failures.iter().rfind(|failure| failure.host == host)?;
-                (!failure.is_replaced && failure.restarted_at.is_none()).then_some(())?;
+                if failure.is_replaced || failure.restarted_at.is_some() {
+                    return None;
+                }
                 let error = reason.client_error().filter(|error| *error == failure.call.exception())?;
                 let exit = ContributingEvent::event(event, format!("{} exits: {reason}", model.name(host)));
                 let cause = Cause::Blocked(BlockReason::Exited {
@@ -123,7 +125,9 @@ impl StreamTimeouts {
             Some(task) => {
                 let (_, first) = *self.first_timeouts.get(&(host, task))?;
                 let limit = limits.streams.task_timeout.unwrap_or_default();
-                (model.elapsed_on(host, first) >= limit).then_some(())?;
+                if model.elapsed_on(host, first) < limit {
+                    return None;
+                }
                 waited = waited.saturating_add(limit);
                 let value = match limits.streams.task_timeout {
                     Some(time) => time.as_millis().to_string(),

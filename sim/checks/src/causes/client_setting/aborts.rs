@@ -55,7 +55,8 @@ impl Detector for Aborts {
                     self.follow(producer, observed, failure, taints)
                 }
                 EventData::Node(Observation::TransactionChanged { transactional_id, .. }) => {
-                    self.fence(producer, has_id(transactional_id).then(fencing).flatten(), taints)
+                    let cause = if has_id(transactional_id) { fencing() } else { None };
+                    self.fence(producer, cause, taints)
                 }
                 _ if event.host == Some(producer.host) => {
                     self.fence(producer, fencing(), taints);
@@ -147,7 +148,9 @@ impl Aborts {
                     let scope = Subject::Records(None).over(open.records.clone());
                     let taint = Taint::at_event(cause, scope, event, what);
                     let id = taints.add(open.abort.insert(taint).clone());
-                    self.left_open.extend(id.filter(|_| is_exit).map(|id| (host, id)));
+                    if is_exit && let Some(id) = id {
+                        self.left_open.insert(host, id);
+                    }
                 }
                 let ends = matches!(
                     data,

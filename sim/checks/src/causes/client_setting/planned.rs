@@ -26,7 +26,9 @@ impl Detector for PlannedSettings {
         for producer in &config.producers {
             let records = || Subject::Records(None).over(records_of(producer));
             // With `acks=0` there is no response, so any request may be overtaken by one on another connection.
-            if let Some(reason) = producer.not_idempotent.filter(|_| producer.acks == Acks::None) {
+            if let Some(reason) = producer.not_idempotent
+                && producer.acks == Acks::None
+            {
                 add(
                     ClientSetting::NotIdempotent { reason, may_duplicate: false, may_reorder: true },
                     records(),

@@ -29,7 +29,7 @@ pub fn max_reset_offset(group: &GroupSpec, log: &LogModel, model: &Model) -> Opt
     if !log.forks.is_empty() || model.was_deleted(&log.id.partition) {
         return None;
     }
-    let stable = open_transaction(log, model).filter(|_| group.is_read_committed);
+    let stable = if group.is_read_committed { open_transaction(log, model) } else { None };
     let young = group.reset_duration.and_then(|age| first_recent_batch_end(age, group, log, model));
     stable.into_iter().chain(young).min()
 }
@@ -46,7 +46,7 @@ fn open_transaction(log: &LogModel, model: &Model) -> Option<Offset> {
         .find(|batch| batch.base == first && log.committed.has_hash_at(batch.end(), batch.hash))?;
     let has_marker = batches(log)
         .any(|later| later.is_control && later.producer_id == batch.producer_id && later.base > first);
-    (!has_marker).then_some(first)
+    if has_marker { None } else { Some(first) }
 }
 
 /// Returns the end of the first batch that is younger than `age` and was committed before the lookup began
@@ -160,7 +160,7 @@ fn on_offset_reset(
     let furthest = max_reset_offset(&model.config().groups[&**group], model.log(log), model)
         .map_or(offset, |end| end.min(offset));
     let deletion =
-        model.group_deletion(group).filter(|_| is_group_deleted && reason == PositionReason::Start);
+        if is_group_deleted && reason == PositionReason::Start { model.group_deletion(group) } else { None };
     let cause = match deletion {
         Some(_) => Cause::OffsetsReset(ResetGroup(
             group.clone(),

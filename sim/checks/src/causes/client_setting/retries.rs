@@ -37,23 +37,26 @@ impl Detector for Retries {
                 }
             }
             // The request may still be in flight, and arrive after later ones.
-            EventData::Client(HistoryEvent::Failed { partition, values, is_definite: false, .. }) => values
-                .first()
-                .zip(values.last())
-                .into_iter()
-                .for_each(|(first, last)| add(partition, (*first, *last), false)),
+            EventData::Client(HistoryEvent::Failed { partition, values, is_definite: false, .. }) => {
+                if let Some((first, last)) = values.first().zip(values.last()) {
+                    add(partition, (*first, *last), false);
+                }
+            }
             _ => {}
         }
         // Requests to two brokers are not ordered.
-        if let Some(partition) =
-            step.log.filter(|_| step.takeover.is_some()).map(|log| &model.log(log).id.partition)
+        if let Some(log) = step.log
+            && step.takeover.is_some()
         {
+            let partition = &model.log(log).id.partition;
             let pending = model
                 .config()
                 .producers
                 .iter()
                 .filter_map(|producer| model.client(producer.host).pending(partition));
-            pending.for_each(|[(oldest, _), (newest, _)]| add(partition, (oldest, newest), false));
+            for [(oldest, _), (newest, _)] in pending {
+                add(partition, (oldest, newest), false);
+            }
         }
     }
 }

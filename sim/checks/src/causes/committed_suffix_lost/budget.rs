@@ -46,7 +46,10 @@ pub fn unclean_election_allowance(
     model: &Model,
 ) -> Option<LossAllowance> {
     let (topic, state) = (&log.id.partition.topic, log.partition.as_ref()?);
-    let leader = state.leader.filter(|_| model.may_elect_unclean(topic))?;
+    let leader = state.leader?;
+    if !model.may_elect_unclean(topic) {
+        return None;
+    }
     let others =
         state.replicas.iter().filter(|node| **node != leader).filter_map(|node| model.host_of(*node));
     let mut responsible: Vec<ContributingEvent> =
@@ -153,10 +156,12 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
         LossReason::AllCopies { copies: copies(log, model), replicas, failure: medium, crashes }
     } else if has_elr && is_last_resort && lossy.len() + unclean.len() >= log.guaranteed_copies {
         lossy.extend(unclean);
-        let failure = match () {
-            () if is_damaged(log, host) => StorageFailure::SyncedData,
-            () if has_new_disk(log, host, model) => StorageFailure::Disk,
-            () => StorageFailure::Power,
+        let failure = if is_damaged(log, host) {
+            StorageFailure::SyncedData
+        } else if has_new_disk(log, host, model) {
+            StorageFailure::Disk
+        } else {
+            StorageFailure::Power
         };
         LossReason::LastKnownLeader { has_unregistered, failure, crashes }
     } else {
@@ -178,13 +183,16 @@ fn if_no_disk_is_left(log: &LogModel, crashes: CrashPattern, model: &Model) -> O
         log.replica(host).is_some_and(|replica| replica.lost.is_some() || replica.power_loss.is_some())
             && has_new_disk(log, host, model)
     };
-    (replicas.len() > 1 && replicas.iter().all(|node| model.host_of(*node).is_some_and(is_emptied)))
-        .then_some(LossReason::AllCopies {
+    if replicas.len() > 1 && replicas.iter().all(|node| model.host_of(*node).is_some_and(is_emptied)) {
+        Some(LossReason::AllCopies {
             copies: CopyLimit::NoneLeft,
             replicas: replicas.len(),
             failure: StorageFailure::Disk,
             crashes,
         })
+    } else {
+        None
+    }
 }
 
 /// Returns whether a replica lost its disk while another had not copied the log to its own new disk yet.

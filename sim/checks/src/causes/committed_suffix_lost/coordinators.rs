@@ -340,9 +340,9 @@ impl Coordinators {
             if lost.commits_to_recover == 0 {
                 let newest = model.client(client).newest.map_or(0, |newest| newest.0 as i64);
                 taints.get_mut(lost.records).scope.range.end = newest + 1;
-                lost.commits
-                    .into_iter()
-                    .for_each(|id| taints.get_mut(id).scope.range.end = event.event as i64);
+                if let Some(id) = lost.commits {
+                    taints.get_mut(id).scope.range.end = event.event as i64;
+                }
             }
         }
     }
@@ -357,7 +357,7 @@ impl Transactions {
         if state == TransactionState::Ongoing && !was_ongoing {
             self.ongoing = self.recent[0];
         }
-        (state == TransactionState::Ongoing || before != self.last).then_some(self.ongoing)
+        if state == TransactionState::Ongoing || before != self.last { Some(self.ongoing) } else { None }
     }
 }
 

@@ -66,24 +66,33 @@ impl Forks {
         }
         let opened =
             step.log.zip(step.fork.as_ref()).and_then(|(log, fork)| self.open(log, fork, observed, taints));
-        if let Some(leader_changes) =
-            step.log.filter(|_| step.takeover.is_some()).and_then(|log| self.leader_changes.get_mut(&log))
+        if let Some(log) = step.log
+            && step.takeover.is_some()
+            && let Some(leader_changes) = self.leader_changes.get_mut(&log)
         {
-            leader_changes.iter_mut().for_each(|leader_change| leader_change.is_pending = false);
+            for leader_change in leader_changes.iter_mut() {
+                leader_change.is_pending = false;
+            }
         }
         if !self.branches.is_empty() {
             self.track_returned_branches(observed);
         }
         match &event.data {
             _ if step.started_serving.is_some() => {
-                model.logs().for_each(|(log, _)| self.allow_replicas(log, event.event, model, taints));
+                for (log, _) in model.logs() {
+                    self.allow_replicas(log, event.event, model, taints);
+                }
             }
             EventData::Node(
                 Observation::MetadataCommitted { .. }
                 | Observation::IsrCommitted { .. }
                 | Observation::Truncated { .. }
                 | Observation::LogOpened { .. },
-            ) => step.log.into_iter().for_each(|log| self.allow_replicas(log, event.event, model, taints)),
+            ) => {
+                if let Some(log) = step.log {
+                    self.allow_replicas(log, event.event, model, taints);
+                }
+            }
             _ => {}
         }
         if !self.branches.is_empty() {
@@ -94,7 +103,9 @@ impl Forks {
 
     /// Records, at the end of the run, which committed records each replica is allowed to lack.
     pub fn finish(&self, end: &EndOfRun, model: &Model, taints: &mut Taints) {
-        model.logs().for_each(|(log, _)| self.allow_replicas(log, end.event, model, taints));
+        for (log, _) in model.logs() {
+            self.allow_replicas(log, end.event, model, taints);
+        }
     }
 
     /// Returns the reason why the replica on `host` may lack the committed record at `from`.
@@ -121,7 +132,7 @@ impl Forks {
             || log.partition.iter().flat_map(|state| &state.isr).filter_map(|node| model.host_of(*node));
         let is_complete =
             |host| log.replica(host).is_some_and(|replica| replica.chain.contains(&log.committed));
-        let new_leader = event.host.filter(|_| step.takeover.is_some());
+        let new_leader = if step.takeover.is_some() { event.host } else { None };
         for branch in branches {
             if new_leader.is_some_and(|leader| branch.holders.contains(&leader)) {
                 branch.lacking = isr().filter(|host| !branch.holders.contains(host)).collect();

@@ -30,11 +30,8 @@ impl FlowCauses<'_> {
             let (log, offset) =
                 copied.target.zip(record.copies.last().copied()).unwrap_or((record.log, record.offset));
             let log = sites.log(log);
-            log.reused_at(offset)
-                .filter(|_| log.is_rewritten(offset))
-                .into_iter()
-                .chain(log.removed_at(offset))
-                .min()
+            let rewritten_at = if log.is_rewritten(offset) { log.reused_at(offset) } else { None };
+            rewritten_at.into_iter().chain(log.removed_at(offset)).min()
         });
         self.of_positions(id, group, flow);
         self.of_shared_topic(id);
@@ -50,10 +47,12 @@ impl FlowCauses<'_> {
         };
         for jump in &group.resets {
             let Some(policy) = group.reset_policy.clone() else { break };
-            let why = match flow.filter(|_| Some(jump.log) == copied.target) {
+            let why = match flow {
                 _ if sites.plans[0].share_groups.contains_key(&**id) => MissingOffset::ShareGroup,
-                Some(flow) => sites.why_no_offset(flow, id, &copied.partition, jump.event.at),
-                None => MissingOffset::OwnTopic,
+                Some(flow) if Some(jump.log) == copied.target => {
+                    sites.why_no_offset(flow, id, &copied.partition, jump.event.at)
+                }
+                _ => MissingOffset::OwnTopic,
             };
             self.add_at(
                 MirrorCause::NoOffset { group: id.clone(), policy, why },
@@ -86,7 +85,10 @@ impl FlowCauses<'_> {
             let (first, last) = (run[0], run[run.len() - 1].record.downstream);
             let at = sites.log(first.log).truncated_at(last, first.at).unwrap_or(first.at);
             self.add(self.target_lost(flow), None, |_, record| {
-                (first.record.upstream <= record.offset && *record.copies.last()? <= last).then_some(at)
+                if first.record.upstream > record.offset || *record.copies.last()? > last {
+                    return None;
+                }
+                Some(at)
             });
         }
         let mut newest = None;
@@ -95,7 +97,7 @@ impl FlowCauses<'_> {
             if record.copies.len() > 1 + record.other_offsets.len() || record.read_again_by.is_some() {
                 newest = newest.max(Some(last));
             }
-            record.copied_at.or(record.acked_at).filter(|_| Some(last) < newest)
+            if Some(last) < newest { record.copied_at.or(record.acked_at) } else { None }
         });
     }
 

@@ -133,7 +133,10 @@ impl FlowCauses<'_> {
                     .iter()
                     .filter(|(batch, _)| offsets().any(|offset| batch.contains(offset)));
                 let (_, first) = retries.next()?;
-                (record.copies.len() <= record.reads + 1 + retries.count()).then_some(*first)
+                if record.copies.len() > record.reads + 1 + retries.count() {
+                    return None;
+                }
+                Some(*first)
             });
         }
     }
@@ -150,7 +153,7 @@ impl FlowCauses<'_> {
             let next = history.passes.get(history.reads[read].pass + 1);
             let is_pending = next
                 .is_some_and(|next| next.stored < Some(record.offset) || sites.log(record.log).is_deleted);
-            (record.copies.is_empty() && (n >= position || is_pending)).then_some(removed)
+            if record.copies.is_empty() && (n >= position || is_pending) { Some(removed) } else { None }
         });
         if flow.config().is_exactly_once {
             return;
@@ -159,10 +162,11 @@ impl FlowCauses<'_> {
             let (own, later) = history.passes[history.reads[record.first_read?].pass..].split_first()?;
             let is_replaced =
                 later.iter().any(|pass| pass.host != own.host && Some(pass.began.at) < record.copied_at);
-            sites
-                .log(record.log)
-                .removed_at(record.offset)
-                .filter(|_| is_replaced && record.read_again_by.is_none())
+            if is_replaced && record.read_again_by.is_none() {
+                sites.log(record.log).removed_at(record.offset)
+            } else {
+                None
+            }
         });
     }
 
@@ -172,14 +176,19 @@ impl FlowCauses<'_> {
         let old =
             records.iter().filter(|record| sites.log(record.log).is_deleted && record.first_read.is_some());
         let (old_end, last_log) = (old.map(|record| record.offset + 1).max(), records[records.len() - 1].log);
-        let recreated = sites.log(records[0].log).history.deleted_at.filter(|_| records[0].log != last_log);
+        let recreated =
+            if records[0].log != last_log { sites.log(records[0].log).history.deleted_at } else { None };
         // A replaced task may still read what its successor has skipped.
         let later = records.iter().filter(|record| record.log == last_log && Some(record.offset) >= old_end);
         let continued = later.filter_map(|record| record.first_read).min();
         self.add(MirrorCause::SourceRewritten { is_recreated: true }, None, |_, record| {
             let is_skipped = record.first_read.is_none_or(|read| continued.is_some_and(|first| first < read));
-            recreated
-                .filter(|_| Some(record.offset) < old_end && (sites.log(record.log).is_deleted || is_skipped))
+            let recreated = recreated?;
+            if Some(record.offset) < old_end && (sites.log(record.log).is_deleted || is_skipped) {
+                Some(recreated)
+            } else {
+                None
+            }
         });
         self.add(MirrorCause::SourceRewritten { is_recreated: false }, None, |_, record| {
             let (log, offset) = (sites.log(record.log), record.offset);
@@ -234,7 +243,10 @@ impl FlowCauses<'_> {
             self.add(self.target_lost(flow), None, |_, record| {
                 let is_affected = record.read_again_by.is_some()
                     || flow.config().is_exactly_once && record.copies.len() != 1;
-                (is_affected && history.reads[record.first_read?].at < end).then_some(loss)
+                if !is_affected || history.reads[record.first_read?].at >= end {
+                    return None;
+                }
+                Some(loss)
             });
         }
     }
@@ -244,7 +256,10 @@ impl FlowCauses<'_> {
         let (config, start) = (flow.config(), Instant::ZERO);
         if let Some(policy) = config.consumer.skipping_reset_policy() {
             self.add(MirrorCause::Setting(format!("consumer.{policy}")), None, |_, record| {
-                (record.first_read.is_none() && record.offset < history.reset_end).then_some(start)
+                if record.first_read.is_some() || record.offset >= history.reset_end {
+                    return None;
+                }
+                Some(start)
             });
         }
         if config.consumer.auto_offset_reset == OffsetReset::None && history.reads.is_empty() {
@@ -291,11 +306,14 @@ impl FlowCauses<'_> {
         let reads = unwritten.clone().filter_map(|record| Some(history.reads[record.first_read?]));
         let waiting = reads.filter(|read| history.passes[read.pass].stopped_at.is_none_or(|at| at >= time));
         // A task that waits for the target's metadata reads nothing further.
-        let unread = unwritten
-            .filter(|_| !has_leader && self.copied.target.is_some())
-            .filter_map(|record| record.acked_at);
+        let awaits_metadata = !has_leader && self.copied.target.is_some();
+        let unread =
+            if awaits_metadata { unwritten.filter_map(|record| record.acked_at).min() } else { None };
         let since = waiting.map(|read| read.at).chain(unread).min()?;
-        (since + STALLED_WRITE <= time).then_some(FlowWait::Write { is_below_min_isr })
+        if since + STALLED_WRITE > time {
+            return None;
+        }
+        Some(FlowWait::Write { is_below_min_isr })
     }
 
     /// Records why the records beyond the position of the flow were not copied.

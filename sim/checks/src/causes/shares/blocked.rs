@@ -87,12 +87,17 @@ impl Shares {
             model,
             taints,
         ));
-        let missing = logs
-            .contains(&None)
-            .then(|| permanent::missing_internal_topic(reads(key).whole(), model))
-            .flatten();
+        let missing = if logs.contains(&None) {
+            permanent::missing_internal_topic(reads(key).whole(), model)
+        } else {
+            None
+        };
         let is_off = model.cluster().has_metadata() && !model.cluster().is_feature_enabled(SHARE_VERSION);
-        let off = is_off.then(|| Taint::new(BlockReason::FeatureOff(SHARE_VERSION), reads(key).whole(), 0));
+        let off = if is_off {
+            Some(Taint::new(BlockReason::FeatureOff(SHARE_VERSION), reads(key).whole(), 0))
+        } else {
+            None
+        };
         let all = needed.map(|block| &block.taint).chain(lost).cloned().chain(missing).chain(off);
         all.map(Blocking::temporary).collect()
     }
@@ -118,8 +123,9 @@ fn of_members(
     }
     subscribers().filter_map(block_of).max_by_key(|block| block.taint.opened).or_else(|| {
         let reason = BlockReason::NoSubscriber { group: id.to_string(), topic: topic.to_owned() };
-        subscribers()
-            .all(|host| model.is_retired(host))
-            .then(|| Blocking::temporary(Taint::new(Cause::Blocked(reason), reads(key).whole(), 0)))
+        if !subscribers().all(|host| model.is_retired(host)) {
+            return None;
+        }
+        Some(Blocking::temporary(Taint::new(Cause::Blocked(reason), reads(key).whole(), 0)))
     })
 }

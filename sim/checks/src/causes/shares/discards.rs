@@ -127,9 +127,9 @@ impl Discards {
         for (key, failures) in self.partitions.iter() {
             let partition = &model.shares().partitions[key];
             let mut add = |taint: &Taint, parts: Vec<(Offset, Offset)>| {
-                parts
-                    .into_iter()
-                    .for_each(|(from, to)| _ = taints.add(taint.derive(reads(key).over(from..to))))
+                for (from, to) in parts {
+                    taints.add(taint.derive(reads(key).over(from..to)));
+                }
             };
             for taint @ Taint { scope, .. } in &failures.dropped {
                 add(taint, partition.dead_letters.gaps(scope.range.start, scope.range.end));

@@ -74,9 +74,9 @@ impl StoredState {
                 let reused =
                     branch.derive_as(Consequence::ReusedOffsets, reads(key).over(from..partition.max_start));
                 let completed = partition.completed.overlaps(from, Offset::MAX);
-                completed
-                    .into_iter()
-                    .for_each(|(from, to)| _ = taints.add(reused.derive(reads(key).over(from..to))));
+                for (from, to) in completed {
+                    taints.add(reused.derive(reads(key).over(from..to)));
+                }
                 for host in partition.loads.keys() {
                     let earlier = writes.stale_loads.get(host).map_or(from, |(earlier, _)| *earlier);
                     writes.stale_loads.insert(*host, (from.min(earlier), reused.clone()));
@@ -206,9 +206,14 @@ impl Writes {
         let Some((earlier_epoch, _)) = self.initialized.replace((state_epoch, now)) else { return };
         let scope = subject(key).over(events(0..now));
         let lost_group = lost_record.map(|lost| lost.derive_as(Consequence::ShareState, scope.clone()));
-        let repeated = (earlier_epoch == state_epoch)
-            .then(|| Taint::caused_by(ShareCause::Reinitialized, scope, step(observed)));
-        lost_group.or(repeated).into_iter().for_each(|taint| _ = taints.add(taint));
+        let repeated = if earlier_epoch == state_epoch {
+            Some(Taint::caused_by(ShareCause::Reinitialized, scope, step(observed)))
+        } else {
+            None
+        };
+        if let Some(taint) = lost_group.or(repeated) {
+            taints.add(taint);
+        }
     }
 
     /// Records what `share.auto.offset.reset` skips, if no start offset was stored or all that were are lost.
@@ -228,8 +233,11 @@ impl Writes {
             None => {
                 let (is_first, from) = (self.reset_to.is_none(), self.reset_to.unwrap_or(0));
                 self.reset_to = Some(from.max(start));
-                (from < start)
-                    .then(|| Taint::caused_by(reset(is_first), reads(key).over(from..start), step(observed)))
+                if from < start {
+                    Some(Taint::caused_by(reset(is_first), reads(key).over(from..start), step(observed)))
+                } else {
+                    None
+                }
             }
             Some(began) => taints.at(&subject(key), began as i64).map(|lost| {
                 let cause = match lost.cause {
@@ -239,6 +247,8 @@ impl Writes {
                 Taint { cause, ..lost.derive(reads(key).over(0..start)) }
             }),
         };
-        taint.into_iter().for_each(|taint| _ = taints.add(taint));
+        if let Some(taint) = taint {
+            taints.add(taint);
+        }
     }
 }

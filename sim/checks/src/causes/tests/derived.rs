@@ -140,7 +140,9 @@ fn a_lost_batch_explains_only_the_offset_commits_in_it() {
     let fetch = |later: Option<Offset>, returned: Option<Offset>| {
         let mut coordinator = Coordinator::new(group_config(), OFFSETS_TOPIC);
         coordinator.commit_offset(3).commit_offset(5).isolate().commit_offset(7).commit_offset(9).fail_over();
-        later.into_iter().for_each(|offset| _ = coordinator.commit_offset(offset));
+        if let Some(offset) = later {
+            coordinator.commit_offset(offset);
+        }
         let mut trace = coordinator.trace;
         let (group, requested_at, offsets) = (GROUP.into(), trace.at(), vec![(partition(), returned)]);
         trace.client(
@@ -216,7 +218,9 @@ fn duplicate_after_lost_state(later: u64, n: u64) -> Finding {
     let config = config().with_producer(|producer| producer.transactional_id = Some("copy".to_owned()));
     let mut coordinator = Coordinator::new(config, TRANSACTION_STATE_TOPIC);
     coordinator.transact(0, 0).transact(1, 1).transact(2, 2).isolate().transact(3, 3).fail_over();
-    (0..later).for_each(|more| _ = coordinator.transact(4 + more, 3 + more as ProducerEpoch));
+    for more in 0..later {
+        coordinator.transact(4 + more, 3 + more as ProducerEpoch);
+    }
     coordinator.trace.poll(0, values(n..n + 1)).poll(1, values(n..n + 1));
     coordinator.trace.verdict("no-duplicates")
 }

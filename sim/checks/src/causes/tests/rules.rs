@@ -97,8 +97,9 @@ fn every_permitted_reason_is_kept_and_counted() {
     for reasons in [Findings::MAX_VIOLATIONS as u64 + 1, 300] {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0]).send(values(0..2 * reasons)).wait(120_000);
-        (0..2 * reasons)
-            .for_each(|n| _ = trace.fail(ErrorCode::Unknown((n % reasons) as i16).into(), values(n..n + 1)));
+        for n in 0..2 * reasons {
+            trace.fail(ErrorCode::Unknown((n % reasons) as i16).into(), values(n..n + 1));
+        }
         let finding = trace.verdict("writes-succeed");
         assert_explained(&finding, CauseKind::SendFailed);
         assert_eq!((finding.permitted.len() as u64, finding.count), (reasons, 2 * reasons));

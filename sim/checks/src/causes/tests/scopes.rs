@@ -105,7 +105,9 @@ cases! {
 /// Returns a trace in which `batches` batches of two records are committed and acknowledged.
 fn acked(config: CheckerConfig, batches: i64) -> TraceBuilder {
     let mut trace = TraceBuilder::started(config);
-    (0..batches).for_each(|n| ack_batch(&mut trace, 2 * n));
+    for n in 0..batches {
+        ack_batch(&mut trace, 2 * n);
+    }
     trace
 }
 

@@ -88,7 +88,10 @@ impl Reader {
         let id = reads.joined_groups.iter().find(|id| self.planned.group.as_deref() == Some(id))?;
         let log_read_by = |client, partition| {
             let log = model.log_of(partition)?;
-            reads.groups.get(&(log, id.clone()))?.readers.contains(client).then_some(log)
+            if !reads.groups.get(&(log, id.clone()))?.readers.contains(client) {
+                return None;
+            }
+            Some(log)
         };
         match event {
             ExternalEvent::Positioned { client, partition, offset } => {

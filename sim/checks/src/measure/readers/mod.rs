@@ -57,11 +57,15 @@ impl Readers {
     /// Ends the waits for records that can no longer be read. Call it before [`Self::observe`].
     pub(super) fn cancel_waits(&mut self, step: &Step, model: &Model) {
         if step.topic_deletion.is_some() {
-            self.all.iter_mut().for_each(|reader| reader.on_topic_deleted(model));
+            for reader in &mut self.all {
+                reader.on_topic_deleted(model);
+            }
         }
         if self.is_sample_due(model.now()) {
             self.sampled_at = model.now();
-            self.all.iter_mut().for_each(|reader| reader.cancel_waits(model));
+            for reader in &mut self.all {
+                reader.cancel_waits(model);
+            }
         }
     }
 

@@ -63,8 +63,11 @@ impl Check for OffsetsConsistent {
             let branch = log.map(|log| Subject::Branch(log).at(offset));
             // A leader that treats a new batch as a retry acknowledges it at the offset of an older batch of
             // the same producer id.
-            let false_duplicate = may_share_producer_id(old, value, model)
-                .then(|| Subject::Records(None).at(old.max(value).0 as i64));
+            let false_duplicate = if may_share_producer_id(old, value, model) {
+                Some(Subject::Records(None).at(old.max(value).0 as i64))
+            } else {
+                None
+            };
             let anomaly =
                 Anomaly::new(AnomalyKind::Conflict, branch.into_iter().chain(false_duplicate), summary);
             findings.anomaly(anomaly.at(log, offset..offset + 1).since(since.unwrap_or(0)));

@@ -50,11 +50,10 @@ fn report_skipped(
     let LogModel { id, committed, .. } = model.log(log);
     let is_read_committed = model.config().reads_transactions(reader, &id.partition.topic);
     let end = offsets.end.min(committed.end());
-    let Some(first) =
-        model.log(log).first_readable(offsets.start, end, is_read_committed).filter(|_| offsets.start < end)
-    else {
+    let Some(first) = model.log(log).first_readable(offsets.start, end, is_read_committed) else { return };
+    if offsets.start >= end {
         return;
-    };
+    }
     let summary = format!(
         "a consumer skipped offset {first} of {} and continued at offset {}",
         id.partition, offsets.end
@@ -96,7 +95,9 @@ impl ReadsMonotonic {
                     "a consumer received offset {offset} of {partition}, expected offset {next} or higher"
                 );
                 findings.report_offsets(event, model, model.log_of(partition), summary, offset..offset + 1);
-            } else if let Some(log) = (offset > next).then(|| model.log_of(partition)).flatten() {
+            } else if offset > next
+                && let Some(log) = model.log_of(partition)
+            {
                 report_skipped((host, log), next..offset, since, model, findings);
             }
             next = offset + 1;
@@ -135,11 +136,10 @@ impl ReadsMonotonic {
                 findings,
             );
         }
-        let Some(Position { next, since, set_at, was_beyond_end }) =
-            before.filter(|_| reason == PositionReason::Reset)
-        else {
+        let Some(Position { next, since, set_at, was_beyond_end }) = before else { return };
+        if reason != PositionReason::Reset {
             return;
-        };
+        }
         findings.evaluations += 1;
         let injected = model.client(host).injected_out_of_range(&log.id);
         // A position at the log end offset is valid: the consumer waits for more records.
@@ -284,10 +284,14 @@ impl HighWatermarkVisible {
             return None;
         }
         let mut anomaly = rewind((host, log), end..seen, seen, model).since(since);
-        anomaly.scopes.extend(known.has_restarted.then(|| Subject::Response(host).whole()));
+        if known.has_restarted {
+            anomaly.scopes.push(Subject::Response(host).whole());
+        }
         // The last stable offset returns to the start of a transaction whose marker was lost.
         let is_stable_offset = model.config().reads_transactions(host, &id.partition.topic);
-        anomaly.scopes.extend(is_stable_offset.then(|| Subject::Transactions(log).over(end..seen)));
+        if is_stable_offset {
+            anomaly.scopes.push(Subject::Transactions(log).over(end..seen));
+        }
         Some(anomaly)
     }
 
@@ -369,15 +373,17 @@ impl Check for HighWatermarkVisible {
         ) = &event.data
         else {
             let own = self.seen.iter_mut().filter(|((reader, _), _)| *reader == host);
-            return own.for_each(|(_, seen)| seen.has_restarted = true);
+            for (_, seen) in own {
+                seen.has_restarted = true;
+            }
+            return;
         };
         let Some(at) = model.log_of(partition).map(|log| (host, log)) else { return };
         let anomaly = match *data {
             HistoryEvent::Polled { ref records, .. } => {
-                records
-                    .last()
-                    .into_iter()
-                    .for_each(|(last, _)| self.on_poll(event, at, *last, model, findings));
+                if let Some((last, _)) = records.last() {
+                    self.on_poll(event, at, *last, model, findings);
+                }
                 None
             }
             HistoryEvent::EndOffset { offset, .. } => {
@@ -401,14 +407,17 @@ impl Check for HighWatermarkVisible {
                     findings.report(event, model, Some(at.1), summary);
                 }
                 seen.position = Some(offset);
-                seen.resume_offset =
-                    (reason == PositionReason::Committed).then_some(offset).or(seen.resume_offset);
+                if reason == PositionReason::Committed {
+                    seen.resume_offset = Some(offset);
+                }
                 return;
             }
             _ => return,
         };
         findings.count_comparison(1);
-        anomaly.into_iter().for_each(|anomaly| findings.anomaly(anomaly));
+        if let Some(anomaly) = anomaly {
+            findings.anomaly(anomaly);
+        }
     }
 }
 
@@ -449,7 +458,9 @@ mod tests {
         fn only_read_committed_consumers_may_skip_aborted_records() {
             for (is_read_committed, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
                 let mut config = transform_config();
-                config.groups.values_mut().for_each(|group| group.output_topic = Some("orders".to_owned()));
+                for group in config.groups.values_mut() {
+                    group.output_topic = Some("orders".to_owned());
+                }
                 config.consumers[0].is_read_committed = is_read_committed;
                 let mut trace = TraceBuilder::started(config);
                 trace.write(0, &[1, 2], batch(0, 1, 0, 1)).transaction(1, true).write(
@@ -498,7 +509,9 @@ mod tests {
                 trace.poll(0, values(1..3));
                 for topic_id in [TopicId::from_u128(9), log().topic_id] {
                     let topic = "orders".to_owned();
-                    turns.then(|| trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id }));
+                    if turns {
+                        trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
+                    }
                 }
                 let reason = PositionReason::Reset;
                 trace

@@ -101,8 +101,11 @@ impl TruncationNoticed {
                     all_contents(log).filter(|chain| !chain.has_hash_at(position.next, position.hash));
                 let ends = diverged.map(|chain| chain.epoch_end(fork.epoch));
                 let highest = ends.fold(fork.offsets.start.max(log.start), Offset::max);
-                (highest < offset && offset < position.next)
-                    .then(|| format!("continued at offset {offset}, expected at most offset {highest}"))
+                if highest < offset && offset < position.next {
+                    Some(format!("continued at offset {offset}, expected at most offset {highest}"))
+                } else {
+                    None
+                }
             }
             _ => None,
         }
@@ -123,11 +126,9 @@ impl TruncationNoticed {
             log.id.partition
         );
         let fork = log.forks.iter().find(|fork| fork.contains_batch(next - 1, position.epoch));
-        match fork
-            .filter(|_| log.committed.epoch_end(position.epoch) >= next)
-            .map(|fork| fork.offsets.start..next)
-        {
-            Some(unread) => {
+        match fork {
+            Some(fork) if log.committed.epoch_end(position.epoch) >= next => {
+                let unread = fork.offsets.start..next;
                 let anomaly =
                     Anomaly::new(AnomalyKind::Unread, [Subject::Branch(index).over(unread.clone())], summary);
                 anomaly
@@ -135,7 +136,7 @@ impl TruncationNoticed {
                     .at(index, unread)
                     .since(0)
             }
-            None => Anomaly::new(AnomalyKind::Unread, [], summary).at(index, next..first + 1),
+            _ => Anomaly::new(AnomalyKind::Unread, [], summary).at(index, next..first + 1),
         }
     }
 }
@@ -165,7 +166,9 @@ impl Check for TruncationNoticed {
         {
             if let EventData::Client(HistoryEvent::Polled { records, .. }) = &event.data {
                 findings.count_comparison(records.len() as u64);
-                records.iter().for_each(|(_, value)| _ = received.insert(value.0 as i64));
+                for (_, value) in records.iter() {
+                    received.insert(value.0 as i64);
+                }
             }
             return;
         }
@@ -211,9 +214,10 @@ impl Check for TruncationNoticed {
             let is_read_committed = model.config().groups[group].is_read_committed;
             for (index, read) in model.ledger().reads_of(&Reader::Group(group.as_str().into())) {
                 let log = model.log(index);
-                let Some(records) = end.logs.get(&log.id.partition).filter(|_| !log.is_deleted) else {
+                let Some(records) = end.logs.get(&log.id.partition) else { continue };
+                if log.is_deleted {
                     continue;
-                };
+                }
                 let missed = records.iter().filter(|record| {
                     log.is_forked_at(record.offset)
                         && read.done.contains(record.offset)

@@ -46,7 +46,9 @@ pub fn aborted_reads(_: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (_, group) in groups.filter(|((of, _), group)| *of == log && group.readers.contains(client)) {
             let processed =
                 group.processed.ranges().flat_map(|range| reads.passed.overlaps(range.start, range.end));
-            processed.for_each(|(from, to)| delivered.insert_range(from, to));
+            for (from, to) in processed {
+                delivered.insert_range(from, to);
+            }
         }
         let aborted = model.log(log).aborted_ranges(0, delivered.end());
         findings.evaluations += aborted.len() as u64;
@@ -129,12 +131,14 @@ fn unfetched_report(
     let (from, to) =
         progress.processed.ranges().flat_map(|range| passed.gaps(range.start, range.end)).next()?;
     let place = describe(&log.id.partition, &(from..to));
-    (!model.was_deleted(&log.id.partition)).then(|| {
-        format!(
-            "{place}: reported as processed by group {id}, but no client of that group has fetched them; \
+    if model.was_deleted(&log.id.partition) {
+        return None;
+    }
+
+    Some(format!(
+        "{place}: reported as processed by group {id}, but no client of that group has fetched them; \
              check the group id and the offsets in the reports"
-        )
-    })
+    ))
 }
 
 struct GroupInLog<'a> {

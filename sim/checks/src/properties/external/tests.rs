@@ -375,7 +375,9 @@ fn the_number_of_reports_decides_whether_equal_records_are_duplicates() {
         let (mut trace, case) = (started(), format!("{reports} reports of {second:?}"));
         write(&mut trace, unsent(Acks::All, false, 0..1), 0, false);
         write(&mut trace, second, 1, true);
-        (0..reports).for_each(|_| report_send(&mut trace, 0, None, None));
+        for _ in 0..reports {
+            report_send(&mut trace, 0, None, None);
+        }
         assert_eq!(
             result(trace, "no-duplicates"),
             ([Held, PermittedLoss][expected], expected as u64),
@@ -390,7 +392,9 @@ fn only_acks_0_explains_a_reported_send_that_no_broker_received() {
         let mut trace = started();
         let sent = send(&mut trace, acks, false, 0..1);
         append(&mut trace, &sent, 0, &[1, 2]);
-        (0..3).for_each(|number| report_send(&mut trace, number, None, None));
+        for number in 0..3 {
+            report_send(&mut trace, number, None, None);
+        }
         report_send(&mut trace, 3, None, Some("timed out"));
         assert_eq!(result(trace, "acked-writes-durable"), (expected, 2));
     }

@@ -52,9 +52,9 @@ impl GroupOwners {
         let Some(last) = group.and_then(|group| self.generations.get_mut(group)) else { return };
         match &event.data {
             EventData::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
-                offsets
-                    .iter()
-                    .for_each(|(partition, _)| _ = last.offsets.entry(partition.clone()).or_insert(true));
+                for (partition, _) in offsets.iter() {
+                    last.offsets.entry(partition.clone()).or_insert(true);
+                }
             }
             EventData::Client(HistoryEvent::GroupRevoked { .. })
             | EventData::World(WorldEvent::Stopped { .. } | WorldEvent::Paused) => {
@@ -159,9 +159,11 @@ fn duplicate_static_member(
     let owners = Vec::from_iter(assignment.iter().filter_map(|(member, _)| owner(member)));
     group.members.iter().find_map(|host| {
         let occurrences = owners.iter().filter(|owner| **owner == host).count();
-        (occurrences > 1).then(|| {
-            format!("static member {} appears {occurrences} times in the assignment", model.name(*host))
-        })
+        if occurrences <= 1 {
+            return None;
+        }
+
+        Some(format!("static member {} appears {occurrences} times in the assignment", model.name(*host)))
     })
 }
 
@@ -178,7 +180,9 @@ impl Check for GroupOwners {
         if step.fork.is_some() {
             // The offsets that keep a group from being deleted may be gone.
             let own = self.generations.iter_mut().filter(|(group, _)| model.offsets_log(group) == step.log);
-            own.for_each(|(_, last)| last.offsets.clear());
+            for (_, last) in own {
+                last.offsets.clear();
+            }
         }
         if let Some(group) = self.restarts.observe(event, model) {
             self.generations.remove(group);
@@ -279,7 +283,7 @@ impl Check for GroupEpochs {
         }
         problems.extend(members.iter().filter_map(|member| {
             let is_new = may_have_joined && member.epoch == Some(0);
-            let before = epochs.get(&member.member).copied().filter(|_| !is_new);
+            let before = if is_new { None } else { epochs.get(&member.member).copied() };
             check_member_epoch(member, before, *group_epoch)
         }));
         *last = *group_epoch;
@@ -331,7 +335,10 @@ impl PartitionOwners {
     /// Records that a member has a partition. Returns another member that still has it.
     fn claim(&mut self, member: &Arc<str>, partition: PartitionKey) -> Option<Arc<str>> {
         let other = self.latest.insert(partition.clone(), member.clone()).filter(|other| other != member)?;
-        self.assignments.get(&other)?.binary_search(&partition).is_ok().then_some(other)
+        if self.assignments.get(&other)?.binary_search(&partition).is_err() {
+            return None;
+        }
+        Some(other)
     }
 }
 
@@ -515,7 +522,9 @@ mod tests {
         fn outcome(steps: &[(i32, Option<i32>)]) -> CheckResult {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0);
-            steps.iter().for_each(|(group, member)| _ = trace.update_members(*group, &[("a", *member, &[])]));
+            for (group, member) in steps.iter() {
+                trace.update_members(*group, &[("a", *member, &[])]);
+            }
             trace.outcome("group-epochs")
         }
 
@@ -608,7 +617,9 @@ mod tests {
         fn outcome(steps: &[&[Member<'_>]]) -> CheckResult {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0);
-            steps.iter().for_each(|members| _ = trace.update_members(9, members));
+            for members in steps.iter() {
+                trace.update_members(9, members);
+            }
             trace.outcome("group-single-holder")
         }
 

@@ -76,13 +76,15 @@ impl CommitFencing {
             known.clear();
             // Later epochs were lost with the log's tail and will be reused.
             let held = self.owned_since.iter_mut().filter(|((of, _), _)| of == group);
-            held.for_each(|(_, held)| held.retain(|(_, since)| *since <= group_epoch));
+            for (_, held) in held {
+                held.retain(|(_, since)| *since <= group_epoch);
+            }
         }
         for member in members {
             let held = self.owned_since.entry((group.clone(), member.member.clone())).or_default();
             let key = |log: &LogId| (log.topic_id, log.partition.partition, log.partition.topic.clone());
             let before: VecMap<_, _> = held.iter().map(|(log, since)| (key(log), *since)).collect();
-            let now = member.epoch.filter(|_| !is_all).unwrap_or(0);
+            let now = if is_all { 0 } else { member.epoch.unwrap_or(0) };
             *held = member
                 .partitions
                 .iter()

@@ -113,7 +113,9 @@ fn check_fetched(
     // A loss of the newest commits does not explain that older ones are missing too.
     let oldest =
         missing.next().map(|oldest| Anomaly { kind: AnomalyKind::OlderOffsetMissing, ..anomaly(oldest) });
-    oldest.into_iter().for_each(|oldest| findings.anomaly(oldest));
+    if let Some(oldest) = oldest {
+        findings.anomaly(oldest);
+    }
 }
 
 impl Check for CommittedOffsetsDurable {
@@ -224,13 +226,15 @@ impl Check for CommitsBehindReads {
                 "group {group} committed offset {offset} for {partition}, but its members have read only up to offset {reached}"
             );
             let log = model.log_of(partition);
-            let scopes = log.into_iter().flat_map(|log| [Subject::Branch(log), Subject::Transactions(log)]);
             let first = log
                 .and_then(|log| model.log(log).first_readable(*reached, *offset, true))
                 .unwrap_or(*reached);
-            let scopes = scopes
-                .filter(|_| log.is_some_and(|log| *offset <= model.log(log).max_high_watermark))
-                .map(|subject| subject.at(first));
+            let scopes = match log {
+                Some(log) if *offset <= model.log(log).max_high_watermark => {
+                    vec![Subject::Branch(log).at(first), Subject::Transactions(log).at(first)]
+                }
+                _ => Vec::new(),
+            };
             findings
                 .anomaly(Anomaly::new(AnomalyKind::Conflict, scopes, summary).in_group(group).in_log(log));
         }

@@ -74,7 +74,9 @@ impl Check for GroupHandsOver {
             // Records after the new position will be read again, and skipped ones were never delivered.
             EventData::Client(HistoryEvent::Positioned { partition, offset, .. }) => {
                 let read = self.read.get_mut(&(host, model.key_of(partition)));
-                read.into_iter().for_each(|read| *read = (*read).min(*offset));
+                if let Some(read) = read {
+                    *read = (*read).min(*offset);
+                }
             }
             EventData::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
                 self.acked_commits.insert(host, (event.at, offsets.clone()));

@@ -231,7 +231,9 @@ mod tests {
     }
 
     fn commit_every_two_seconds(trace: &mut TraceBuilder, count: Offset) {
-        (1..=count).for_each(|to| _ = trace.wait(2_001).commit_group_log(to));
+        for to in 1..=count {
+            trace.wait(2_001).commit_group_log(to);
+        }
     }
 
     #[test]

@@ -151,7 +151,10 @@ mod tests {
     const NO_OFFSET: &str = "the group had no committed offset, and auto.offset.reset=latest";
 
     fn latest(is_so: bool) -> Option<String> {
-        is_so.then(|| "auto.offset.reset=latest".to_owned())
+        if !is_so {
+            return None;
+        }
+        Some("auto.offset.reset=latest".to_owned())
     }
 
     #[test]

@@ -49,6 +49,6 @@ impl GroupRestarts {
         let is_loaded = is_all && reported.last_coordinator != Some(host) && reported.members.len() > known;
         let is_reset = epoch == 0 || (is_loaded && epoch <= reported.last_epoch);
         (reported.last_coordinator, reported.last_epoch) = (Some(host), epoch);
-        is_reset.then_some(group)
+        if is_reset { Some(group) } else { None }
     }
 }

@@ -131,7 +131,7 @@ impl AutoCommitsRun {
             && model.is_writable(log)
             && model.now() - changed_at > group.session_timeout.1 + Self::SLACK
             && model.is_fault_free_for(group.rebalance_timeout + RECOVERY, &group.members);
-        is_stable.then_some(group)
+        if is_stable { Some(group) } else { None }
     }
 }
 

@@ -69,11 +69,14 @@ impl UncleanExclusion {
             self.lossy.remove(&(index, host));
             return None;
         }
-        let role = match () {
-            () if state.leader == Some(node) => "leads",
-            () if state.isr.contains(&node) => "is in the ISR of",
-            () if state.elr.contains(&node) => "is an eligible leader replica of",
-            () => return None,
+        let role = if state.leader == Some(node) {
+            "leads"
+        } else if state.isr.contains(&node) {
+            "is in the ISR of"
+        } else if state.elr.contains(&node) {
+            "is an eligible leader replica of"
+        } else {
+            return None;
         };
         findings.evaluations += 1;
         let start = log.epoch_start.unwrap_or(0);
@@ -82,14 +85,15 @@ impl UncleanExclusion {
         let has_all = replica.is_some_and(|replica| replica.chain.contains(&log.committed)) && end >= start;
         // The replica is either reported now or has caught up, so stop tracking it.
         self.lossy.remove(&(index, host));
-        (!has_all).then(|| {
-            let committed = log.committed.end();
-            format!(
-                "broker {node} lost the tail of its log but {role} {} with log end offset {end}; the log is \
+        if has_all {
+            return None;
+        }
+        let committed = log.committed.end();
+        Some(format!(
+            "broker {node} lost the tail of its log but {role} {} with log end offset {end}; the log is \
                  committed up to offset {committed} and the leader's epoch starts at offset {start}",
-                log.id
-            )
-        })
+            log.id
+        ))
     }
 }
 
@@ -154,7 +158,10 @@ pub struct CandidatesComplete {
 impl CandidatesComplete {
     fn evaluate(&mut self, index: usize, node: NodeId, model: &Model, findings: &mut Findings) {
         let log = model.log(index);
-        let Some(host) = model.host_of(node).filter(|_| model.is_serving(node)) else { return };
+        let Some(host) = model.host_of(node) else { return };
+        if !model.is_serving(node) {
+            return;
+        }
         findings.count_comparison(1);
         let empty = HashChain::default();
         let chain = log.replica(host).map_or(&empty, |replica| &replica.chain);
@@ -248,7 +255,7 @@ impl Check for LeaderComplete {
         findings.examined += u64::from(step.takeover.is_some());
         // A stale leader's branch is not a loss by this leader; `acked-writes-durable` reports what was
         // acknowledged there.
-        let fork = step.fork.as_ref().filter(|_| step.takeover.is_some() || step.is_current_leader);
+        let fork = if step.takeover.is_some() || step.is_current_leader { step.fork.as_ref() } else { None };
         let Some(((fork, index), host)) = fork.zip(step.log).zip(event.host) else { return };
         let (LogModel { id, newest_epoch: epoch, .. }, Range { start: from, end: to }) =
             (model.log(index), fork.offsets.clone());

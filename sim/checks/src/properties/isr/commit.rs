@@ -55,12 +55,14 @@ impl QuorumSuperset {
         };
         let unawaited: Vec<i32> =
             candidates(state).filter(|member| !counts(member)).map(|node| node.0).collect();
-        (!unawaited.is_empty()).then(|| {
-            format!(
-                "the controller committed replicas {unawaited:?} to the ISR or ELR, but the leader's high \
+        if unawaited.is_empty() {
+            return None;
+        }
+
+        Some(format!(
+            "the controller committed replicas {unawaited:?} to the ISR or ELR, but the leader's high \
                  watermark does not wait for them"
-            )
-        })
+        ))
     }
 
     fn moved(
@@ -92,12 +94,13 @@ impl QuorumSuperset {
         let leader_state =
             self.leader_state.get(log).filter(|leader_state| leader_state.epoch == view.leader_epoch)?;
         let has_extra_members = view.maximal_isr.iter().any(|member| !view.isr.contains(member));
-        (has_extra_members && !leader_state.has_proposal).then(|| {
-            let (isr, maximal) = (node_ids(&view.isr), node_ids(&view.maximal_isr));
-            format!(
-                "the leader's maximal ISR {maximal:?} differs from its ISR {isr:?}, although it proposed no change"
-            )
-        })
+        if !has_extra_members || leader_state.has_proposal {
+            return None;
+        }
+        let (isr, maximal) = (node_ids(&view.isr), node_ids(&view.maximal_isr));
+        Some(format!(
+            "the leader's maximal ISR {maximal:?} differs from its ISR {isr:?}, although it proposed no change"
+        ))
     }
 }
 
@@ -113,10 +116,9 @@ impl Check for QuorumSuperset {
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let EventData::Node(observation) = &event.data else {
             let stopped = event.host;
-            self.leader_state
-                .iter_mut()
-                .filter(|leader_state| leader_state.host == stopped)
-                .for_each(|l| l.host = None);
+            for l in self.leader_state.iter_mut().filter(|leader_state| leader_state.host == stopped) {
+                l.host = None;
+            }
             return;
         };
         let (Some(index), host) = (step.log, event.host) else { return };
@@ -145,11 +147,13 @@ impl Check for QuorumSuperset {
             Observation::HighWatermark { leader: Some(view), .. } if step.is_current_leader => {
                 self.moved(index, view, log.partition.as_ref(), log.uses_old_min_isr(view), findings)
             }
-            Observation::MetadataCommitted { .. } => log
-                .partition
-                .as_ref()
-                .filter(|_| step.partition.is_some())
-                .and_then(|now| self.check_committed_isr(index, now, findings)),
+            Observation::MetadataCommitted { .. } => {
+                if step.partition.is_some() {
+                    log.partition.as_ref().and_then(|now| self.check_committed_isr(index, now, findings))
+                } else {
+                    None
+                }
+            }
             _ => None,
         };
         findings.examined += 1;
@@ -176,9 +180,12 @@ pub struct HighWatermarkOnQuorum {
 /// to use.
 fn planned_min_isr(index: usize, model: &Model) -> i32 {
     let log = model.log(index);
-    let configs =
-        model.topic_configs(&log.id.partition.topic).iter().filter(|_| !model.config().has_external_clients);
-    let lowest = configs.map(|config| config.min_insync_replicas).min().unwrap_or(0);
+    let configs = model.topic_configs(&log.id.partition.topic);
+    let lowest = if model.config().has_external_clients {
+        0
+    } else {
+        configs.iter().map(|config| config.min_insync_replicas).min().unwrap_or(0)
+    };
     let staying =
         log.partition.as_ref().map(|state| state.replicas.len() - model.released_replicas(index).len());
     lowest.min(i32::try_from(log.fewest_replicas.min(staying.unwrap_or(usize::MAX))).unwrap_or(0))

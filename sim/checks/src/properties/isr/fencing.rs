@@ -57,13 +57,15 @@ fn check_session_expired(broker: NodeId, model: &Model) -> Option<String> {
         Some(elapsed) => (elapsed, format!("{} ms after the first fault", elapsed.as_millis())),
         None => (Duration::ZERO, "without a fault".to_owned()),
     };
-    (elapsed < earliest && config.has_reliable_network() && !model.may_replay_earlier_run()).then(|| {
-        format!(
-            "is fenced {when}, expected its session to last {}={}",
-            model.cluster().quorum().session_config(),
-            session.as_millis()
-        )
-    })
+    if elapsed >= earliest || !config.has_reliable_network() || model.may_replay_earlier_run() {
+        return None;
+    }
+
+    Some(format!(
+        "is fenced {when}, expected its session to last {}={}",
+        model.cluster().quorum().session_config(),
+        session.as_millis()
+    ))
 }
 
 impl FencingLegal {
@@ -84,7 +86,9 @@ impl Check for FencingLegal {
         match &event.data {
             EventData::Node(Observation::BrokerState { state: broker::node::SHUTTING_DOWN }) => {
                 self.active.retain(|node| model.host_of(*node) != event.host);
-                self.stopping.extend(event.host.filter(|_| model.cluster().is_zookeeper_mode()));
+                if model.cluster().is_zookeeper_mode() {
+                    self.stopping.extend(event.host);
+                }
             }
             EventData::World(WorldEvent::Started { .. }) => {
                 self.stopping.retain(|host| Some(*host) != event.host);

@@ -242,10 +242,11 @@ impl Check for CandidatesKept {
             MetadataEvent::ConfigChanged { resource, name, .. } if name == "min.insync.replicas" => {
                 self.cleared.push(resource.topic().map(str::to_owned))
             }
-            _ => step
-                .partition
-                .iter()
-                .for_each(|change| self.on_partition_changed(event, change, model, findings)),
+            _ => {
+                if let Some(change) = &step.partition {
+                    self.on_partition_changed(event, change, model, findings);
+                }
+            }
         }
     }
 

@@ -57,10 +57,15 @@ fn check_partition_state(
 /// operator has set.
 fn check_min_isr(model: &Model, change: &PartitionStep, current: &PartitionSnapshot) -> Option<String> {
     let configs = model.topic_configs(&model.log(change.log).id.partition.topic);
-    let expected = configs.last().filter(|_| !model.config().has_external_clients)?.min_insync_replicas;
+    if model.config().has_external_clients {
+        return None;
+    }
+    let expected = configs.last()?.min_insync_replicas;
     let is_set = configs.iter().any(|config| config.min_insync_replicas == current.min_isr);
-    (!is_set)
-        .then(|| format!("the controller uses min.insync.replicas={}, expected {expected}", current.min_isr))
+    if is_set {
+        return None;
+    }
+    Some(format!("the controller uses min.insync.replicas={}, expected {expected}", current.min_isr))
 }
 
 fn check_isr(
@@ -79,11 +84,11 @@ fn check_isr(
             is_lagging && model.may_seem_live(member) && (is_unchanged || !model.is_known_dead(member));
         model.cluster().is_fenced(member) != Some(false) && !was_copied && !may_seem_live
     };
-    let fenced = current
-        .isr
-        .iter()
-        .find(|member| is_fenced(**member, stays(member)))
-        .filter(|_| current.isr.len() > 1);
+    let fenced = if current.isr.len() > 1 {
+        current.isr.iter().find(|member| is_fenced(**member, stays(member)))
+    } else {
+        None
+    };
 
     if let Some(non_replica) = non_replica {
         return Some(format!("broker {non_replica} is in the ISR but is not a replica"));
@@ -98,7 +103,10 @@ fn check_isr(
     if is_fenced(leader, before.is_some_and(|before| before.leader == Some(leader))) {
         return Some(format!("leader {leader} is fenced"));
     }
-    (!current.isr.contains(&leader)).then(|| format!("leader {leader} is not in the ISR"))
+    if current.isr.contains(&leader) {
+        return None;
+    }
+    Some(format!("leader {leader} is not in the ISR"))
 }
 
 fn check_elr(current: &PartitionSnapshot) -> Option<String> {
@@ -109,9 +117,11 @@ fn check_elr(current: &PartitionSnapshot) -> Option<String> {
         return Some(format!("broker {both} is both in the ISR and an eligible leader replica"));
     }
     let is_large_enough = !current.isr.is_empty() && current.isr.len() >= effective_min_isr(current);
-    (is_large_enough && !current.elr.is_empty()).then(|| {
-        "there are eligible leader replicas although the ISR has min.insync.replicas members".to_owned()
-    })
+    if !is_large_enough || current.elr.is_empty() {
+        return None;
+    }
+
+    Some("there are eligible leader replicas although the ISR has min.insync.replicas members".to_owned())
 }
 
 fn check_transition(
@@ -151,8 +161,15 @@ fn check_transition(
     let leader = current.leader.filter(|leader| current.leader != before.leader && !may_lead(leader));
     let is_unclean =
         change.election == Election::Unclean && !current.leader.as_ref().is_some_and(is_last_known);
-    ((leader.is_some() || is_unclean) && !model.may_elect_unclean(&model.log(change.log).id.partition.topic))
-        .then(|| format!("the leader of epoch {} was elected although it may lack records, and unclean leader election is disabled", current.leader_epoch))
+    if (leader.is_some() || is_unclean) && !model.may_elect_unclean(&model.log(change.log).id.partition.topic)
+    {
+        Some(format!(
+            "the leader of epoch {} was elected although it may lack records, and unclean leader election is disabled",
+            current.leader_epoch
+        ))
+    } else {
+        None
+    }
 }
 
 /// Returns whether this record completes a reassignment and the old leader proposed the new one for the ISR.

@@ -71,7 +71,7 @@ impl IsrShrinks {
         // since.
         let known_end = |member: NodeId| {
             let replica = model.host_of(member).and_then(replica)?;
-            let lost = replica.lost.as_ref().filter(|_| !model.is_serving(member));
+            let lost = if model.is_serving(member) { None } else { replica.lost.as_ref() };
             Some(replica.chain.end().max(lost.map_or(0, |lost| lost.to)))
         };
         for member in &state.isr {

@@ -95,11 +95,12 @@ impl Availability {
     ) -> Option<((Instant, u64), String)> {
         let since = self.since.get(log)?[index]?;
         let (lasted, bound) = (now - since.0, self.bounds[index]?);
-        (lasted > bound).then(|| {
-            let (partition, description) = (&model.log(log).id.partition, Outage::ALL[index].description());
-            let (ms, allowed) = (lasted.as_millis(), bound.as_millis());
-            (since, format!("{partition} {description} for {ms} ms, expected at most {allowed} ms"))
-        })
+        if lasted <= bound {
+            return None;
+        }
+        let (partition, description) = (&model.log(log).id.partition, Outage::ALL[index].description());
+        let (ms, allowed) = (lasted.as_millis(), bound.as_millis());
+        Some((since, format!("{partition} {description} for {ms} ms, expected at most {allowed} ms")))
     }
 }
 
@@ -131,7 +132,9 @@ impl Check for Availability {
             (EventData::Node(data), None)
                 if !step.is_new_metadata && !matches!(data, Observation::LogDirFailed { .. }) => {}
             _ => {
-                model.logs().for_each(|(log, _)| self.update_outages(log, event, model, findings));
+                for (log, _) in model.logs() {
+                    self.update_outages(log, event, model, findings);
+                }
             }
         }
     }

@@ -49,9 +49,11 @@ impl EpochsMonotone {
     ) -> Option<String> {
         let key = (index, host);
         let (known, is_kraft) = (self.applied.get(&key).copied(), !model.cluster().is_zookeeper_mode());
-        let kept = known
-            .filter(|_| now.1.is_none())
-            .map(|((_, partition), is_kraft)| ((now.0, partition), is_kraft));
+        let kept = if now.1.is_none() {
+            known.map(|((_, partition), is_kraft)| ((now.0, partition), is_kraft))
+        } else {
+            None
+        };
         self.applied.insert(key, kept.unwrap_or((now, is_kraft)));
         let (mut before, was_kraft) = known?;
         // After a rollback the znode's version counts again, and dual writes may have left it behind.
@@ -73,9 +75,11 @@ fn check_epoch_change(before: Epochs, now: Epochs) -> Option<String> {
     if new < old {
         return Some(format!("the partition epoch decreased to {new} from {old}"));
     }
-    (now.0 > before.0 && new == old).then(|| {
-        format!("leader epoch {} has the same partition epoch {new} as leader epoch {}", now.0, before.0)
-    })
+    if now.0 <= before.0 || new != old {
+        return None;
+    }
+
+    Some(format!("leader epoch {} has the same partition epoch {new} as leader epoch {}", now.0, before.0))
 }
 
 impl Check for EpochsMonotone {
@@ -148,10 +152,14 @@ fn check_last_known_leader(model: &Model, change: &PartitionStep, now: &Partitio
             Some(before) => before.last_known_elr.clone(),
             None => change.last_leader.into_iter().collect(),
         };
-        return (now.last_known_elr != expected).then(|| {
+        return if now.last_known_elr != expected {
             let (known, expected) = (node_ids(&now.last_known_elr), node_ids(&expected));
-            format!("has no eligible replica and records {known:?} as its last known leader, expected {expected:?}")
-        });
+            Some(format!(
+                "has no eligible replica and records {known:?} as its last known leader, expected {expected:?}"
+            ))
+        } else {
+            None
+        };
     }
     let leader = now.leader.filter(|leader| {
         before.is_some_and(|b| b.has_no_eligible_leader(false) && b.last_known_elr.contains(leader))
@@ -160,12 +168,14 @@ fn check_last_known_leader(model: &Model, change: &PartitionStep, now: &Partitio
         return Some(format!("elected its last known leader {leader}, which is fenced"));
     }
     let is_enough = now.isr.len() >= effective_min_isr(now);
-    (now.leader.is_some() && is_enough && !now.last_known_elr.is_empty()).then(|| {
-        format!(
-            "still records {:?} as its last known leader, although enough replicas are in sync",
-            node_ids(&now.last_known_elr)
-        )
-    })
+    if now.leader.is_none() || !is_enough || now.last_known_elr.is_empty() {
+        return None;
+    }
+
+    Some(format!(
+        "still records {:?} as its last known leader, although enough replicas are in sync",
+        node_ids(&now.last_known_elr)
+    ))
 }
 
 impl Check for LastKnownLeaderKept {
@@ -225,13 +235,15 @@ impl Check for OneLeader {
             Observation::BecameLeader { leader_epoch, .. } => {
                 let committed = log.leaders.get(leader_epoch).copied();
                 let is_wrong = committed.is_none() || committed != model.node_of(host);
-                let problem = is_wrong.then(|| {
+                let problem = if is_wrong {
                     let leader = committed.map_or("none".to_owned(), |node| format!("broker {node}"));
-                    format!(
+                    Some(format!(
                         "{name} became leader of {} in epoch {leader_epoch}, but the committed leader of that epoch is {leader}",
                         log.id
-                    )
-                });
+                    ))
+                } else {
+                    None
+                };
                 (*leader_epoch, problem)
             }
             _ => return,

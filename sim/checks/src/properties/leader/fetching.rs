@@ -44,11 +44,13 @@ fn check_target(
         return Some(format!("fetches from itself in epoch {epoch}"));
     }
     let leader = model.log(log).leaders.get(&epoch)?;
-    (*leader != target).then(|| {
-        format!(
-            "fetches from broker {target} in epoch {epoch}, but the leader of that epoch is broker {leader}"
-        )
-    })
+    if *leader == target {
+        return None;
+    }
+
+    Some(format!(
+        "fetches from broker {target} in epoch {epoch}, but the leader of that epoch is broker {leader}"
+    ))
 }
 
 fn check_append(fetcher: &Fetcher, role: AppendRole) -> Option<String> {
@@ -79,7 +81,9 @@ impl Check for FetcherState {
         let Some(host) = event.host else { return };
         if matches!(event.data, EventData::World(WorldEvent::Started { .. })) {
             let rows = self.fetchers.iter_mut().filter_map(|row| row.get_mut(host.0 as usize));
-            rows.for_each(|fetcher| *fetcher = Fetcher::default());
+            for fetcher in rows {
+                *fetcher = Fetcher::default();
+            }
         }
         let (EventData::Node(observation), Some(index)) = (&event.data, step.log) else { return };
         if model.log(index).id.is_metadata() {

@@ -68,14 +68,16 @@ impl GroupsConverge {
     }
 
     fn reset_progress(&mut self, host: HostId, partition: &TopicPartition, model: &Model) {
-        self.progress_of(host, partition, model)
-            .into_iter()
-            .for_each(|progress| progress.read = (0, model.now()));
+        if let Some(progress) = self.progress_of(host, partition, model) {
+            progress.read = (0, model.now());
+        }
     }
 
     fn committed(&mut self, host: HostId, partition: &TopicPartition, offset: Offset, model: &Model) {
         let progress = self.progress_of(host, partition, model);
-        progress.into_iter().for_each(|progress| progress.committed = progress.committed.max(offset));
+        if let Some(progress) = progress {
+            progress.committed = progress.committed.max(offset);
+        }
     }
 
     /// Counts the members that own each partition. One that has exceeded its poll interval counts only if it has no
@@ -91,9 +93,13 @@ impl GroupsConverge {
             members.iter().filter_map(|member| Some((*member, self.assignments.get(member)?)))
         {
             let count = usize::from(!model.exceeds_poll_interval(member, spec));
-            assigned.iter().for_each(|partition| *owners.entry(partition).or_default() += count);
+            for partition in assigned.iter() {
+                *owners.entry(partition).or_default() += count;
+            }
         }
-        owners.values_mut().for_each(|count| *count = (*count).max(1));
+        for count in owners.values_mut() {
+            *count = (*count).max(1);
+        }
         owners
     }
 
@@ -116,7 +122,9 @@ impl GroupsConverge {
             && error.code().is_some_and(|code| model.client(host).was_injected(code, read_at))
             && let Some((_, assigned)) = self.assignments.get(&host).cloned()
         {
-            assigned.iter().for_each(|partition| self.reset_progress(host, partition, model));
+            for partition in assigned.iter() {
+                self.reset_progress(host, partition, model);
+            }
         }
     }
 
@@ -158,7 +166,10 @@ impl GroupsConverge {
             "group {group} has read {partition} up to offset {} but committed only offset {committed}",
             read.0
         );
-        (*committed < read.0).then_some((due, description))
+        if *committed >= read.0 {
+            return None;
+        }
+        Some((due, description))
     }
 }
 
@@ -202,7 +213,9 @@ impl Check for GroupsConverge {
             &event.data
         {
             let progress = self.progress.get_mut(&(group.to_string(), model.key_of(partition)));
-            progress.into_iter().for_each(|progress| progress.accepted = (*offset, event.at));
+            if let Some(progress) = progress {
+                progress.accepted = (*offset, event.at);
+            }
         }
         if let EventData::Node(Observation::TransactionChanged { transactional_id, .. }) = &event.data {
             self.start_join_timer(transactional_id, event.at, model);
@@ -232,7 +245,9 @@ impl Check for GroupsConverge {
             EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
                 let next = records.last().map_or(0, |(offset, _)| offset + 1);
                 let progress = self.progress_of(host, partition, model);
-                progress.into_iter().for_each(|progress| progress.read = (next, event.at));
+                if let Some(progress) = progress {
+                    progress.read = (next, event.at);
+                }
                 return;
             }
             EventData::Client(HistoryEvent::Positioned { partition, .. }) => {
@@ -240,17 +255,19 @@ impl Check for GroupsConverge {
                 return;
             }
             EventData::Client(HistoryEvent::OffsetsCommitted { offsets, .. }) => {
-                offsets
-                    .iter()
-                    .for_each(|(partition, offset)| self.committed(host, partition, *offset, model));
+                for (partition, offset) in offsets.iter() {
+                    self.committed(host, partition, *offset, model);
+                }
                 return;
             }
             EventData::Client(HistoryEvent::OffsetsFetched { offsets, .. }) => {
-                offsets.iter().for_each(|(partition, offset)| match offset {
-                    Some(offset) => self.committed(host, partition, *offset, model),
-                    // The member has given up its position, and gets a new one only from the partition's leader.
-                    None => self.reset_progress(host, partition, model),
-                });
+                for (partition, offset) in offsets.iter() {
+                    match offset {
+                        Some(offset) => self.committed(host, partition, *offset, model),
+                        // The member has given up its position, and gets a new one only from the partition's leader.
+                        None => self.reset_progress(host, partition, model),
+                    }
+                }
                 return;
             }
             _ => return,
@@ -331,7 +348,11 @@ impl Check for WritesResolve {
             let producer = model.config().producers.iter().find(|producer| producer.host == host);
             // The settle phase has stopped waiting for this producer, so its records will not be written in
             // this run.
-            if let Some(producer) = producer.filter(|_| records > 0 && group.is_none() && end.is_drained) {
+            if let Some(producer) = producer
+                && records > 0
+                && group.is_none()
+                && end.is_drained
+            {
                 conditions.findings.anomaly(
                     Anomaly::new(AnomalyKind::Unresolved, scopes, description)
                         .in_topic(&producer.topic)

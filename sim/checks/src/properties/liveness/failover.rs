@@ -135,12 +135,14 @@ impl LeaderElected {
         for (index, log) in partitions(model).filter(|(_, log)| needs_leader(log, model)) {
             let election =
                 self.waiting.entry(index).or_insert(before.get(&index).copied().unwrap_or_default());
-            let Some((node, interval)) =
-                candidate(log, model).filter(|_| model.election_block(log).is_none())
-            else {
+            let Some((node, interval)) = candidate(log, model) else {
                 election.restart();
                 continue;
             };
+            if model.election_block(log).is_some() {
+                election.restart();
+                continue;
+            }
             if election.interval != interval {
                 *election = PendingElection { interval, ..PendingElection::default() };
             }
@@ -192,7 +194,7 @@ impl Check for LeaderElected {
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
         let delays_all = Self::delays_all_elections(event, step, model);
-        let host = event.host.filter(|_| changes_process(event, step));
+        let host = if changes_process(event, step) { event.host } else { None };
         for (log, election) in self.waiting.iter_mut() {
             let is_needed = |host| model.is_needed_by(model.log(*log), host);
             if delays_all
@@ -314,7 +316,8 @@ fn writes_to((name, group): (&str, &GroupSpec), topic: &str, model: &Model) -> b
 
 /// Returns whether a rebalance needs this host: a member, or a node for the group's offsets or output.
 fn needs((name, group): (&str, &GroupSpec), host: HostId, model: &Model) -> bool {
-    let Some(offsets) = model.offsets_log(name).filter(|_| model.is_server(host)) else {
+    let offsets_log = if model.is_server(host) { model.offsets_log(name) } else { None };
+    let Some(offsets) = offsets_log else {
         return model.is_server(host) || group.members.contains(&host);
     };
     let mut logs = partitions(model)
@@ -436,7 +439,9 @@ impl PartitionsReassigned {
         let group = &model.config().groups[name];
         let Some((partition, since)) = state.oldest_orphan(group, model) else { return };
         if !self.can_rebalance((name, group), model) {
-            state.orphans.values_mut().for_each(|since| *since += event.at - self.evaluated_at.max(*since));
+            for since in state.orphans.values_mut() {
+                *since += event.at - self.evaluated_at.max(*since);
+            }
             state.last_delay = event.at;
             return;
         }
@@ -525,10 +530,9 @@ impl Check for PartitionsReassigned {
     }
 
     fn report_deferred(&mut self, findings: &mut Findings) {
-        self.groups
-            .values_mut()
-            .filter_map(|state| state.late.take())
-            .for_each(|anomaly| findings.anomaly(anomaly));
+        for anomaly in self.groups.values_mut().filter_map(|state| state.late.take()) {
+            findings.anomaly(anomaly);
+        }
     }
 }
 

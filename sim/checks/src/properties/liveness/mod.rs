@@ -115,7 +115,9 @@ impl Conditions<'_> {
 
     /// Counts conditions that were met during the run.
     fn count_met(&mut self, count: u64) {
-        (0..count).for_each(|_| self.require(None, None));
+        for _ in 0..count {
+            self.require(None, None);
+        }
     }
 
     /// Reports a condition that has been unmet for `grace` since all faults were healed. A cause in these scopes

@@ -153,7 +153,10 @@ impl Check for Liveness {
             let topic = &wanted.name;
             let exist = model.logs_of(topic).filter(|log| !log.is_deleted && log.partition.is_some()).count();
             let defaults = model.config().nodes().map(|node| node.num_partitions as u32);
-            let wanted = defaults.min().filter(|_| model.is_auto_created(topic)).unwrap_or(wanted.partitions);
+            let wanted = match defaults.min() {
+                Some(default) if model.is_auto_created(topic) => default,
+                _ => wanted.partitions,
+            };
             if exist < wanted as usize {
                 report(format!("only {exist} of {wanted} partitions of {topic} exist"));
             }

@@ -69,7 +69,9 @@ impl Check for IsrProposalsResolve {
         let Some(host) = event.host else { return };
         let EventData::Node(observation) = &event.data else {
             if !matches!(event.data, EventData::World(WorldEvent::Stopped { kind: StopKind::End })) {
-                (0..self.pending.len()).for_each(|log| self.close(log, |pending| pending.host == host));
+                for log in 0..self.pending.len() {
+                    self.close(log, |pending| pending.host == host);
+                }
             }
             return;
         };
@@ -89,12 +91,11 @@ impl Check for IsrProposalsResolve {
                 let epoch = model.log(index).newest_epoch;
                 self.close(index, |pending| pending.epoch < epoch);
                 // The response to a late retry is still on its way.
-                let isr = model
-                    .log(index)
-                    .partition
-                    .as_ref()
-                    .filter(|_| step.is_new_metadata)
-                    .map(|state| &state.isr);
+                let isr = if step.is_new_metadata {
+                    model.log(index).partition.as_ref().map(|state| &state.isr)
+                } else {
+                    None
+                };
                 if let Some(Some(pending)) = self.pending.get_mut(index)
                     && isr == Some(&pending.to)
                 {
@@ -116,7 +117,11 @@ impl Check for IsrProposalsResolve {
                  {ids:?}",
                 pending.epoch
             );
-            let problem = pending.must_resolve(model.log(log), model).then_some((pending.at, description));
+            let problem = if pending.must_resolve(model.log(log), model) {
+                Some((pending.at, description))
+            } else {
+                None
+            };
             let scopes = vec![Subject::Isr(log).whole()];
             conditions.require_within(GRACE_PERIOD, Some(log), problem, scopes);
         }
@@ -153,9 +158,11 @@ fn replica_problems(log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Proble
     });
     let (committed, end) = (log.committed.end(), expected.end());
     // `liveness` reports a partition that cannot commit because hosts stay out of service.
-    let uncommitted = (committed < end && model.permanent_outage(log).is_none()).then(|| {
-        format!("the high watermark of {} is {committed}, expected the log end offset {end}", log.id)
-    });
+    let uncommitted = if committed < end && model.permanent_outage(log).is_none() {
+        Some(format!("the high watermark of {} is {committed}, expected the log end offset {end}", log.id))
+    } else {
+        None
+    };
     replicas.chain(uncommitted.map(|description| Some((Instant::ZERO, description)))).collect()
 }
 
@@ -196,8 +203,10 @@ fn check_isr_full(log: &LogModel, model: &Model) -> Option<String> {
     let is_missing =
         |node: &&broker::ids::NodeId| running_host(model, **node).is_some() && !state.isr.contains(node);
     let missing: Vec<i32> = state.replicas.iter().filter(is_missing).map(|node| node.0).collect();
-    (!missing.is_empty())
-        .then(|| format!("replicas {missing:?} of {} are running but not in the ISR", log.id))
+    if missing.is_empty() {
+        return None;
+    }
+    Some(format!("replicas {missing:?} of {} are running but not in the ISR", log.id))
 }
 
 impl Check for IsrFull {

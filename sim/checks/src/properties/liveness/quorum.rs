@@ -144,7 +144,10 @@ impl Check for MetadataConverges {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
-        let Some(log) = step.log.filter(|_| step.is_current_leader).map(|log| model.log(log)) else { return };
+        if !step.is_current_leader {
+            return;
+        }
+        let Some(log) = step.log.map(|log| model.log(log)) else { return };
         if !log.id.is_metadata() {
             return;
         }

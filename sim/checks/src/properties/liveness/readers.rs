@@ -185,7 +185,7 @@ impl WaitingReader<'_> {
                 return None;
             }
         }
-        let stable_end = model.first_unstable_offset(log).filter(|_| is_read_committed);
+        let stable_end = if is_read_committed { model.first_unstable_offset(log) } else { None };
         let end = stable_end.unwrap_or(Offset::MAX).min(log.replica(model.leader_of(log)?)?.high_watermark);
         let from = self.stall.wait.offset.max(log.start);
         if from >= end {
@@ -383,9 +383,10 @@ struct Timers {
 
 /// Returns whether a partition is writable, and no client can be fetching from a stale leader or a lagging follower.
 fn is_healthy(log: &LogModel, model: &Model) -> bool {
-    let Some(state) = log.partition.as_ref().filter(|_| !log.is_deleted && model.is_writable(log)) else {
+    let Some(state) = log.partition.as_ref() else { return false };
+    if log.is_deleted || !model.is_writable(log) {
         return false;
-    };
+    }
     let running = log.replicas.keys().filter(|host| model.is_running(**host));
     running.filter_map(|host| model.node_of(*host)).all(|node| state.isr.contains(&node))
 }

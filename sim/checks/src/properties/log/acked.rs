@@ -145,11 +145,16 @@ fn missing(lost: &[AckedBatch], (log, host): (usize, HostId), event: &TraceEvent
         "{records} acknowledged {are} not in the log of {name}, the leader of epoch {epoch}: {partition}@{from}{last}"
     );
     let subjects = [Subject::Branch(log), Subject::Log(log), Subject::Replica(log, host)];
-    let mut scopes: Vec<Scope> =
-        subjects.into_iter().filter(|_| is_acks_all).map(|subject| subject.over(from..to)).collect();
+    let mut scopes: Vec<Scope> = Vec::new();
+    if is_acks_all {
+        scopes.extend(subjects.map(|subject| subject.over(from..to)));
+    }
     let newest = lost.iter().map(|batch| batch.first().0).fold(value.0, u64::max);
     let records_of = |partition| Subject::Records(partition).over(value.0 as i64..newest as i64 + 1);
-    scopes.extend([None].into_iter().chain((!is_acks_all).then(|| Some(partition.clone()))).map(records_of));
+    scopes.push(records_of(None));
+    if !is_acks_all {
+        scopes.push(records_of(Some(partition.clone())));
+    }
     let evidence = match is_acks_all {
         true => {
             ContributingEvent::at(acked, at, format!("offsets {offsets:?} of {partition} are acknowledged"))
@@ -340,7 +345,9 @@ mod tests {
         fn only_a_lost_site_ends_before_the_election_after_a_restart() {
             let is_reported = |is_site_lost, is_elected| {
                 let mut trace = acked();
-                (0..3).for_each(|host| _ = trace.crash(host, CrashMode::Power));
+                for host in 0..3 {
+                    trace.crash(host, CrashMode::Power);
+                }
                 trace.open(0, 1, &[]);
                 if is_elected {
                     trace.register(0).elect(Some(0), 1, &[0, 1]).lead(0, 1, 0);

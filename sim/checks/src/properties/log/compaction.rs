@@ -75,7 +75,9 @@ impl Check for CompactionKeepsLatest {
             findings.count_comparison(1);
             let is_needed = *status == RecordStatus::Marker && kept.transactions.remove(&record.transaction);
             if removed.next_if(|(candidate, _)| candidate == record).is_none() {
-                kept.transactions.extend((*status != RecordStatus::Marker).then_some(record.transaction));
+                if *status != RecordStatus::Marker {
+                    kept.transactions.insert(record.transaction);
+                }
                 if let RecordKind::Value { key } = record.kind {
                     kept.keys.insert(key);
                 }
@@ -166,9 +168,10 @@ impl TombstonesSeen {
     fn on_cleaner_event(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         let (Some(index), Some(host)) = (step.log, event.host) else { return };
         let compacted = &model.log(index).compacted;
-        let Some(pass) = compacted.active_passes.get(&host).filter(|_| !compacted.predates_run) else {
+        let Some(pass) = compacted.active_passes.get(&host) else { return };
+        if compacted.predates_run {
             return;
-        };
+        }
         if let EventData::Node(Observation::CleaningBegan { .. }) = event.data {
             for (record, status) in &pass.records {
                 let (RecordKind::Value { key } | RecordKind::Tombstone { key }) = record.kind else {
@@ -269,10 +272,10 @@ impl Check for CompactionLag {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
-        let Some((index, host)) = step.log.zip(event.host).filter(|_| !model.config().has_external_clients)
-        else {
+        let Some((index, host)) = step.log.zip(event.host) else { return };
+        if model.config().has_external_clients {
             return;
-        };
+        }
         let log = model.log(index);
         let began = log.compacted.active_passes.get(&host).map_or(event.at, |pass| pass.began);
         let lag_ms = model
@@ -321,7 +324,9 @@ mod tests {
         let config = config.with_setting("delete.retention.ms", "100");
         let mut trace =
             TraceBuilder::started(CheckerConfig { has_compaction: true, has_tombstones: true, ..config });
-        (0..3).for_each(|offset| _ = trace.write(0, &[1], batch(offset, 1, 0, 7)));
+        for offset in 0..3 {
+            trace.write(0, &[1], batch(offset, 1, 0, 7));
+        }
         trace.commit(0, 0, 0, 3);
         trace
     }
@@ -387,7 +392,9 @@ mod tests {
             // The checker uses its own clock, whatever time the broker reports.
             trace.wait(removed_at - 4);
             let mut trace = clean(trace, i64::MAX / 2, &all, &[2]);
-            read.iter().for_each(|at| _ = trace.poll(*at as Offset, values(*at..at + 1)));
+            for at in read.iter() {
+                trace.poll(*at as Offset, values(*at..at + 1));
+            }
             trace.outcome("tombstones-seen")
         };
         assert_eq!(outcome(99, &[]), Violated);

@@ -58,7 +58,7 @@ impl FlushedBeforeAck {
         let is_certain = self.tails.get(&replica)?.role == AppendRole::Leader(*epoch)
             && epochs.next().is_none()
             && !model.was_deleted(partition);
-        is_certain.then_some(replica)
+        if is_certain { Some(replica) } else { None }
     }
 
     /// Checks a replica that has acknowledged the offsets below `end`.

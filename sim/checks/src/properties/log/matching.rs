@@ -53,7 +53,10 @@ impl Check for LogMatching {
         };
         let Some(agrees) = agrees else { return };
         findings.count_comparison(1);
-        let Some(replica) = log.replica(host).filter(|_| !agrees) else { return };
+        let Some(replica) = log.replica(host) else { return };
+        if agrees {
+            return;
+        }
         let (common, name) = (replica.chain.divergence_offset(&log.committed), model.name(host));
         let summary = format!("the log of {} on {name} diverges from {reference}", log.id);
         if step.matches_leader.is_none() {
@@ -102,7 +105,10 @@ impl Check for TrueHighWatermarkMonotone {
         let EventData::Node(Observation::HighWatermark { to, leader: Some(view), .. }) = &event.data else {
             return;
         };
-        let Some(index) = step.log.filter(|_| step.is_current_leader) else { return };
+        let Some(index) = step.log else { return };
+        if !step.is_current_leader {
+            return;
+        }
         let log = model.log(index);
         findings.count_comparison(1);
         let now = ReportedHighWatermark {
@@ -157,18 +163,25 @@ impl Check for LogBounds {
             Observation::HighWatermark { log, to, log_start, log_end, .. }
             | Observation::LogOpened { log, high_watermark: to, log_start, log_end, .. } => {
                 let is_in = log_start <= to && to <= log_end;
-                let problem = (!is_in).then(|| {
-                    format!(
+                let problem = if !is_in {
+                    Some(format!(
                         "high watermark {to} of {log} is outside the log's offsets {log_start}..={log_end}"
-                    )
-                });
+                    ))
+                } else {
+                    None
+                };
                 ((*to, *to), problem)
             }
             Observation::LogStartAdvanced { log, from, to } => {
                 let replica = step.log.zip(event.host).and_then(|(at, host)| model.log(at).replica(host));
                 let high_watermark = replica.map_or(*to, |replica| replica.high_watermark);
-                let problem = (*to > high_watermark)
-                    .then(|| format!("the log start offset of {log} advanced to {to}, above its high watermark {high_watermark}"));
+                let problem = if *to > high_watermark {
+                    Some(format!(
+                        "the log start offset of {log} advanced to {to}, above its high watermark {high_watermark}"
+                    ))
+                } else {
+                    None
+                };
                 ((*from, *to - 1), problem)
             }
             Observation::Appended { log, batch, .. } => {

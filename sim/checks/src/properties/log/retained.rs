@@ -72,7 +72,9 @@ impl Check for RecoveryIsPrefix {
     }
 
     fn finish(&mut self, _end: &EndOfRun, _model: &Model, findings: &mut Findings) {
-        self.missing.take().into_iter().for_each(|(_, violation)| findings.violation(violation));
+        if let Some((_, violation)) = self.missing.take() {
+            findings.violation(violation);
+        }
     }
 }
 
@@ -187,7 +189,9 @@ impl Check for OffsetsNeverReused {
             return;
         }
         findings.count_comparison(1);
-        if let Some(index) = step.log.filter(|_| base < removed_end) {
+        if let Some(index) = step.log
+            && base < removed_end
+        {
             let summary = format!(
                 "offset {base} of {} was reused after the records below offset {removed_end} were removed",
                 log.id

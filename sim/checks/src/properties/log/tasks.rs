@@ -201,7 +201,9 @@ fn remotely_expired(config: &TopicConfig, log: &LogModel, leader: &Replica, now_
     sort_by_key(&mut segments, |known| known.segment.offsets.start);
     let (mut newer, mut end) = (segments.iter().map(|known| size(known)).sum::<i64>(), 0);
     // The segments of a later leader need not end where the uploaded ones do, and one that overlaps those does not count.
-    if let Some(last) = segments.last().filter(|_| log.newest_epoch == 0) {
+    if let Some(last) = segments.last()
+        && log.newest_epoch == 0
+    {
         let local = log.batches(&leader.chain, last.segment.offsets.end..leader.high_watermark);
         newer += local.map(|batch| i64::from(batch.bytes)).sum::<i64>();
     }

@@ -157,7 +157,11 @@ impl Throttle {
             partition.partition,
             model.node_of(by)?,
         );
-        (rate < i64::MAX && is_listed).then_some(Throttle { by, side, rate: rate.unsigned_abs().max(1) })
+        if rate < i64::MAX && is_listed {
+            Some(Throttle { by, side, rate: rate.unsigned_abs().max(1) })
+        } else {
+            None
+        }
     }
 
     /// Returns the most bytes that a quota window can hold within the rate. Its oldest sample may begin before it.
@@ -283,7 +287,9 @@ impl Check for ReplicationThrottled {
                 record: MetadataEvent::MigrationStateChanged { .. },
             } if step.is_new_metadata => {
                 self.metadata.config_offset = *offset;
-                self.metadata.partitions.values_mut().for_each(|(changed, _)| *changed = *offset);
+                for (changed, _) in self.metadata.partitions.values_mut() {
+                    *changed = *offset;
+                }
             }
             Observation::MetadataCommitted { offset, .. } => {
                 let Some(change) = &step.partition else { return };

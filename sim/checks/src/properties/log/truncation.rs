@@ -31,7 +31,10 @@ impl TruncationLegal {
         let (log, epoch) = (model.log(index), self.fetch_epochs.get(&key)?);
         let leader = model.host_of(*log.leaders.get(epoch)?)?;
         let has_fetched = self.fetch_epochs.get(&(index, leader)) > Some(epoch);
-        (!has_fetched && log.replica(leader)?.chain.has_hash_at(end, hash)).then_some(leader)
+        if has_fetched || !log.replica(leader)?.chain.has_hash_at(end, hash) {
+            return None;
+        }
+        Some(leader)
     }
 }
 

@@ -63,8 +63,13 @@ impl DriverWorks {
             Failure::VersionConflict if !term.has_written => {
                 Some("to learn the version by an unconditional write after its takeover")
             }
-            Failure::VersionConflict => (!term.was_disconnected && self.last_writer == Some(term.epoch))
-                .then_some("no conflict, because it wrote last and did not lose its connection"),
+            Failure::VersionConflict => {
+                if !term.was_disconnected && self.last_writer == Some(term.epoch) {
+                    Some("no conflict, because it wrote last and did not lose its connection")
+                } else {
+                    None
+                }
+            }
             Failure::Replaced => model.znode_fault().is_none().then_some("to keep /controller"),
             // Unless the migration has broken down, the driver has read `/migration` from a server that lags.
             Failure::CopyNotRecorded => None,
@@ -105,10 +110,14 @@ impl Check for DriverWorks {
             findings.count_comparison(1);
             return findings.anomaly(lost.reported_under(LogId::metadata().partition).with_record_count(1));
         }
-        self.writes.first_report(event).into_iter().for_each(|write| self.on_write(write));
+        if let Some(write) = self.writes.first_report(event) {
+            self.on_write(write);
+        }
         match observation {
             Observation::ZooKeeper(ZooKeeperEvent::Disconnected { .. }) => {
-                self.terms.get_mut(&host).into_iter().for_each(|term| term.was_disconnected = true);
+                if let Some(term) = self.terms.get_mut(&host) {
+                    term.was_disconnected = true;
+                }
             }
             Observation::ZkMode(ZkModeEvent::Migration(data)) => {
                 findings.count_comparison(1);
@@ -127,7 +136,8 @@ impl Check for DriverWorks {
             && term.is_some_and(|term| !term.has_failed)
             && model.has_zookeeper_quorum()
             && model.config().has_reliable_network();
-        let Some(undisturbed) = model.undisturbed_since().filter(|_| is_due) else {
+        let undisturbed = if is_due { model.undisturbed_since() } else { None };
+        let Some(undisturbed) = undisturbed else {
             return self.progressed_at = event.at;
         };
         let waited = event.at - self.progressed_at.max(undisturbed);

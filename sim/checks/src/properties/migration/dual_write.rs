@@ -49,7 +49,11 @@ impl WritesOrdered {
         match write {
             ZnodeWrite::State { partition, state, .. } => {
                 self.stored.insert(partition.clone(), state.leader_epoch);
-                model.cluster().migration().is_claimed().then(|| self.on_state_written(partition, state))
+                if model.cluster().migration().is_claimed() {
+                    Some(self.on_state_written(partition, state))
+                } else {
+                    None
+                }
             }
             ZnodeWrite::Migration(Some(progress)) => {
                 let offset = progress.kraft_metadata_offset;
@@ -57,7 +61,7 @@ impl WritesOrdered {
                 let ahead = || {
                     format!("/migration has offset {offset}, but the committed metadata log ends at {end}")
                 };
-                Some((offset >= end).then(ahead))
+                Some(if offset >= end { Some(ahead()) } else { None })
             }
             _ => None,
         }
@@ -95,7 +99,7 @@ impl Check for WritesOrdered {
                     (model.name(host), self.stored.get(&log.partition).copied().unwrap_or(-1));
                 let early =
                     || format!("{log}: {name} is in leader epoch {leader_epoch}, but ZooKeeper has {stored}");
-                Some((*leader_epoch > stored).then(early))
+                Some(if *leader_epoch > stored { Some(early()) } else { None })
             }
             _ => self.writes.first_report(event).and_then(|write| self.on_write(write, model)),
         };

@@ -35,7 +35,7 @@ impl<C: Check + Default> OfQuorum<C> {
         if self.attempt != migration.attempt() {
             (self.check, self.attempt) = (C::new(model.config()), migration.attempt());
         }
-        (self.attempt == 0 || migration.has_quorum()).then_some(&mut self.check)
+        if self.attempt == 0 || migration.has_quorum() { Some(&mut self.check) } else { None }
     }
 }
 
@@ -63,7 +63,9 @@ impl<C: Check + Default> Check for OfQuorum<C> {
     /// A quorum that is lost before it is in charge need not recover.
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let is_lost = model.cluster().is_zookeeper_mode() && model.is_kraft_quorum_lost();
-        if let Some(check) = self.current(model).filter(|_| !is_lost) {
+        if let Some(check) = self.current(model)
+            && !is_lost
+        {
             check.finish(end, model, findings);
         }
     }

@@ -37,15 +37,17 @@ impl Run {
         config.plan.hosts.push(config.plan.hosts[CONTROLLER as usize].clone());
         config.plan.hosts[SERVER as usize].kind = HostKind::ZooKeeper { id: 0 };
         let mut trace = TraceBuilder::with(config);
-        (0..=CONSUMER).for_each(|host| _ = trace.world(host, WorldEvent::Started { incarnation: 0 }));
+        for host in 0..=CONSUMER {
+            trace.world(host, WorldEvent::Started { incarnation: 0 });
+        }
         let (role, leader) = (ServerRole::Leading, Some(0));
         trace.node(
             SERVER,
             Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { role, epoch: 1, leader, last_zxid: 0 }),
         );
-        (0..3).for_each(|broker| {
-            _ = trace.register(broker).node(broker, Observation::LogCreated { log: log() })
-        });
+        for broker in 0..3 {
+            _ = trace.register(broker).node(broker, Observation::LogCreated { log: log() });
+        }
         trace.elect(Some(0), 0, &[0, 1, 2]);
         let mut run = Run { trace, offset: 0 };
         run.store(0, 0, &[0, 1, 2]).provision().claim();
@@ -329,7 +331,9 @@ fn after_a_rollback_only_a_state_with_a_higher_controller_epoch_blocks_elections
     let outcome = |quorum_epoch, check| {
         let mut run = Run::hybrid();
         run.store(quorum_epoch, 0, &[0, 1, 2]).roll_back().write(ZnodeWrite::ControllerEpoch(3));
-        (0..3).for_each(|broker| _ = run.trace.control_request(broker, 3, 0));
+        for broker in 0..3 {
+            run.trace.control_request(broker, 3, 0);
+        }
         run.trace.active(1, 3, true).crash(0, CrashMode::Process);
         run.trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(0) });
         run.trace.outcome_after_idling(90, check)

@@ -43,7 +43,9 @@ impl<C: SiteCheck> Check for C {
     }
 
     fn finish(&mut self, end: &EndOfRun, _: &Model, findings: &mut Findings) {
-        end.sites.iter().for_each(|sites| C::check(sites, findings));
+        if let Some(sites) = &end.sites {
+            C::check(sites, findings);
+        }
     }
 }
 

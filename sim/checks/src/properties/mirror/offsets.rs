@@ -41,7 +41,10 @@ fn in_force(commits: &[GroupCommit], from: Instant, to: Instant) -> &[GroupCommi
 
 /// Returns the translation of an offset by a sync; `None` if the sync is later (KAFKA-12468).
 fn translate(sync: &OffsetPair, offset: Offset) -> Option<Offset> {
-    (sync.upstream <= offset).then_some(sync.downstream + i64::from(sync.upstream < offset))
+    if sync.upstream > offset {
+        return None;
+    }
+    Some(sync.downstream + i64::from(sync.upstream < offset))
 }
 
 /// Each offset sync names a record and its copy. One is sent after `offset.lag.max` records, after a gap, and at the
@@ -101,7 +104,10 @@ impl Mirrored<'_> {
     /// Returns the first sync beyond the due ones and one for each offset flush. In exactly-once mode each commit flushes.
     fn excess_sync(self) -> Option<Anomaly> {
         let (config, history) = (self.flow.config(), self.history);
-        let end = history.syncs.last().filter(|_| !config.is_exactly_once)?.at;
+        if config.is_exactly_once {
+            return None;
+        }
+        let end = history.syncs.last()?.at;
         let mut most = self.copies_with_due_sync().len();
         for pass in &history.passes {
             // The node's clock may be fast.
@@ -300,12 +306,13 @@ impl GroupOffsets<'_> {
         let first =
             self.source.chunk_by(|last, next| next.at < self.kept_until(last)).next_back()?.first()?;
         let is_source_broker = |host| sites.plans[flow.planned.from].broker_id(host).is_some();
-        let refreshed = flow
-            .interruptions
-            .deadline_for_all(is_source_broker, first.at, config.refresh_groups_interval)
-            .filter(|_| config.refreshes_groups);
+        let refreshed = if config.refreshes_groups {
+            flow.interruptions.deadline_for_all(is_source_broker, first.at, config.refresh_groups_interval)
+        } else {
+            None
+        };
         let is_new = first.at == self.source[0].at;
-        let checkpointed = self.checkpoints.first().filter(|_| is_new).map(|first| first.at);
+        let checkpointed = if is_new { self.checkpoints.first().map(|first| first.at) } else { None };
         Some(checkpointed.into_iter().chain(refreshed).min()?..self.kept_until(self.source.last()?))
     }
 
@@ -354,8 +361,12 @@ impl GroupOffsets<'_> {
         let times =
             BTreeSet::from_iter(changes.map(|at| Instant(at.max(known.start).0.next_multiple_of(1_000_000))));
         times.into_iter().find_map(|since| {
-            let deadline = flow.interruptions.deadline(since, flow.config().checkpoint_interval.saturating_mul(self.intervals))?;
-            let (offset, due) = self.due_translation(since, deadline).filter(|_| deadline < known.end)?;
+            let allowed = flow.config().checkpoint_interval.saturating_mul(self.intervals);
+            let deadline = flow.interruptions.deadline(since, allowed)?;
+            let (offset, due) = self.due_translation(since, deadline)?;
+            if deadline >= known.end {
+                return None;
+            }
             // After a rewind, the checkpoints of higher offsets no longer count.
             let highest = in_force(self.source, since, deadline).iter().filter_map(|commit| commit.offset).max()?;
             let last = until(self.checkpoints, deadline).last();
@@ -403,7 +414,10 @@ impl GroupOffsets<'_> {
 
     fn late_commit(&self) -> Option<Anomaly> {
         let (Mirrored { sites, flow, .. }, config) = (self.partition, self.partition.flow.config());
-        let known = self.known_period().filter(|_| config.syncs_group_offsets)?;
+        let known = self.known_period()?;
+        if !config.syncs_group_offsets {
+            return None;
+        }
         let mut written = self
             .checkpoints
             .iter()

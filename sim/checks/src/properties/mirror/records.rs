@@ -54,7 +54,10 @@ fn report_missing(sites: &SiteModel, index: usize, accounted: &mut BTreeSet<Valu
     );
     let mut next_copy = vec![Instant::NEVER; copied.records.len() + 1];
     for (n, record) in copied.records.iter().enumerate().rev() {
-        next_copy[n] = record.copied_at.filter(|_| record.is_durable).unwrap_or(next_copy[n + 1]);
+        next_copy[n] = match record.copied_at {
+            Some(at) if record.is_durable => at,
+            _ => next_copy[n + 1],
+        };
     }
     let missing = copied.select(|n, record| {
         if n >= end
@@ -69,11 +72,10 @@ fn report_missing(sites: &SiteModel, index: usize, accounted: &mut BTreeSet<Valu
                 false => record.copies.is_empty(),
             };
         let is_passed = record.copies.is_empty() && record.lost_copies.is_empty();
-        is_missing.then_some(if is_passed {
-            next_copy[n].max(record.last_handled_at)
-        } else {
-            Instant::NEVER
-        })
+        if !is_missing {
+            return None;
+        }
+        Some(if is_passed { next_copy[n].max(record.last_handled_at) } else { Instant::NEVER })
     });
     let (source, target) =
         (sites.name(copied.cluster), flow.map_or("another cluster", |flow| sites.name(flow.planned.to)));
@@ -98,11 +100,17 @@ impl SiteCheck for CopiesOnce {
             findings.count_comparison(copied.position() as u64);
             let (late, own) = (copied_late(copied), Mirrored { sites, flow, copied, history });
             let repeated = copied.select(|_, record| {
-                (record.copies.len() > 1 + record.other_offsets.len()).then_some(record.last_handled_at)
+                if record.copies.len() <= 1 + record.other_offsets.len() {
+                    return None;
+                }
+                Some(record.last_handled_at)
             });
             let reordered = copied.select(|n, record| late[n].then_some(record.last_handled_at));
             let aborted = copied.select(|_, record| {
-                (!record.copies.is_empty() && sites.is_never_committed(record)).then_some(Instant::NEVER)
+                if record.copies.is_empty() || !sites.is_never_committed(record) {
+                    return None;
+                }
+                Some(Instant::NEVER)
             });
             for (kind, what, ranges) in [
                 (AnomalyKind::Duplicate, "more than once", repeated),
@@ -145,8 +153,10 @@ impl SiteCheck for CopiesOnce {
 impl Mirrored<'_> {
     fn unknown_copy(self) -> Option<Anomaly> {
         // Under its original name, a copy may have other writers.
-        let offset =
-            *self.copied.unknown_copies.first().filter(|_| !self.flow.config().is_identity_policy)?;
+        if self.flow.config().is_identity_policy {
+            return None;
+        }
+        let offset = *self.copied.unknown_copies.first()?;
         let at = self.sites.log(self.copied.target?).history.committed.passed_at(offset).unwrap_or_default();
         Some(self.violation(
             at,
@@ -181,7 +191,10 @@ impl Mirrored<'_> {
             .any(|config| config.log_append_time);
         copied.records.iter().find_map(|record| {
             let (log, offset) = (sites.log(record.log), record.offset);
-            let original = log.digest_at(offset).filter(|_| log.value_at(offset) == Some(record.value()))?;
+            let original = log.digest_at(offset)?;
+            if log.value_at(offset) != Some(record.value()) {
+                return None;
+            }
             // A record that its producer has written twice can have two timestamps.
             let keeps_timestamp =
                 !is_restamped && record.other_offsets.is_empty() && !log.is_rewritten(offset);

@@ -69,7 +69,10 @@ impl Entry {
         };
         // The offsets of a transaction have no sequences.
         let is_control = batch.is_control || batch.base_sequence < 0;
-        (batch.producer_id >= 0).then_some(Entry { state, is_control, max_timestamp: batch.max_timestamp })
+        if batch.producer_id < 0 {
+            return None;
+        }
+        Some(Entry { state, is_control, max_timestamp: batch.max_timestamp })
     }
 }
 
@@ -211,8 +214,11 @@ impl Check for ProducerStateIsFold {
             }
             Observation::ProducerStates { log_end, states, .. } => {
                 // `remote-state-matches` covers the batches that are only in the object store.
-                let tiered =
-                    model.log(index).replica(host).filter(|_| model.config().tiered_storage.is_some());
+                let tiered = if model.config().tiered_storage.is_some() {
+                    model.log(index).replica(host)
+                } else {
+                    None
+                };
                 written.start = written.start.max(tiered.map_or(0, |replica| replica.local_start));
                 let problem = find_difference(host, written, *log_end, states, model);
                 findings.evaluations += u64::from(!states.is_empty() || problem.is_some());
@@ -233,7 +239,9 @@ impl Check for ProducerStateIsFold {
 
     fn summarise(&mut self, log: usize, model: &Model) {
         let replicas = self.written.get_mut(log).into_iter().flatten();
-        replicas.for_each(|written| written.summarise(model.log(log).summary.end));
+        for written in replicas {
+            written.summarise(model.log(log).summary.end);
+        }
     }
 }
 
@@ -266,9 +274,11 @@ impl ProducerIdUnique {
 
     fn check_owner(&mut self, id: ProducerId, producer: u32, offset: Offset) -> Option<String> {
         let owner = *self.owners.entry(id).or_insert(producer);
-        (owner != producer).then(|| {
-            format!("producers {owner} and {producer} both write with producer id {id} (offset {offset})")
-        })
+        if owner == producer {
+            return None;
+        }
+
+        Some(format!("producers {owner} and {producer} both write with producer id {id} (offset {offset})"))
     }
 }
 
@@ -292,9 +302,11 @@ impl Check for ProducerIdUnique {
                 let Some((low, high)) = self.range else { return };
                 let id = batch.producer_id;
                 let is_known = (low..high).contains(&id);
-                (!is_known).then(|| {
-                    format!("producer id {id} is in a log, but only ids {low}..{high} were allocated")
-                })
+                if !is_known {
+                    Some(format!("producer id {id} is in a log, but only ids {low}..{high} were allocated"))
+                } else {
+                    None
+                }
             }
             EventData::Client(HistoryEvent::Acked {
                 partition,

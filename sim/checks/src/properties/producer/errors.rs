@@ -36,33 +36,45 @@ impl RejectionsLegal {
     ) -> Option<String> {
         let replica = log.replica(host)?;
         // Outside clients may change settings that the plan does not know.
-        let mut configs = model
-            .topic_configs(&log.id.partition.topic)
-            .iter()
-            .filter(|_| !model.config().has_external_clients)
-            .peekable();
+        let configs = if model.config().has_external_clients {
+            &[]
+        } else {
+            model.topic_configs(&log.id.partition.topic)
+        };
+        let mut configs = configs.iter().peekable();
         match rejection {
-            ProduceRejection::NotLeader => (replica.led_until == u64::MAX
-                && !replica.is_offline
-                && !model.cluster().is_shutting_down(host))
-            .then(|| "although it is the leader".to_owned()),
+            ProduceRejection::NotLeader => {
+                if replica.led_until == u64::MAX
+                    && !replica.is_offline
+                    && !model.cluster().is_shutting_down(host)
+                {
+                    Some("although it is the leader".to_owned())
+                } else {
+                    None
+                }
+            }
             ProduceRejection::NotEnoughReplicas { acks: -1 } => {
                 let needed =
                     configs.map(|config| config.min_insync_replicas as usize).max()?.min(log.most_replicas);
-                (replica.known_isr_size >= needed).then(|| {
-                    format!(
+                if replica.known_isr_size >= needed {
+                    Some(format!(
                         "with {} replicas in sync, expected that error only with fewer than {needed}",
                         replica.known_isr_size
-                    )
-                })
+                    ))
+                } else {
+                    None
+                }
             }
             ProduceRejection::NotEnoughReplicas { acks } => {
                 Some(format!("for acks={acks}, expected it only for acks=all"))
             }
             ProduceRejection::TooLarge { bytes } => {
                 let limit = configs.map(|config| config.max_message_bytes).min()?;
-                (bytes as i64 <= limit.into())
-                    .then(|| format!("for {bytes} bytes, expected it only above max.message.bytes={limit}"))
+                if bytes as i64 <= limit.into() {
+                    Some(format!("for {bytes} bytes, expected it only above max.message.bytes={limit}"))
+                } else {
+                    None
+                }
             }
             ProduceRejection::InvalidTimestamp { timestamp } => {
                 configs.peek()?;
@@ -71,7 +83,11 @@ impl RejectionsLegal {
                     age < config.timestamp_before_max_ms
                         && age.saturating_neg() < config.timestamp_after_max_ms
                 });
-                is_valid.then(|| format!("for a record that is {age} ms old, which the topic's limits allow"))
+                if is_valid {
+                    Some(format!("for a record that is {age} ms old, which the topic's limits allow"))
+                } else {
+                    None
+                }
             }
         }
     }
@@ -128,9 +144,8 @@ impl Check for RejectionsLegal {
         }
         if let (Observation::ProduceRejected { log, rejection }, Some(index)) = (data, step.log) {
             findings.count_comparison(1);
-            if let Some(reason) = self
-                .check_rejection(host, model.log(index), *rejection, model)
-                .filter(|_| self.reported.insert(index))
+            if let Some(reason) = self.check_rejection(host, model.log(index), *rejection, model)
+                && self.reported.insert(index)
             {
                 let summary =
                     format!("{log}: {} returns {} {reason}", model.name(host), rejection.error_name());
@@ -272,7 +287,9 @@ mod tests {
             let mut trace =
                 TraceBuilder::started(config().with_producer(|producer| producer.limits.retries = 2));
             trace.send(values(0..1));
-            (0..retries).for_each(|_| _ = trace.client(PRODUCER, retried(ErrorCode::NetworkException)));
+            for _ in 0..retries {
+                trace.client(PRODUCER, retried(ErrorCode::NetworkException));
+            }
             assert_eq!(trace.outcome("retries-legal"), expected, "{retries} retries");
         }
     }

@@ -31,7 +31,7 @@ use state::{EndOfRun, FinalLog, LogModel};
 /// there, and those of [`LogModel::delivered`] and [`LogModel::acked_records`] that were deleted or compacted
 /// away.
 fn written_records<'a>(log: &'a LogModel, end: &'a EndOfRun) -> impl Iterator<Item = (Offset, Value)> {
-    let final_log = end.logs.get(&log.id.partition).filter(|_| !log.is_deleted);
+    let final_log = if log.is_deleted { None } else { end.logs.get(&log.id.partition) };
     let is_removed = move |offset: Offset| final_log.is_none_or(|log| log.value_at(offset).is_none());
     let delivered = log.delivered.iter().copied().filter(|(offset, _)| !log.is_forked_at(*offset));
     let removed: BTreeMap<Offset, Value> =

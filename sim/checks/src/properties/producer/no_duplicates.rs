@@ -42,8 +42,10 @@ impl Sequence {
             true => 0,
             false => self.last.wrapping_add(1) & i32::MAX,
         };
-        (batch.base_sequence != expected)
-            .then(|| format!("sequence {}, expected {expected}", batch.base_sequence))
+        if batch.base_sequence == expected {
+            return None;
+        }
+        Some(format!("sequence {}, expected {expected}", batch.base_sequence))
     }
 }
 
@@ -125,7 +127,9 @@ impl NoDuplicates {
                 let idempotent = batches.iter().filter(|batch| has_sequence(batch));
                 // `collect` would keep the capacity for all batches.
                 let mut folded = VecMap::new();
-                idempotent.for_each(|batch| _ = folded.insert(batch.producer_id, Sequence::of(batch)));
+                for batch in idempotent {
+                    folded.insert(batch.producer_id, Sequence::of(batch));
+                }
                 self.sequences.insert((log, host), folded);
             }
             _ => {}

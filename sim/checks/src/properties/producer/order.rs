@@ -150,7 +150,7 @@ fn keyed(end: &EndOfRun, topic: &str, model: &Model, findings: &mut Findings) ->
 fn follows_hash((key, value, partition): KeyedRecord, topic: &str, model: &Model) -> bool {
     let config = model.config();
     let Some(hash) = config.producer_of(value).and_then(|producer| producer.key_hash) else { return false };
-    let planned = config.plan.topic(topic).filter(|_| !config.plan.deletes_topic(topic));
+    let planned = if config.plan.deletes_topic(topic) { None } else { config.plan.topic(topic) };
     let fewest = planned.map_or(1, |spec| spec.partitions.max(1) as usize);
     let partial =
         model.partial_topics().get(topic).into_iter().flat_map(|partial| partial.counts.iter().copied());
@@ -228,7 +228,11 @@ impl Check for KeyOrder {
                 // Another partition count explains a move only to the partition that the key's hash then selects.
                 let mut own = sent.iter().filter(|record| record.1.load() == *load);
                 let is_hashed = own.all(|record| follows_hash(*record, topic, model));
-                let scope = is_hashed.then(|| Subject::Keys(topic.into()).at(moved.earliest[load].0 as i64));
+                let scope = if is_hashed {
+                    Some(Subject::Keys(topic.into()).at(moved.earliest[load].0 as i64))
+                } else {
+                    None
+                };
                 let summary = format!(
                     "{topic}: expected each key of a producer in one partition, but {}",
                     moved.describe()
@@ -323,7 +327,9 @@ impl ProducerOrder {
             if scopes.len() > 2 {
                 *known = (offset, n);
             }
-            scopes.extend(is_false_duplicate.then(|| Subject::Records(None).at(value.0 as i64)));
+            if is_false_duplicate {
+                scopes.push(Subject::Records(None).at(value.0 as i64));
+            }
             let offsets = offset.min(old_offset)..offset.max(old_offset) + 1;
             findings.anomaly(Anomaly::new(kind, scopes, summary).at(log, offsets).since(0));
         }
@@ -489,7 +495,9 @@ mod tests {
         #[test]
         fn without_readers_no_record_is_delivered_early() {
             let mut config = config();
-            config.consumers.iter_mut().for_each(|consumer| consumer.is_verifier = true);
+            for consumer in &mut config.consumers {
+                consumer.is_verifier = true;
+            }
             let result = growing_with(config, 1).verdict(NAME);
             assert_eq!(
                 (result.result, result.explained, result.permitted.len()),
@@ -547,7 +555,9 @@ mod tests {
             let outcome = |held: &[std::ops::Range<u64>]| {
                 let mut trace = TraceBuilder::started(unchecked.clone());
                 trace.retry(values(1..3));
-                held.iter().for_each(|held| _ = trace.add_final_records(0, None, values(held.clone())));
+                for held in held.iter() {
+                    trace.add_final_records(0, None, values(held.clone()));
+                }
                 trace.verdict(NAME)
             };
             let overtaken = outcome(&[3..5, 1..3, 5..6]);

@@ -137,7 +137,9 @@ impl Check for NoFatalErrors {
 
     fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let members = model.config().groups.values().flat_map(|group| &group.members);
-        members.filter(|member| model.is_running(**member)).for_each(|_| findings.count_comparison(1));
+        for _ in members.filter(|member| model.is_running(**member)) {
+            findings.count_comparison(1);
+        }
     }
 }
 
@@ -176,7 +178,9 @@ mod tests {
             let mut trace =
                 TraceBuilder::started(config().with_producer(|producer| producer.limits.retries = 2));
             trace.send(values(0..4)).retry(values(2..4));
-            (0..retries).for_each(|_| _ = trace.retry(values(0..2)));
+            for _ in 0..retries {
+                trace.retry(values(0..2));
+            }
             trace.fail(ErrorCode::NotEnoughReplicas.into(), values(0..2));
             assert_eq!(trace.outcome("writes-succeed"), expected, "after {retries} retries");
         }

@@ -27,8 +27,10 @@ pub(super) fn find_conflict(step: &Step, log: &LogModel, host: HostId) -> Option
     if step.conflict.is_some() {
         return Some("a leader commits records that conflict with already committed ones");
     }
-    (agrees_below_high_watermark(log, host) == Some(false))
-        .then_some("the log differs from the committed one below its high watermark")
+    if agrees_below_high_watermark(log, host) != Some(false) {
+        return None;
+    }
+    Some("the log differs from the committed one below its high watermark")
 }
 
 /// Returns whether the voter has synced the leader's log up to `boundary`.

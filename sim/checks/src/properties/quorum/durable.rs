@@ -58,7 +58,13 @@ impl Check for QuorumCommitDurable {
             EventData::Node(Observation::QuorumRoleChanged { .. }) => return,
             EventData::Node(_) if step.log != Some(index) => return,
             EventData::Node(Observation::HighWatermark { .. }) => find_conflict(step, log, host),
-            _ => is_commit_lost(log, model).then_some("no voter has the newest committed record any more"),
+            _ => {
+                if is_commit_lost(log, model) {
+                    Some("no voter has the newest committed record any more")
+                } else {
+                    None
+                }
+            }
         };
         findings.evaluations += u64::from(log.committed.end() > 0);
         findings.examined += 1;
@@ -121,9 +127,11 @@ impl Check for QuorumHighWatermarkMonotone {
                     self.exposed = before.max(*to);
                 }
                 own.or_else(|| {
-                    lower.then(|| {
-                        format!("it exposes high watermark {to} after an earlier leader exposed {before}")
-                    })
+                    if !lower {
+                        return None;
+                    }
+
+                    Some(format!("it exposes high watermark {to} after an earlier leader exposed {before}"))
                 })
             }
             EventData::Node(Observation::MetadataCommitted { offset, .. })
@@ -222,9 +230,9 @@ mod tests {
         #[test]
         fn power_loss_of_all_voters_loses_nothing_synced() {
             let mut trace = committed_quorum();
-            (0..3).for_each(|host| {
+            for host in 0..3 {
                 trace.crash(host, CrashMode::Power);
-            });
+            }
             reopened(0, &mut trace, &[batch(0, 1, 1, 1)]);
             reopened(2, &mut trace, &[]);
             trace.node(0, leads(2, 0));
@@ -238,9 +246,9 @@ mod tests {
                 trace.quorum_append(host, role, batch(0, 1, 1, 1));
             }
             trace.quorum_commit(0, 1, 1);
-            (0..2).for_each(|host| {
+            for host in 0..2 {
                 trace.crash(host, CrashMode::Power);
-            });
+            }
             reopened(1, &mut trace, &[]);
             assert_eq!(trace.outcome(NAME), CheckResult::Violated);
         }

@@ -55,7 +55,10 @@ impl PreVoteQuiet {
             hosts.insert(host);
         }
         let leads = model.leads_quorum(host);
-        leads.then(|| format!("leads epoch {epoch} but grants a pre-vote to {candidate}"))
+        if !leads {
+            return None;
+        }
+        Some(format!("leads epoch {epoch} but grants a pre-vote to {candidate}"))
     }
 
     /// Checks that a node that becomes a candidate in `epoch` had a majority of pre-votes.
@@ -80,9 +83,11 @@ impl PreVoteQuiet {
             **voter == node || others.zip(other).is_some_and(|((_, hosts), other)| hosts.contains(&other))
         };
         let (grants, all) = (voters.iter().filter(granted_pre_vote).count(), voters.len());
-        (2 * grants <= all).then(|| {
-            format!("bumps the quorum epoch to {epoch} with pre-votes from only {grants} of {all} voters")
-        })
+        if 2 * grants > all {
+            return None;
+        }
+
+        Some(format!("bumps the quorum epoch to {epoch} with pre-votes from only {grants} of {all} voters"))
     }
 }
 
@@ -105,7 +110,9 @@ impl Check for PreVoteQuiet {
                     // A new pre-vote round starts, so earlier grants no longer count.
                     self.granted.extend(model.node_of(host).map(|node| (node, Default::default())));
                     self.asked_old_voter.remove(&host);
-                    self.asked_old_voter.extend(lacks_pre_vote(host, model).then_some(host));
+                    if lacks_pre_vote(host, model) {
+                        self.asked_old_voter.insert(host);
+                    }
                 }
                 return;
             }
@@ -134,8 +141,11 @@ impl QuorumRolesLegal {
     fn check_single_leader(&mut self, host: HostId, now: &QuorumState, model: &Model) -> Option<String> {
         let leader = now.leader?;
         let (epoch, known) = self.known_leaders.insert(host, (now.epoch, leader))?;
-        (epoch == now.epoch && known != leader && !model.cluster().may_elect_again(epoch))
-            .then(|| format!("recognizes first {known} and then {leader} as the leader of epoch {epoch}"))
+        if epoch == now.epoch && known != leader && !model.cluster().may_elect_again(epoch) {
+            Some(format!("recognizes first {known} and then {leader} as the leader of epoch {epoch}"))
+        } else {
+            None
+        }
     }
 }
 
@@ -243,14 +253,15 @@ impl SingleActiveController {
         let (since, [first, second]) = self.since?;
         let lasted = now - since;
         let bound = self.bound + model.clock_drift(first, since).1 + model.clock_drift(second, since).1;
-        (lasted > bound).then(|| {
-            let (first, second) = (model.name(first), model.name(second));
-            let (ms, bound) = (lasted.as_millis(), bound.as_millis());
-            let description = format!(
-                "{first} and {second} are both the active controller for {ms} ms ({bound} ms are allowed)"
-            );
-            (since, description)
-        })
+        if lasted <= bound {
+            return None;
+        }
+        let (first, second) = (model.name(first), model.name(second));
+        let (ms, bound) = (lasted.as_millis(), bound.as_millis());
+        let description = format!(
+            "{first} and {second} are both the active controller for {ms} ms ({bound} ms are allowed)"
+        );
+        Some((since, description))
     }
 
     fn update_overlap(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
@@ -501,9 +512,9 @@ mod tests {
         /// Node 0 is active, then node 1 becomes active too, and node 0 resigns after `ms` milliseconds.
         fn overlap(ms: u64) -> TraceBuilder {
             let mut trace = TraceBuilder::with(quorum());
-            (0..3).for_each(|host| {
+            for host in 0..3 {
                 trace.world(host, WorldEvent::Started { incarnation: 0 });
-            });
+            }
             trace.node(0, active(1, true)).node(1, active(2, true)).wait(ms);
             trace
         }

@@ -44,8 +44,10 @@ fn check_voter_change(
     }
     let epoch = model.quorum_state(host)?.epoch;
     let committed = replica.chain.epoch_at(high_watermark - 1);
-    (removed + added == 1 && committed != Some(epoch))
-        .then(|| format!("the voter set changes before any record of epoch {epoch} is committed"))
+    if removed + added != 1 || committed == Some(epoch) {
+        return None;
+    }
+    Some(format!("the voter set changes before any record of epoch {epoch} is committed"))
 }
 
 impl Check for VotersOneAtATime {

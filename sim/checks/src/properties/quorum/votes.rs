@@ -15,9 +15,13 @@ use crate::{Check, Findings, Interest};
 
 /// Returns a description of the violation if two votes in one epoch differ.
 fn check_same_vote(known: NodeId, vote: NodeId, epoch: LeaderEpoch) -> Option<String> {
-    (known != vote).then(|| {
-        format!("voted for node {known} and then for node {vote} in quorum epoch {epoch}, expected one vote")
-    })
+    if known == vote {
+        return None;
+    }
+
+    Some(format!(
+        "voted for node {known} and then for node {vote} in quorum epoch {epoch}, expected one vote"
+    ))
 }
 
 /// In every epoch of the metadata quorum at most one node leads: in memory, in `quorum-state` files and in
@@ -87,11 +91,13 @@ impl Check for OneVote {
             Observation::VoteGranted { epoch, candidate } => {
                 let key = (host, model.metadata_log_generation(host), *epoch);
                 let known = *self.granted_votes.entry(key).or_insert(*candidate);
-                let early = (self.persisted_votes.get(&key) != Some(candidate)).then(|| {
-                    format!(
+                let early = if self.persisted_votes.get(&key) != Some(candidate) {
+                    Some(format!(
                         "grants its vote for epoch {epoch} to node {candidate} before the vote is durable"
-                    )
-                });
+                    ))
+                } else {
+                    None
+                };
                 check_same_vote(known, *candidate, *epoch).or(early)
             }
             _ => return,
@@ -130,10 +136,11 @@ impl QuorumEpochMonotone {
         }
         let needs_persisted_epoch =
             matches!(role, QuorumRole::Leader | QuorumRole::Candidate | QuorumRole::Follower);
-        (needs_persisted_epoch && durable != Some(epoch)).then(|| {
-            let durable = durable.map_or("nothing".to_owned(), |epoch| format!("epoch {epoch}"));
-            format!("is {role:?} in epoch {epoch}, but has {durable} on disk")
-        })
+        if !needs_persisted_epoch || durable == Some(epoch) {
+            return None;
+        }
+        let durable = durable.map_or("nothing".to_owned(), |epoch| format!("epoch {epoch}"));
+        Some(format!("is {role:?} in epoch {epoch}, but has {durable} on disk"))
     }
 }
 
@@ -295,9 +302,9 @@ mod tests {
 
         fn outcome(events: &[Observation]) -> CheckResult {
             let mut trace = TraceBuilder::with(quorum());
-            events.iter().for_each(|data| {
+            for data in events.iter() {
                 trace.node(1, data.clone());
-            });
+            }
             trace.outcome("quorum-epoch-monotone")
         }
 

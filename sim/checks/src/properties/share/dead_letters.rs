@@ -98,10 +98,14 @@ impl DeadLetters {
         }
         let is_empty = letter.content == [None, None];
         if !group.copies_dead_letters() {
-            return (!is_empty).then(|| {
-                "has a key or a value, expected none without errors.deadletterqueue.copy.record.enable"
-                    .to_owned()
-            });
+            return if !is_empty {
+                Some(
+                    "has a key or a value, expected none without errors.deadletterqueue.copy.record.enable"
+                        .to_owned(),
+                )
+            } else {
+                None
+            };
         }
         // A leader cannot copy what the object store does not return, or what it does not know to be committed yet.
         let may_be_unreadable = source.replicas.values().any(|replica| offset < replica.local_start)

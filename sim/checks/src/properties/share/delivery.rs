@@ -29,9 +29,11 @@ impl Check for ReadsCommitted {
         let ShareChange::Acquired { member, records, is_read_committed, .. } = changed.change else { return };
         let log = model.log(*index);
         let Some(replica) = log.replica(changed.broker) else { return };
-        let (name, end) = match replica.first_unstable_offset.filter(|_| *is_read_committed) {
-            Some(unstable) => ("last stable offset", unstable.min(replica.high_watermark)),
-            None => ("high watermark", replica.high_watermark),
+        let (name, end) = match replica.first_unstable_offset {
+            Some(unstable) if *is_read_committed => {
+                ("last stable offset", unstable.min(replica.high_watermark))
+            }
+            _ => ("high watermark", replica.high_watermark),
         };
         for (first, next) in records.iter().map(|range| (range.first_offset, range.last_offset + 1)) {
             findings.count_comparison((next - first) as u64);
@@ -100,13 +102,17 @@ fn handled(key: &ShareKey, partition: &SharePartition, end: &EndOfRun, model: &M
         && !model.log(key.1).is_deleted
     {
         let unprocessed = log.iter().filter(|record| !values.contains(record.value.0 as i64));
-        unprocessed.for_each(|record| _ = other_record.insert(record.offset));
+        for record in unprocessed {
+            other_record.insert(record.offset);
+        }
     }
     let processed = partition.processed.ranges().flat_map(|range| other_record.gaps(range.start, range.end));
     let has_topic = model.config().share_groups[&key.0].dead_letter_topic().is_some();
     let kept = if has_topic { &partition.dead_letters } else { &partition.rejected };
     let given_up = partition.unprocessable.ranges().flat_map(|range| kept.overlaps(range.start, range.end));
-    processed.chain(given_up).for_each(|(from, to)| handled.insert_range(from, to));
+    for (from, to) in processed.chain(given_up) {
+        handled.insert_range(from, to);
+    }
     handled
 }
 

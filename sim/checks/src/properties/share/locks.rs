@@ -96,8 +96,11 @@ fn early_expiry(changed: &Changed<'_>, record: Option<&InFlight>) -> Option<Stri
         );
     }
     let held = changed.model.elapsed_on(changed.broker, lock.since);
-    (held.saturating_add(CLOCK_ROUNDING) < lock.duration)
-        .then(|| format!("after {} ms, expected {} ms", held.as_millis(), lock.duration.as_millis()))
+    if held.saturating_add(CLOCK_ROUNDING) < lock.duration {
+        Some(format!("after {} ms, expected {} ms", held.as_millis(), lock.duration.as_millis()))
+    } else {
+        None
+    }
 }
 
 impl Check for OneHolder {
@@ -125,10 +128,12 @@ impl Check for OneHolder {
                 },
                 ShareChange::Renewed { .. } if record.is_none() => None,
                 ShareChange::Renewed { member, .. } | ShareChange::Changed { member: Some(member), .. } => {
-                    (holder != Some(member)).then(|| {
+                    if holder == Some(member) {
+                        None
+                    } else {
                         let holder = holder.unwrap_or("no member");
-                        format!("{member} acknowledges offset {first}, expected an error, because {holder} holds it")
-                    })
+                        Some(format!("{member} acknowledges offset {first}, expected an error, because {holder} holds it"))
+                    }
                 }
                 ShareChange::Changed { records, .. } if records.iter().any(|(trigger, _)| *trigger == Trigger::Expiry) => {
                     early_expiry(&changed, record).map(|why| format!("the lock of offset {first} expires {why}"))
@@ -262,7 +267,8 @@ impl DeliveryCounts {
 
     fn on_failure(&mut self, changed: &Changed<'_>, batch: &StateBatch) {
         let failures = self.failures.get_or_insert_with(&changed.key, RangeMap::default);
-        let stored_from = changed.model.do_share_requests_succeed(&[]).then_some(changed.event.at);
+        let stored_from =
+            if changed.model.do_share_requests_succeed(&[]) { Some(changed.event.at) } else { None };
         for (offsets, known) in failures.parts(batch_offsets(batch)) {
             if known.is_none_or(|known| known.delivery_count < batch.delivery_count) {
                 failures.set(offsets, Some(Failure { delivery_count: batch.delivery_count, stored_from }));

@@ -154,12 +154,14 @@ impl Member {
                 return Some(format!("expected a renewal every {} ms", every.as_millis()));
             }
         }
-        (idle > send_time).then(|| {
-            format!(
-                "expected an acknowledgement or a release in the {} ms in which it processed nothing",
-                idle.as_millis()
-            )
-        })
+        if idle <= send_time {
+            return None;
+        }
+
+        Some(format!(
+            "expected an acknowledgement or a release in the {} ms in which it processed nothing",
+            idle.as_millis()
+        ))
     }
 
     /// Describes why the reason that a leader states for the end of a delivery is not true, if that is so.
@@ -178,8 +180,11 @@ impl Member {
             Trigger::Reject => &own.rejected,
             Trigger::Gap => {
                 let record = log.first_readable(offsets.start, offsets.end, false)?;
-                return (!log.is_forked_at(record))
-                    .then(|| format!("expected the record at offset {record} to be polled"));
+                return if !log.is_forked_at(record) {
+                    Some(format!("expected the record at offset {record} to be polled"))
+                } else {
+                    None
+                };
             }
             Trigger::SessionClosed if !self.is_stopping && is_connected => {
                 return Some(

@@ -101,9 +101,14 @@ impl Sessions {
             .max()
             .unwrap_or_default();
         let error = model.session_clock_error(coordinator, &hosts(group), model.ago(within));
-        (silence + heartbeat * 2 + model.round_trips(2) + error < session).then(|| format!(
+        if silence + heartbeat * 2 + model.round_trips(2) + error >= session {
+            return None;
+        }
+        Some(format!(
             "share group {id}: a session expired at most {} ms after its heartbeats can have stopped, expected it to last share.session.timeout.ms={}",
-            silence.as_millis(), session.as_millis()))
+            silence.as_millis(),
+            session.as_millis()
+        ))
     }
 
     /// Returns when a partition must have a running member, unless something can still prevent that.

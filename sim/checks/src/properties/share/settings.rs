@@ -19,7 +19,10 @@ use crate::{Check, Findings, Interest};
 pub struct SettingsApplied;
 
 fn difference<T: PartialEq + std::fmt::Display>(name: &str, used: T, planned: T) -> Option<String> {
-    (used != planned).then(|| format!("the leader uses {name}={used}, expected {planned}"))
+    if used == planned {
+        return None;
+    }
+    Some(format!("the leader uses {name}={used}, expected {planned}"))
 }
 
 fn wrong_setting(change: &ShareChange, group: &PlannedShareGroup, broker: &BrokerConfig) -> Option<String> {
@@ -62,9 +65,14 @@ fn exceeded_window(changed: &Changed<'_>, records: &[AcquiredRecords], limit: i6
     if base - load.start < limit || base < load.stored_end || !log.forks.is_empty() {
         return None;
     }
-    (log.readable_between(load.start, base, false) as i64 >= limit).then(|| {
-        format!("offset {last} is acquired with the start offset at {}, expected at most share.partition.max.record.locks={limit} records in flight", load.start)
-    })
+    if (log.readable_between(load.start, base, false) as i64) < limit {
+        return None;
+    }
+
+    Some(format!(
+        "offset {last} is acquired with the start offset at {}, expected at most share.partition.max.record.locks={limit} records in flight",
+        load.start
+    ))
 }
 
 /// Returns the lowest and the highest offset at which the first record that is at most this old can be.
@@ -93,8 +101,10 @@ fn wrong_start(changed: &Changed<'_>, policy: &str, start: Offset) -> Option<Str
         None => (end, end),
     };
     let expected = start.max(lowest).min(highest);
-    (start != expected)
-        .then(|| format!("share.auto.offset.reset={policy} starts at offset {start}, expected {expected}"))
+    if start == expected {
+        return None;
+    }
+    Some(format!("share.auto.offset.reset={policy} starts at offset {start}, expected {expected}"))
 }
 
 impl Check for SettingsApplied {

@@ -65,7 +65,9 @@ impl Check for GlobalTablesRestored {
             EventData::Client(HistoryEvent::Stream(StreamEvent::Holds { changelog, offset, .. })) => {
                 let progress =
                     model.log_of(changelog).and_then(|log| self.starting.get_mut(&instance)?.get_mut(&log));
-                progress.into_iter().for_each(|progress| progress.restored = progress.restored.max(*offset));
+                if let Some(progress) = progress {
+                    progress.restored = progress.restored.max(*offset);
+                }
             }
             EventData::Client(HistoryEvent::Stream(StreamEvent::Running { task, .. })) => {
                 for (index, Restoration { restored, end, forks }) in
@@ -78,7 +80,10 @@ impl Check for GlobalTablesRestored {
                         end,
                         config.groups[name].is_read_committed,
                     );
-                    let Some(missing) = missing.filter(|_| !log.is_deleted) else { continue };
+                    let Some(missing) = missing else { continue };
+                    if log.is_deleted {
+                        continue;
+                    }
                     let summary = format!(
                         "{} runs task {} while its global store lacks offset {missing} of {}, expected it to be restored \
                          up to offset {end} first",
@@ -104,6 +109,8 @@ impl Check for GlobalTablesRestored {
     }
 
     fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        self.stale.iter().for_each(|store| store.report(model, findings));
+        for store in &self.stale {
+            store.report(model, findings);
+        }
     }
 }

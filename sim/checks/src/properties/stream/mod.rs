@@ -68,7 +68,11 @@ pub fn committed_records<'a>(
             let is_own = value
                 .and_then(|value| config.producer_of(value))
                 .is_some_and(|producer| group.members.contains(&producer.host));
-            Some((*offset, is_own, topology.topics[topic].codec.decode(raw).filter(|_| !is_aborted)?))
+            let row = topology.topics[topic].codec.decode(raw)?;
+            if is_aborted {
+                return None;
+            }
+            Some((*offset, is_own, row))
         },
     )
 }

@@ -60,7 +60,9 @@ impl PullQueryResults {
     fn on_closed(&mut self, name: &str, thread: HostId, is_clean: bool, is_closed: impl Fn(TaskId) -> bool) {
         self.active.retain(|(own, task), _| {
             let is_gone = *own == thread && is_closed(*task);
-            self.diverged.extend((is_gone && !is_clean).then(|| (name.to_owned(), *task)));
+            if is_gone && !is_clean {
+                self.diverged.insert((name.to_owned(), *task));
+            }
             !is_gone
         });
     }
@@ -75,8 +77,9 @@ impl PullQueryResults {
     ) {
         let Some(served @ ServedQuery { task, changelog, offset, .. }) = served_by(event) else { return };
         let due = self.active.get(&(thread, *task)).and_then(|ends| ends.get(changelog));
-        if let Some((due, log)) =
-            due.filter(|_| served.role == StoreRole::Active).zip(model.log_of(changelog))
+        if let Some(due) = due
+            && served.role == StoreRole::Active
+            && let Some(log) = model.log_of(changelog)
         {
             findings.count_comparison(1);
             if offset < due {
@@ -174,10 +177,12 @@ impl Check for PullQueryResults {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        self.stale.iter().for_each(|store| store.report(model, findings));
-        self.responses
-            .iter()
-            .for_each(|(changelog, events)| compare(changelog, events, end, model, findings));
+        for store in &self.stale {
+            store.report(model, findings);
+        }
+        for (changelog, events) in &self.responses {
+            compare(changelog, events, end, model, findings);
+        }
     }
 }
 

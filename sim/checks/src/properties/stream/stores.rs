@@ -34,7 +34,10 @@ fn store_rows<'a>(
     committed_records(name, partition, end, model).filter_map(move |(offset, _, record)| {
         let Some(table) = global else { return Some((offset, record)) };
         let row = table.schema.widen(record, Position { partition: partition.partition, offset });
-        (!row.key.value.is_null()).then_some((offset, row))
+        if row.key.value.is_null() {
+            return None;
+        }
+        Some((offset, row))
     })
 }
 

@@ -112,7 +112,9 @@ impl Check for TaskOwnedOnce {
         {
             self.reported.entry((group.to_string(), *generation)).or_default().push(event.event);
         }
-        emptied_group(event).into_iter().for_each(|group| self.forget_generations(group));
+        if let Some(group) = emptied_group(event) {
+            self.forget_generations(group);
+        }
         let Some(Instance { generation, tasks, .. }) = self.instances.observe(event) else { return };
         let Some(((name, _), host)) = model.config().stream_of(event).zip(event.host) else { return };
         for task in tasks {
@@ -168,8 +170,11 @@ impl Check for TasksBalanced {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        if !end.settled {
+            return;
+        }
         let config = model.config();
-        for (name, spec) in config.streams.iter().filter(|_| end.settled) {
+        for (name, spec) in &config.streams {
             let instances =
                 || config.groups[name].members.iter().filter_map(|member| self.instances.0.get(member));
             let grace_period = spec.probing_interval + model.clock_loss() + Duration::from_secs(1);
@@ -181,10 +186,10 @@ impl Check for TasksBalanced {
                     .any(|((of, _), since)| of == name && end.at < *since + MAX_HANDOVER);
             let counts: VecSet<usize> = instances().map(|instance| instance.tasks.len()).collect();
             let is_agreed = instances().map(|instance| instance.generation).collect::<VecSet<_>>().len() == 1;
-            let Some((least, most)) = counts.first().zip(counts.last()).filter(|_| is_agreed && !waits)
-            else {
+            let Some((least, most)) = counts.first().zip(counts.last()) else { continue };
+            if !is_agreed || waits {
                 continue;
-            };
+            }
             findings.count_comparison(instances().count() as u64);
             // `StickyTaskAssignor` breaks ties between processes without regard to their threads.
             let is_by_process = !config.groups[name].has_classic_members;
@@ -227,9 +232,9 @@ mod tests {
         let mut trace = TraceBuilder::started(config);
         for (host, (generation, partitions)) in [PRODUCER, CONSUMER].into_iter().zip(assignments) {
             trace.client(host, HistoryEvent::Stream(StreamEvent::Joined { generation, is_warming }));
-            partitions.iter().for_each(|n| {
-                _ = trace.client(host, HistoryEvent::Stream(StreamEvent::Opened { task: (0, *n) }))
-            });
+            for n in partitions.iter() {
+                _ = trace.client(host, HistoryEvent::Stream(StreamEvent::Opened { task: (0, *n) }));
+            }
         }
         trace
     }

@@ -84,9 +84,10 @@ impl Check for TransactionsCommit {
             let all = self.0.get(&producer.host).into_iter().flatten();
             for commit in all.filter(|commit| commit.is_checkpointed || !replays) {
                 findings.count_comparison(commit.sent);
-                let Some(records) = commit.records.clone().filter(|_| commit.is_aborted(model)) else {
+                let Some(records) = commit.records.clone() else { continue };
+                if !commit.is_aborted(model) {
                     continue;
-                };
+                }
                 let summary = format!(
                     "a transaction of {} with {} records was aborted, expected it to commit",
                     model.name(producer.host),

@@ -93,7 +93,10 @@ impl ExactlyOnce {
     /// from.
     fn input_of(&self, value: Value) -> Option<(OutputRun, Offset)> {
         let (start, run) = self.runs.range(..=value).next_back()?;
-        (value.0 - start.0 < run.len).then(|| (*run, run.offset + (value.0 - start.0) as Offset))
+        if value.0 - start.0 >= run.len {
+            return None;
+        }
+        Some((*run, run.offset + (value.0 - start.0) as Offset))
     }
 
     fn on_ack(&mut self, log: usize, copies: impl Iterator<Item = (Offset, Value)>) {
@@ -107,7 +110,11 @@ impl ExactlyOnce {
     fn on_transaction_ended(&mut self, host: HostId, is_committed: Option<bool>) {
         let Some((first, last)) = self.open.remove(&host) else { return };
         match is_committed {
-            Some(true) => self.pending.range_mut(first..=last).for_each(|(_, copy)| copy.is_committed = true),
+            Some(true) => {
+                for (_, copy) in self.pending.range_mut(first..=last) {
+                    copy.is_committed = true;
+                }
+            }
             Some(false) => self.pending.extract_if(first..=last, |_, _| true).for_each(drop),
             None => {}
         }
@@ -315,7 +322,10 @@ impl Check for ExactlyOnce {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
-        let Some(host) = event.host.filter(|_| model.config().has_transactions()) else { return };
+        let Some(host) = event.host else { return };
+        if !model.config().has_transactions() {
+            return;
+        }
         let deleted =
             |partition| model.deleted_logs(partition).last().and_then(|log| model.index_of(&log.id));
         match &event.data {
@@ -331,10 +341,9 @@ impl Check for ExactlyOnce {
                 self.on_transaction_ended(host, *is_committed)
             }
             EventData::Client(HistoryEvent::Acked { partition, base_offset: Some(base), values, .. }) => {
-                model
-                    .log_of(partition)
-                    .into_iter()
-                    .for_each(|log| self.on_ack(log, (*base..).zip(values.iter().copied())));
+                if let Some(log) = model.log_of(partition) {
+                    self.on_ack(log, (*base..).zip(values.iter().copied()));
+                }
             }
             EventData::Client(HistoryEvent::Failed { error, .. })
                 if *error != ClientError::AckedByDeletedTopic => {}
@@ -343,14 +352,16 @@ impl Check for ExactlyOnce {
                 HistoryEvent::Acked { partition, values, .. }
                 | HistoryEvent::Failed { partition, values, .. },
             ) => {
-                deleted(partition)
-                    .into_iter()
-                    .for_each(|log| self.on_ack(log, values.iter().map(|value| (0, *value))));
+                if let Some(log) = deleted(partition) {
+                    self.on_ack(log, values.iter().map(|value| (0, *value)));
+                }
             }
             EventData::Client(HistoryEvent::Polled { partition, records, .. })
                 if model.config().reads_transactions(host, &partition.topic) =>
             {
-                records.iter().for_each(|record| self.read(partition, *record, model, findings));
+                for record in records.iter() {
+                    self.read(partition, *record, model, findings);
+                }
             }
             _ => {}
         }
@@ -406,7 +417,9 @@ mod tests {
     fn copied(config: CheckerConfig) -> TraceBuilder {
         let mut trace = TraceBuilder::started(config);
         trace.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
-        (0..3).for_each(|offset| derive(&mut trace, offset as u64 + 1, offset));
+        for offset in 0..3 {
+            derive(&mut trace, offset as u64 + 1, offset);
+        }
         trace
     }
 
@@ -465,7 +478,9 @@ mod tests {
     fn cause_that_blocks_reading_permits_no_duplicate() {
         let mut config = transform_config();
         let blocking_setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
-        config.groups.values_mut().for_each(|group| group.blocking_setting = blocking_setting.clone());
+        for group in config.groups.values_mut() {
+            group.blocking_setting = blocking_setting.clone();
+        }
         let mut trace = copied(config);
         derive(&mut trace, 9, 1);
         trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
@@ -477,7 +492,9 @@ mod tests {
         for (delivered, expected) in [(1..3, CheckResult::PermittedLoss), (2..4, CheckResult::Violated)] {
             let mut config = transform_config();
             let setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
-            config.groups.values_mut().for_each(|group| group.blocking_setting = setting.clone());
+            for group in config.groups.values_mut() {
+                group.blocking_setting = setting.clone();
+            }
             let mut trace = copied(config);
             trace.poll_output(0, values(delivered.clone()));
             assert_eq!(trace.outcome(NAME), expected, "{delivered:?}");
@@ -616,9 +633,9 @@ mod tests {
             (false, 1, CheckResult::Violated),
         ] {
             let mut config = transform_config();
-            config.groups.values_mut().for_each(|group| {
-                group.feature = is_assigned_by_broker.then_some(broker::metadata::GROUP_VERSION)
-            });
+            for group in config.groups.values_mut() {
+                group.feature = is_assigned_by_broker.then_some(broker::metadata::GROUP_VERSION);
+            }
             let mut trace = copied(config);
             let assigned = |generation| {
                 let (group, partitions) = ("copy".into(), vec![partition()]);
@@ -638,7 +655,9 @@ mod tests {
                 records: vec![(1, values(0..1)[0])],
             };
             trace.client(PRODUCER, replaced).client(PRODUCER, assigned(generation)).client(PRODUCER, given);
-            (8..10).for_each(|n| derive(&mut trace, n, 1));
+            for n in 8..10 {
+                derive(&mut trace, n, 1);
+            }
             trace.poll_output(3, values(8..10));
             let result = trace.verdict(NAME);
             assert_eq!(result.result, wanted, "{is_assigned_by_broker} {generation}");
@@ -738,7 +757,9 @@ mod tests {
     fn only_a_read_uncommitted_application_copies_aborted_records() {
         for (is_read_committed, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
             let mut config = transform_config();
-            config.groups.values_mut().for_each(|group| group.is_read_committed = is_read_committed);
+            for group in config.groups.values_mut() {
+                group.is_read_committed = is_read_committed;
+            }
             let mut trace = copied(config);
             trace.transaction(3, true).commit(0, 0, 3, 5).poll_output(0, values(1..4));
             let mut end = trace.end();

@@ -55,9 +55,9 @@ impl NoAbortedReads {
         if is_aborted {
             findings.evaluations += last.0 - first.0 + 1;
             self.aborted.insert_range(first.0 as i64, last.0 as i64 + 1);
-            read_while_open
-                .into_iter()
-                .for_each(|(value, read)| findings.anomaly(aborted_record(value, read, model)));
+            for (value, read) in read_while_open {
+                findings.anomaly(aborted_record(value, read, model));
+            }
         }
     }
 
@@ -81,9 +81,11 @@ impl NoAbortedReads {
         let is_aborted = |value: Value| is_read_committed && self.aborted.contains(value.0 as i64);
         for run in records.chunk_by(|previous, next| is_aborted(previous.1) == is_aborted(next.1)) {
             match is_aborted(run[0].1) {
-                true => run.iter().for_each(|(offset, value)| {
-                    findings.anomaly(aborted_record(*value, (host, log, *offset), model))
-                }),
+                true => {
+                    for (offset, value) in run.iter() {
+                        findings.anomaly(aborted_record(*value, (host, log, *offset), model));
+                    }
+                }
                 false => received.insert_polled(run),
             }
         }
@@ -107,18 +109,17 @@ impl Check for NoAbortedReads {
             EventData::World(WorldEvent::Started { .. }) => self.ended(host, false, model, findings),
             EventData::Client(HistoryEvent::Sent { values, .. }) => {
                 let records = self.open.get_mut(&host).into_iter();
-                records.for_each(|records| {
-                    *records = Some((records.map_or(values.first, |(first, _)| first), values.last))
-                });
+                for records in records {
+                    *records = Some((records.map_or(values.first, |(first, _)| first), values.last));
+                }
             }
             EventData::Client(HistoryEvent::TransactionEnded { is_committed }) => {
                 self.ended(host, *is_committed == Some(false), model, findings)
             }
             EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
-                model
-                    .log_of(partition)
-                    .into_iter()
-                    .for_each(|log| self.on_poll((host, log), records, model, findings));
+                if let Some(log) = model.log_of(partition) {
+                    self.on_poll((host, log), records, model, findings);
+                }
             }
             _ => {}
         }
@@ -135,7 +136,9 @@ impl Check for NoAbortedReads {
                     "the log diverged, so the consumer may have read other records at the aborted offsets",
                 );
                 let read = (from..to).filter(|at| received.contains(*at) && !log.is_forked_at(*at));
-                read.for_each(|at| findings.anomaly(aborted_read(*reader, index, (at, at + 1), model)));
+                for at in read {
+                    findings.anomaly(aborted_read(*reader, index, (at, at + 1), model));
+                }
             }
         }
     }
@@ -178,7 +181,9 @@ mod tests {
             (true, true, true, vec![]),
         ] {
             let mut config = transform_config();
-            config.groups.values_mut().for_each(|group| group.output_topic = Some("orders".to_owned()));
+            for group in config.groups.values_mut() {
+                group.output_topic = Some("orders".to_owned());
+            }
             let reader = &mut config.consumers[0];
             (reader.topic, reader.is_read_committed) = ("orders".to_owned(), false);
             reader.is_verifier = is_verifier;

@@ -93,15 +93,20 @@ fn check_transition(
             after.state
         ));
     }
-    let since = before.written_after.filter(|_| after.state == TransactionState::Dead)?;
+    let since = before.written_after?;
+    if after.state != TransactionState::Dead {
+        return None;
+    }
     let (idle, error) = (model.now() - since, measurement_error(transactional_id, since, model));
-    model.config().nodes().all(|node| idle + error < node.transactional_id_expiration).then(|| {
-        format!(
-            "expired at most {} ms after its last change, earlier than transactional.id.expiration.ms \
+    if !model.config().nodes().all(|node| idle + error < node.transactional_id_expiration) {
+        return None;
+    }
+
+    Some(format!(
+        "expired at most {} ms after its last change, earlier than transactional.id.expiration.ms \
              allows",
-            idle.as_millis()
-        )
-    })
+        idle.as_millis()
+    ))
 }
 
 impl Check for TransactionStates {

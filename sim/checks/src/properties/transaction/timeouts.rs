@@ -116,7 +116,9 @@ impl Check for TransactionTimeouts {
                 if *log.partition.topic == *TRANSACTION_STATE_TOPIC =>
             {
                 let load = Load { at: event.at, reported_at: None };
-                self.loads.extend(step.log.filter(|_| *epoch_start > 0).map(|log| ((host, log), load)));
+                if *epoch_start > 0 {
+                    self.loads.extend(step.log.map(|log| ((host, log), load)));
+                }
                 self.reported
                     .retain(|(other, id), _| *other != host || model.transaction_log(id) != step.log);
             }

@@ -81,8 +81,10 @@ impl Goal for DeletionsComplete {
             .nodes()
             .filter(|(_, host)| cluster.is_zookeeper_broker(*host) && cluster.has_booted(*host));
         let all_serve = brokers.all(|(node, host)| model.is_serving(node) && !cluster.needs_restart(host));
-        all_serve.then(|| {
-            (None, format!("topic {topic} is still marked for deletion, although all brokers serve"))
-        })
+        if !all_serve {
+            return None;
+        }
+
+        Some((None, format!("topic {topic} is still marked for deletion, although all brokers serve")))
     }
 }

@@ -83,10 +83,10 @@ impl ControllerActs {
     /// Returns what is due for a broker's replica, and the interval of the task that does it.
     fn duty(&self, index: usize, node: NodeId, model: &Model) -> Option<(Duty, Duration)> {
         let (log, host, config) = (model.log(index), model.host_of(node)?, model.config());
-        let state = log
-            .partition
-            .as_ref()
-            .filter(|_| log.resent_write.is_none() && model.election_block(log).is_none())?;
+        let state = log.partition.as_ref()?;
+        if log.resent_write.is_some() || model.election_block(log).is_some() {
+            return None;
+        }
         // StopReplica is not sent again by a later controller, nor ControlledShutdown after a few attempts.
         let was_heard = |at: &Instant| *at > self.works_from + queue_time(model);
         if !state.replicas.contains(&node) {
@@ -107,7 +107,11 @@ impl ControllerActs {
             let has_asked = was_heard(at)
                 && model.is_serving(node)
                 && config.node(host)?.controlled_shutdown_max_retries > 0;
-            return (has_asked && log.changed_at < *at).then_some((Duty::RemoveStopping, Duration::ZERO));
+            return if has_asked && log.changed_at < *at {
+                Some((Duty::RemoveStopping, Duration::ZERO))
+            } else {
+                None
+            };
         }
         let controller = config.node(model.cluster().controller()?)?;
         let is_due = controller.auto_leader_rebalance
@@ -115,13 +119,19 @@ impl ControllerActs {
             && state.leader != Some(node)
             && self.works(node, log, model)
             && is_imbalanced(node, controller.leader_imbalance_percentage, model);
-        is_due.then_some((Duty::ElectPreferred, controller.leader_imbalance_check_interval))
+        if !is_due {
+            return None;
+        }
+        Some((Duty::ElectPreferred, controller.leader_imbalance_check_interval))
     }
 
     /// Describes what is wrong with a partition's new state.
     fn wrong_change(&self, change: &PartitionStep, model: &Model) -> Option<String> {
         let (log, config) = (model.log(change.log), model.config());
-        let state = log.partition.as_ref().filter(|_| !config.has_external_clients)?;
+        let state = log.partition.as_ref()?;
+        if config.has_external_clients {
+            return None;
+        }
         let mut outside = state.replicas.iter().filter(|node| !state.isr.contains(node));
         let Some(before) = &change.before else {
             let node =
@@ -140,11 +150,13 @@ impl ControllerActs {
             .filter(|old| state.leader.is_some_and(|new| new != *old) && state.isr.contains(old))?;
         let is_requested =
             self.has_election_request || config.nodes().any(|broker| broker.auto_leader_rebalance);
-        (!is_requested).then(|| {
-            format!(
-                "leader {replaced} is replaced, expected no election with auto.leader.rebalance.enable=false"
-            )
-        })
+        if is_requested {
+            return None;
+        }
+
+        Some(format!(
+            "leader {replaced} is replaced, expected no election with auto.leader.rebalance.enable=false"
+        ))
     }
 
     fn track_reassignment(&mut self, change: &PartitionStep, model: &Model) {

@@ -38,13 +38,13 @@ pub struct WithZooKeeper<C>(Option<C>);
 
 impl<C> WithZooKeeper<C> {
     fn current(&mut self, model: &Model) -> Option<&mut C> {
-        self.0.as_mut().filter(|_| model.uses_zookeeper())
+        if model.uses_zookeeper() { self.0.as_mut() } else { None }
     }
 }
 
 impl<C: Check + Default> Check for WithZooKeeper<C> {
     fn new(config: &CheckerConfig) -> Self {
-        WithZooKeeper(config.is_zookeeper_mode().then(|| C::new(config)))
+        WithZooKeeper(if config.is_zookeeper_mode() { Some(C::new(config)) } else { None })
     }
 
     fn interest(&self) -> Interest {
@@ -109,6 +109,6 @@ impl Writes {
         let ZkModeEvent::Committed { zxid, write } = zk_mode_event(event)? else { return None };
         let is_first = *zxid > self.last;
         self.last = self.last.max(*zxid);
-        is_first.then_some(write)
+        if is_first { Some(write) } else { None }
     }
 }

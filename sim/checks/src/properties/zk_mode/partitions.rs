@@ -37,7 +37,10 @@ impl PartitionWritesLegal {
         if isr.is_empty() {
             return Some("the ISR is empty, expected its last member to stay".to_owned());
         }
-        let (old_version, old) = self.states.get(id).filter(|_| version > 0)?;
+        let (old_version, old) = self.states.get(id)?;
+        if version <= 0 {
+            return None;
+        }
         if version != old_version + 1 {
             return Some(format!("the partition epoch is {version}, expected {}", old_version + 1));
         }
@@ -56,9 +59,13 @@ impl PartitionWritesLegal {
         let is_proposed = self.proposed.get(id).is_some_and(|all| all.contains(&proposal))
             || model.is_topic_deleted(&id.topic)
             || model.may_replay_earlier_run();
-        (!is_proposed).then(|| {
-            format!("the ISR {isr:?} was written in leader epoch {epoch} although the leader did not propose it, expected a new epoch")
-        })
+        if is_proposed {
+            return None;
+        }
+
+        Some(format!(
+            "the ISR {isr:?} was written in leader epoch {epoch} although the leader did not propose it, expected a new epoch"
+        ))
     }
 }
 

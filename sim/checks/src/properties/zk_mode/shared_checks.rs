@@ -368,7 +368,9 @@ fn a_resent_write_explains_only_the_previous_state_in_the_caches_of_its_controll
     for (case, expected) in [("resent", Held), ("no lost connection", Violated), ("new controller", Violated)]
     {
         let mut trace = started();
-        (0..3).for_each(|host| _ = trace.update_metadata(host, 1, true));
+        for host in 0..3 {
+            trace.update_metadata(host, 1, true);
+        }
         for host in 1..3 {
             trace.node(
                 host,

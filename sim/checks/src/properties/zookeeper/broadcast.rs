@@ -161,6 +161,9 @@ impl Property for CommitDurable {
         if !ensemble.has_lost_commits() {
             return Some(Holds);
         }
-        (!std::mem::replace(&mut self.is_reported, true)).then_some(Lost(problem))
+        if std::mem::replace(&mut self.is_reported, true) {
+            return None;
+        }
+        Some(Lost(problem))
     }
 }

@@ -31,7 +31,9 @@ impl Property for EphemeralsLegal {
             _ if !self.is_new => {}
             ZooKeeperEvent::SessionOpened { session, .. } => _ = self.owned.insert(*session, VecSet::new()),
             ZooKeeperEvent::EphemeralChanged { path, owner: None } => {
-                self.owned.values_mut().for_each(|paths| _ = paths.remove(&**path));
+                for paths in self.owned.values_mut() {
+                    paths.remove(&**path);
+                }
             }
             ZooKeeperEvent::EphemeralChanged { path, owner: Some(session) } => {
                 return Some(match self.owned.get_mut(session).map(|paths| paths.insert(path.to_string())) {

@@ -20,8 +20,9 @@ fn trace(events: &[(u32, ZooKeeperEvent)]) -> TraceBuilder {
         .hosts
         .extend((0..3).map(|id| planned_host(&format!("zookeeper-{id}"), HostKind::ZooKeeper { id })));
     let mut trace = TraceBuilder::with(config);
-    (0..3)
-        .for_each(|server| _ = trace.world(first_server() + server, WorldEvent::Started { incarnation: 0 }));
+    for server in 0..3 {
+        trace.world(first_server() + server, WorldEvent::Started { incarnation: 0 });
+    }
     add(&mut trace, events);
     trace
 }
