@@ -50,12 +50,12 @@ impl Overload {
                 other.group == member.group && new.as_ref().is_none_or(|new| new.contains(&other.host))
             })
         };
-        members()
-            .all(|other| {
-                (&other.processing, &other.config, &other.topics)
-                    == (&member.processing, &member.config, &member.topics)
-            })
-            .then_some(())?;
+        if !members().all(|other| {
+            (&other.processing, &other.config, &other.topics)
+                == (&member.processing, &member.config, &member.topics)
+        }) {
+            return None;
+        }
         let of_poll =
             plan::usual_range(&work.time).0 / u64::from(member.config.typed().consumer.max_poll_records);
         let record_us = of_poll.saturating_add(work.per_record.map_or(0, |time| time.0));
@@ -71,6 +71,9 @@ impl Overload {
         let written: u64 = producers.map(|producer| MINUTE_US / producer.interval_us.max(1)).sum();
         let capacity = (MINUTE_US * partitions.min(members().count() as u64)).checked_div(record_us)?;
         let needed_members = written.saturating_mul(record_us) / MINUTE_US + 1;
-        (capacity < written).then_some(Overload { capacity, written, needed_members, partitions, is_lasting })
+        if capacity >= written {
+            return None;
+        }
+        Some(Overload { capacity, written, needed_members, partitions, is_lasting })
     }
 }

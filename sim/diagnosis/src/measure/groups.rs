@@ -134,7 +134,9 @@ impl GroupMeter {
 
     /// Records that a partition has lost its records from this offset on, so that new ones reuse their offsets.
     pub fn on_records_lost(&mut self, partition: &PartitionKey, from: Offset) {
-        self.states.values_mut().for_each(|state| state.redeliveries.on_records_lost(partition, from));
+        for state in self.states.values_mut() {
+            state.redeliveries.on_records_lost(partition, from);
+        }
     }
 
     /// Records an assignment that the coordinator committed.
@@ -183,10 +185,11 @@ impl GroupMeter {
                 self.mark_ready(host, at, model);
             }
             HistoryEvent::Polled { partition, records, .. } => {
-                let offsets = records.iter().map(|(offset, _)| *offset);
                 let is_consumed = !model.config().groups[group].per_record_members.contains(&host);
                 let state = self.states.entry(group.to_owned()).or_default();
-                state.redeliveries.on_consumed(host, partition, offsets.filter(|_| is_consumed), model);
+                let consumed = if is_consumed { &records[..] } else { &[] };
+                let offsets = consumed.iter().map(|(offset, _)| *offset);
+                state.redeliveries.on_consumed(host, partition, offsets, model);
             }
             HistoryEvent::RecordProcessed { partition, offset } => {
                 let state = self.states.entry(group.to_owned()).or_default();

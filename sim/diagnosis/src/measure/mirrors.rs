@@ -96,7 +96,11 @@ fn translations(sites: &SiteModel, index: usize, at: Instant) -> BTreeMap<String
             partition: partition.to_string(),
             committed: m::Offset(committed),
             translated: translated.map(m::Offset),
-            reason: translated.is_none().then(|| sites.why_no_offset(flow, group, partition, at).to_string()),
+            reason: if translated.is_none() {
+                Some(sites.why_no_offset(flow, group, partition, at).to_string())
+            } else {
+                None
+            },
             repeats: copied.records.iter().filter(is_repeated).count() as u64,
         });
     }
@@ -120,7 +124,7 @@ fn config_differences(sites: &SiteModel, flow: &Flow) -> Vec<ConfigDifference> {
         ) {
             let [source, target, deleted] =
                 [&source.current, &target.current, &target.deleted].map(|values| values.get(name).cloned());
-            let deleted = deleted.filter(|_| target.is_none());
+            let deleted = if target.is_none() { deleted } else { None };
             if source != target || deleted.is_some() {
                 all.push(ConfigDifference {
                     topic: copy.to_string(),

@@ -67,7 +67,9 @@ impl Redeliveries {
                     .partitions
                     .values_mut()
                     .filter(|partition| partition.reader.is_some_and(|(own, _)| own == host));
-                own.for_each(|partition| partition.is_reader_evicted = true)
+                for partition in own {
+                    partition.is_reader_evicted = true;
+                }
             }
             HistoryEvent::OffsetsFetched { offsets, .. } => {
                 for (partition, offset) in offsets {
@@ -145,7 +147,11 @@ fn list_offsets(offsets: &VecMap<TopicPartition, RangeSet>) -> String {
     let listed = offsets.iter().take(MAX_LISTED).filter_map(|(partition, offsets)| {
         Some(format!("{partition} offsets {}..{}", offsets.ranges().next()?.start, offsets.end() - 1))
     });
-    let more = (offsets.len() > MAX_LISTED).then(|| format!("and {} more", offsets.len() - MAX_LISTED));
+    let more = if offsets.len() > MAX_LISTED {
+        Some(format!("and {} more", offsets.len() - MAX_LISTED))
+    } else {
+        None
+    };
     listed.chain(more).collect::<Vec<_>>().join(", ")
 }
 
@@ -159,7 +165,9 @@ impl Partition {
         model: &Model,
     ) -> Option<Reason> {
         let (host, started) = self.reader?;
-        if let Some(at) = self.committed_at.filter(|_| self.has_no_offset) {
+        if let Some(at) = self.committed_at
+            && self.has_no_offset
+        {
             return Some((
                 Some(WaitReason::OffsetsGone),
                 missing_offsets(model.now() - at, model.config().broker().offsets_retention),

@@ -78,18 +78,20 @@ impl ShareMeter {
                     return;
                 };
                 let (log, own) = (key.1, self.0.entry(key).or_default());
-                records.iter().for_each(|batch| {
+                for batch in records.iter() {
                     own.deliver(
                         log,
                         batch.first_offset..batch.last_offset + 1,
                         &partition.accepted,
                         times,
                         model,
-                    )
-                });
+                    );
+                }
             }
             (EventData::World(WorldEvent::Stopped { .. }), Some(host)) => {
-                self.0.values_mut().for_each(|own| _ = own.in_progress.remove(&host))
+                for own in self.0.values_mut() {
+                    own.in_progress.remove(&host);
+                }
             }
             _ => {}
         }
@@ -106,12 +108,17 @@ impl ShareMeter {
         let Some(partition) = model.shares().partitions.get(&key) else { return };
         let (log, own) = (key.1, self.0.entry(key).or_default());
         match event {
-            ShareMemberEvent::Polled { records, .. } => offset_runs(records).for_each(|offsets| {
-                own.deliver(log, offsets.clone(), &partition.processed, times, model);
-                own.begin(member, offsets);
-            }),
-            ShareMemberEvent::Processed { records, .. } => offset_runs(records)
-                .for_each(|offsets| own.in_progress.entry(member).or_default().set(offsets, None)),
+            ShareMemberEvent::Polled { records, .. } => {
+                for offsets in offset_runs(records) {
+                    own.deliver(log, offsets.clone(), &partition.processed, times, model);
+                    own.begin(member, offsets);
+                }
+            }
+            ShareMemberEvent::Processed { records, .. } => {
+                for offsets in offset_runs(records) {
+                    own.in_progress.entry(member).or_default().set(offsets, None);
+                }
+            }
             ShareMemberEvent::AcknowledgeFailed { count, .. } => own.failed_acknowledgements += count,
             ShareMemberEvent::Assigned { .. }
             | ShareMemberEvent::Hidden { .. }
@@ -129,10 +136,12 @@ impl ShareMeter {
             let discarded = partition.rejected.ranges().chain(partition.exhausted.ranges());
             let lacking = discarded.flat_map(|range| partition.dead_letters.gaps(range.start, range.end));
             let mut dropped = RangeSet::default();
-            lacking
+            for (from, to) in lacking
                 .flat_map(|(from, to)| partition.accepted.gaps(from, to))
                 .flat_map(|(from, to)| partition.processed.gaps(from, to))
-                .for_each(|(from, to)| dropped.insert_range(from, to));
+            {
+                dropped.insert_range(from, to);
+            }
             group.accepted += partition.accepted.count();
             group.dead_letters += partition.dead_letters.count();
             group.dropped += dropped.count();
@@ -142,9 +151,11 @@ impl ShareMeter {
                 model.config().share_groups.get(id).is_none_or(|spec| spec.is_read_committed());
             let left =
                 partition.completed.gaps(partition.max_start.max(start).max(log.start), log.committed.end());
-            let left = left.into_iter().filter(|_| !log.is_deleted);
-            group.lag_at_end +=
-                left.map(|(from, to)| log.readable_between(from, to, is_read_committed)).sum::<u64>();
+            if !log.is_deleted {
+                for (from, to) in left {
+                    group.lag_at_end += log.readable_between(from, to, is_read_committed);
+                }
+            }
             group.processed_again += partition.processed_again.count();
             group.expired_locks += partition.expired_locks;
             let Some(own) = self.0.get(key) else { continue };

@@ -34,7 +34,9 @@ impl StreamMeter {
             let own = self.owners.iter_mut().filter(|((_, task), (owner, _))| {
                 *owner == host && only.is_none_or(|selected| selected == *task)
             });
-            own.for_each(|(_, (_, since))| _ = since.get_or_insert(event.at));
+            for (_, (_, since)) in own {
+                since.get_or_insert(event.at);
+            }
         };
         match event.data {
             EventData::World(WorldEvent::Stopped { .. }) => stop(None),

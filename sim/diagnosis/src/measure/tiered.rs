@@ -129,7 +129,7 @@ impl TopicMeter {
             }
             let newest = log.remote.segments.values().filter_map(|known| known.began).max();
             // If an earlier run has committed all records, only the replicas know the log.
-            let chain = log.replicas.values().next().filter(|_| log.committed.end() == 0);
+            let chain = if log.committed.end() == 0 { log.replicas.values().next() } else { None };
             let chain = chain.map_or(&log.committed, |replica| &replica.chain);
             for known in log.remote.segments.values().filter(|known| known.is_stored) {
                 let own = agreeing(&known.segment, chain);

@@ -40,7 +40,10 @@ fn timeout_setting(group: &GroupSpec, time: Duration) -> Option<String> {
     let settings = [(name.as_str(), *session), ("max.poll.interval.ms", group.rebalance_timeout)];
     let over = settings.into_iter().filter(|(_, setting)| *setting <= time);
     let (name, longest) = over.reduce(|longest, other| if other.1 > longest.1 { other } else { longest })?;
-    (time <= longest + *session * 2).then(|| format!("{name}={}", longest.as_millis()))
+    if time > longest + *session * 2 {
+        return None;
+    }
+    Some(format!("{name}={}", longest.as_millis()))
 }
 
 /// A tracker of which members read which partitions. It starts at a group's first assignment; the time until
@@ -90,7 +93,7 @@ impl ReaderTracker {
                     .committed
                     .insert(index, model.log(index).committed.end())
                     .map_or(*from, |end| end.max(*from));
-                let replica = model.log(index).replica(host).filter(|_| from < *to);
+                let replica = if from < *to { model.log(index).replica(host) } else { None };
                 if replica.is_none_or(|replica| replica.chain.first_data_offset(from, *to).is_none()) {
                     return;
                 }
@@ -121,18 +124,21 @@ impl ReaderTracker {
                     | HistoryEvent::LeftPaused { .. }
             ) | EventData::World(WorldEvent::Stopped { .. } | WorldEvent::Paused | WorldEvent::Resumed)
         );
-        let Some(host) = event.host.filter(|_| changes_assignment) else { return };
+        let Some(host) = event.host else { return };
+        if !changes_assignment {
+            return;
+        }
         let Some(group) = model.config().group_of(host).map(Arc::<str>::from) else { return };
         match &event.data {
             EventData::Client(HistoryEvent::GroupAssigned { partitions, .. }) => {
                 let assigned: VecSet<TopicPartition> = partitions.iter().cloned().collect();
                 let before = self.assignments.insert(host, assigned.clone()).unwrap_or_default();
-                assigned
-                    .difference(&before)
-                    .for_each(|partition| self.add_reader(&group, partition, event.at, model));
-                before
-                    .difference(&assigned)
-                    .for_each(|partition| self.remove_reader(&group, partition, (event.at, false)));
+                for partition in assigned.difference(&before) {
+                    self.add_reader(&group, partition, event.at, model);
+                }
+                for partition in before.difference(&assigned) {
+                    self.remove_reader(&group, partition, (event.at, false));
+                }
             }
             EventData::Client(HistoryEvent::LeftPaused { partition }) => {
                 self.assignments.entry(host).or_default().remove(partition);
@@ -158,7 +164,9 @@ impl ReaderTracker {
             }
             EventData::World(WorldEvent::Resumed) => {
                 let assigned = self.paused.remove(&host).unwrap_or_default();
-                assigned.iter().for_each(|partition| self.add_reader(&group, partition, event.at, model));
+                for partition in assigned.iter() {
+                    self.add_reader(&group, partition, event.at, model);
+                }
                 self.assignments.insert(host, assigned);
             }
             _ => {}
@@ -167,7 +175,9 @@ impl ReaderTracker {
 
     fn revoke_all(&mut self, host: HostId, group: &Arc<str>, since: Since) -> VecSet<TopicPartition> {
         let assigned = self.assignments.remove(&host).unwrap_or_default();
-        assigned.iter().for_each(|partition| self.remove_reader(group, partition, since));
+        for partition in assigned.iter() {
+            self.remove_reader(group, partition, since);
+        }
         assigned
     }
 

@@ -63,15 +63,19 @@ impl NoticeMeter {
             }
             (EventData::Client(HistoryEvent::Blocked { time }), Some(host)) => {
                 let is_known = self.found.iter().any(|notice| notice.kind == NoticeKind::BlockedCommit);
-                self.found.extend(blocked_commit(host, *time, model).filter(|_| !is_known));
+                if !is_known {
+                    self.found.extend(blocked_commit(host, *time, model));
+                }
             }
             // A timeout is not fatal, and the outage behind it is reported.
             (EventData::Client(HistoryEvent::ProducerReplaced { error }), Some(host))
                 if *error != ClientError::Timeout =>
             {
-                let expiry = model
-                    .transactional_id_expired(host)
-                    .filter(|_| *error == ErrorCode::InvalidProducerIdMapping);
+                let expiry = if *error == ErrorCode::InvalidProducerIdMapping {
+                    model.transactional_id_expired(host)
+                } else {
+                    None
+                };
                 *self.replacements.entry((host, error.to_string(), expiry)).or_default() += 1;
             }
             (EventData::Node(Observation::TransactionTimedOut { transactional_id }), _) => {
@@ -138,10 +142,17 @@ fn blocked_commit(host: HostId, time: Duration, model: &Model) -> Option<Notice>
         .limits;
     let has_waited =
         limits.library.is_java() && time > limits.max_block.saturating_add(Duration::from_secs(1));
-    has_waited.then(|| Notice {
+    if !has_waited {
+        return None;
+    }
+    Some(Notice {
         kind: NoticeKind::BlockedCommit,
         duration_us: None,
-        description: format!("{} waited {} for a transaction to end", model.name(host), seconds(micros(time))),
+        description: format!(
+            "{} waited {} for a transaction to end",
+            model.name(host),
+            seconds(micros(time))
+        ),
         detail: format!(
             "commitTransaction() throws a TimeoutException after max.block.ms={}; the simulated application calls it \
              again, and yours must too, because it can no longer abort",
@@ -179,7 +190,10 @@ fn idle_instance(host: HostId, idle: Duration, model: &Model) -> Option<Notice> 
     let (config, name) = (model.config(), model.config().group_of(host)?);
     let (interval, group) = (config.streams[name].probing_interval, &config.groups[name]);
     let has_waited = group.has_classic_members && (interval..interval + interval / 4).contains(&idle);
-    has_waited.then(|| Notice {
+    if !has_waited {
+        return None;
+    }
+    Some(Notice {
         kind: NoticeKind::IdleInstance,
         duration_us: Some(micros(idle)),
         description: format!("{} had no active task for {}", model.name(host), seconds(micros(idle))),
@@ -197,7 +211,10 @@ fn misaligned_join(name: &str, spec: &StreamSpec, model: &Model) -> Option<Notic
     spec.topology.copartitioned.iter().find_map(|pair| {
         let [left, right] = pair.map(|topic| &spec.topology.topics[topic]);
         let (own, others) = hash(left).zip(hash(right)).filter(|(own, others)| own != others)?;
-        (model.partition_count(&left.name) > 1).then(|| Notice {
+        if model.partition_count(&left.name) <= 1 {
+            return None;
+        }
+        Some(Notice {
             kind: NoticeKind::MisalignedJoin,
             duration_us: None,
             description: format!("the join in {name} cannot match most keys"),
@@ -223,12 +240,21 @@ fn unmatched_records(name: &str, spec: &StreamSpec, end: &EndOfRun, model: &Mode
     };
     let reads_all = model.config().groups[name].skipping_reset_policy.is_none()
         && model.offset_moves().iter().all(|moved| *moved.request.group != *name);
-    script.queries.iter().filter(|_| end.settled && reads_all).find_map(|query| {
+    if !end.settled || !reads_all {
+        return None;
+    }
+    script.queries.iter().find_map(|query| {
         let join = query.joins.first().filter(|join| query.joins.len() == 1 && !join.is_outer[0] && script.relations[join.with].is_table)?;
         let is_plain = query.filter.is_none() && query.explode.is_empty() && query.grouping.is_none() && !script.relations[query.from].is_table;
-        let [input, output]: [usize; 2] = is_plain.then(|| [query.from, query.into].map(count))?;
+        if !is_plain {
+            return None;
+        }
+        let [input, output]: [usize; 2] = [query.from, query.into].map(count);
         let [stream, table] = [query.from, join.with].map(|topic| &spec.topology.topics[topic].name);
-        (input.saturating_sub(output) * 10 > input).then(|| Notice {
+        if input.saturating_sub(output) * 10 <= input {
+            return None;
+        }
+        Some(Notice {
             kind: NoticeKind::UnmatchedRecords,
             duration_us: None,
             description: format!("the join in {name} has no result for {} of {input} records of {stream}", input - output),

@@ -64,8 +64,10 @@ fn quorum_without_majority(model: &Model) -> Option<MetadataQuorum> {
     }
     let servers = cluster.ensemble().servers();
     let lacks_servers = servers.iter().filter(|host| model.is_running(**host)).count() * 2 <= servers.len();
-    (model.is_dual_writing() && model.has_zookeeper_brokers() && lacks_servers)
-        .then_some(MetadataQuorum::ZooKeeper)
+    if !model.is_dual_writing() || !model.has_zookeeper_brokers() || !lacks_servers {
+        return None;
+    }
+    Some(MetadataQuorum::ZooKeeper)
 }
 
 /// Returns the notice for a replica that a broker has refused because of a stray log.
@@ -104,9 +106,9 @@ impl BrokerNotices {
             EventData::World(WorldEvent::Started { .. }) => {
                 let is_broker = model.config().plan.broker_id(host).is_some();
                 // A broker in ZooKeeper mode exits instead of waiting.
-                self.unregistered.extend(
-                    (is_broker && !model.cluster().is_zookeeper_broker(host)).then_some((host, event.at)),
-                );
+                if is_broker && !model.cluster().is_zookeeper_broker(host) {
+                    self.unregistered.insert(host, event.at);
+                }
             }
             EventData::World(WorldEvent::Paused) => {
                 self.end_registration(host, event.at, model);
@@ -148,10 +150,9 @@ impl BrokerNotices {
                 record: MetadataEvent::BrokerRegistered { broker, .. },
                 ..
             }) => {
-                model
-                    .host_of(*broker)
-                    .into_iter()
-                    .for_each(|host| self.end_registration(host, event.at, model));
+                if let Some(host) = model.host_of(*broker) {
+                    self.end_registration(host, event.at, model);
+                }
             }
             EventData::Node(Observation::MetadataCommitted { record, .. }) if step.is_new_metadata => {
                 match record {
@@ -199,7 +200,10 @@ impl BrokerNotices {
                 format!("keep a majority of the {hosts}s running"),
             ),
         };
-        (length >= LONG_WITHOUT_QUORUM).then(|| Notice {
+        if length < LONG_WITHOUT_QUORUM {
+            return None;
+        }
+        Some(Notice {
             kind: NoticeKind::QuorumLost,
             duration_us: None,
             description,
@@ -236,18 +240,21 @@ impl BrokerNotices {
                 "there was no controller, so no leader or ISR could change; the brokers kept their roles",
             ),
         };
-        self.found.extend((length >= LONG_FENCING && !is_known).then(|| Notice {
-            kind: NoticeKind::AllBrokersFenced,
-            duration_us: None,
-            description: format!("all brokers {state} for {}", seconds(micros(length))),
-            detail: detail.to_owned(),
-        }));
+        if length >= LONG_FENCING && !is_known {
+            self.found.push(Notice {
+                kind: NoticeKind::AllBrokersFenced,
+                duration_us: None,
+                description: format!("all brokers {state} for {}", seconds(micros(length))),
+                detail: detail.to_owned(),
+            });
+        }
     }
 
     fn end_registration(&mut self, host: HostId, now: Instant, model: &Model) {
         let Some(waited) = self.unregistered.remove(&host).map(|started| now - started) else { return };
         let is_known = self.found.iter().any(|notice| notice.kind == NoticeKind::LateRegistration);
-        self.found.extend((waited > REGISTRATION_TIMEOUT && !is_known).then(|| Notice {
+        if waited > REGISTRATION_TIMEOUT && !is_known {
+            self.found.push(Notice {
             kind: NoticeKind::LateRegistration,
             duration_us: None,
             description: format!("{} could not register with a controller for {}", model.name(host), seconds(micros(waited))),
@@ -256,15 +263,16 @@ impl BrokerNotices {
                  the simulated one keeps trying",
                 REGISTRATION_TIMEOUT.as_millis()
             ),
-        }));
+        });
+        }
     }
 
     /// Reports the first long controlled shutdown. The summary names one that is killed together with that exit.
     fn end_shutdown(&mut self, host: HostId, kind: &StopKind, model: &Model) {
         let Some(took) = self.shutting_down.remove(&host).map(|since| model.now() - since) else { return };
         let is_known = self.found.iter().any(|notice| notice.kind == NoticeKind::SlowShutdown);
-        self.found.extend((took >= LONG_SHUTDOWN && kind.is_controlled_shutdown() && !is_known).then(|| {
-            Notice {
+        if took >= LONG_SHUTDOWN && kind.is_controlled_shutdown() && !is_known {
+            self.found.push(Notice {
                 kind: NoticeKind::SlowShutdown,
                 duration_us: None,
                 description: format!(
@@ -283,8 +291,8 @@ impl BrokerNotices {
                     }
                 }
                 .to_owned(),
-            }
-        }));
+            });
+        }
     }
 
     /// Ends the run and returns the notices, sorted by kind.
@@ -317,7 +325,10 @@ fn offline_partitions(topic: &str, model: &Model) -> Option<Notice> {
         .filter(|state| state.replicas.iter().all(|node| model.is_node_out_of_service(*node)))
         .count();
     let users = if topic == OFFSETS_TOPIC { "group.id" } else { "transactional.id" };
-    (1..states.len()).contains(&lost).then(|| Notice {
+    if !(1..states.len()).contains(&lost) {
+        return None;
+    }
+    Some(Notice {
         kind: NoticeKind::OfflineInternalPartitions,
         duration_us: None,
         description: format!("{topic} has no replica left for {lost} of {} partitions", states.len()),

@@ -60,7 +60,10 @@ fn blocked_elections(now: Instant, model: &Model) -> Option<Notice> {
     let blocked =
         model.logs().filter(|(_, log)| model.election_block(log) == Some(ElectionBlock::HighQuorumEpoch));
     let count = blocked.count();
-    (count > 0).then(|| Notice {
+    if count == 0 {
+        return None;
+    }
+    Some(Notice {
         kind: NoticeKind::ElectionsBlocked,
         duration_us: None,
         description: format!("after the rollback at {}, the controller could not elect leaders for {count} of the partitions", seconds(now.0)),

@@ -17,7 +17,7 @@ pub(super) fn of_topic(
     times: &CommitTimes,
     model: &Model,
 ) -> impl Iterator<Item = Notice> {
-    let size_limit = per_partition_limit(topic, model).filter(|_| is_disk_full);
+    let size_limit = if is_disk_full { per_partition_limit(topic, model) } else { None };
     [overdue_retention(topic, times, model), overdue_compaction(topic, times, model), size_limit]
         .into_iter()
         .flatten()
@@ -37,7 +37,10 @@ fn overdue_retention(topic: &str, times: &CommitTimes, model: &Model) -> Option<
     let retention = Duration::from_millis(config.retention_ms.try_into().ok()?);
     let check = model.config().nodes().next()?.retention_check_interval;
     let age = oldest_age(topic, times, model)?;
-    let notice = (age > retention.saturating_mul(2).saturating_add(check)).then(|| Notice {
+    if age <= retention.saturating_mul(2).saturating_add(check) {
+        return None;
+    }
+    let notice = Notice {
         kind: NoticeKind::RetentionOverdue,
         duration_us: Some(micros(age)),
         description: format!(
@@ -46,7 +49,7 @@ fn overdue_retention(topic: &str, times: &CommitTimes, model: &Model) -> Option<
             config.retention_ms
         ),
         detail: "a segment is deleted only when its highest timestamp has expired".to_owned(),
-    })?;
+    };
     if config.tiering().is_some() {
         let detail = format!("{}, and in a tiered topic only after its upload", notice.detail);
         return Some(Notice { detail, ..notice });
@@ -68,7 +71,10 @@ fn overdue_compaction(topic: &str, times: &CommitTimes, model: &Model) -> Option
         && model.config().groups.keys().all(|group| !model.config().streams.contains_key(group))
         && u128::try_from(rolls_after).is_ok_and(|ms| ms > age.as_millis())
         && model.logs_of(topic).all(|log| log.compacted.end == 0);
-    is_overdue.then(|| Notice {
+    if !is_overdue {
+        return None;
+    }
+    Some(Notice {
         kind: NoticeKind::CompactionOverdue,
         duration_us: None,
         description: format!("nothing in {topic} was compacted in {}", seconds(micros(age))),
@@ -87,7 +93,10 @@ fn per_partition_limit(topic: &str, model: &Model) -> Option<Notice> {
         || model.logs_of(topic).filter(|log| !log.is_deleted).filter_map(|log| log.partition.as_ref());
     let replicas_on = |node| states().filter(|state| state.replicas.contains(&node)).count() as u64;
     let replicas = model.cluster().nodes().map(|(node, _)| replicas_on(node)).max()?;
-    (limit < disk && limit.saturating_mul(replicas) >= disk).then(|| Notice {
+    if limit >= disk || limit.saturating_mul(replicas) < disk {
+        return None;
+    }
+    Some(Notice {
         kind: NoticeKind::RetentionPerPartition,
         duration_us: None,
         description: format!("retention.bytes={limit} applies to each partition of {topic}"),

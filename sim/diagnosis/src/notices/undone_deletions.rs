@@ -47,7 +47,10 @@ impl UndoneDeletions {
     pub fn finish(self) -> Option<Notice> {
         let count: u64 = self.returned.values().map(RangeSet::count).sum();
         let records = if count == 1 { "record was" } else { "records were" };
-        (count > 0).then(|| Notice {
+        if count == 0 {
+            return None;
+        }
+        Some(Notice {
             kind: NoticeKind::DeletionUndone,
             duration_us: None,
             description: format!("{count} deleted {records} readable again after a crash"),

@@ -55,7 +55,7 @@ impl HostFailures {
         };
         let all = self.unanswered.get(&host)?;
         let (_, longest) = all.iter().max_by_key(|wait| overlap(wait))?;
-        (all.iter().map(overlap).sum::<Duration>() * 2 > to - from).then_some(longest)
+        if all.iter().map(overlap).sum::<Duration>() * 2 > to - from { Some(longest) } else { None }
     }
 
     /// Returns how long a client was paused during a period.
@@ -92,9 +92,9 @@ impl HostFailures {
                 && to >= *at + lag * 3 / 4
                 && logs.iter().any(|log| is_replicated(model.log(*log)))
         };
-        self.failed_log_dirs.iter().any(is_start).then_some(WriteWait(
-            WaitReason::OfflineFollower,
-            Detail::Timeout("replica.lag.time.max.ms", lag),
-        ))
+        if !self.failed_log_dirs.iter().any(is_start) {
+            return None;
+        }
+        Some(WriteWait(WaitReason::OfflineFollower, Detail::Timeout("replica.lag.time.max.ms", lag)))
     }
 }

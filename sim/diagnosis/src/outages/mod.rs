@@ -91,7 +91,9 @@ impl OutageReasons<'_> {
             window.cause == Some(WaitReason::NoTransactionCoordinator)
                 && (window.to_us - window.from_us) * 2 > partition.unreadable_us
         });
-        if let Some(window) = blocked.filter(|_| partition.unreadable_wait.is_none()) {
+        if let Some(window) = blocked
+            && partition.unreadable_wait.is_none()
+        {
             (partition.unreadable_wait, partition.unreadable_reason) =
                 (window.cause, Some(window.reason.clone()));
         }
@@ -154,15 +156,17 @@ impl OutageReasons<'_> {
             None if rest >= NOTABLE && waits.time_out_of_sequence(partition, last) > rest / 2 => {
                 Some(WaitReason::SequenceGap.into())
             }
-            None => self
-                .hosts
-                .offline_follower(&partition.topic, period, model)
-                .filter(|_| needs_isr && rest > (to - from) / 2)
-                .or(waits_for_follower.then_some(WriteWait(
-                    WaitReason::FollowerUnreachable,
-                    Detail::Note("it did not fetch from the new leader"),
-                )))
-                .or_else(|| self.unanswered(log, &producers, period, last)),
+            None => {
+                let is_mostly_unexplained = needs_isr && rest > (to - from) / 2;
+                match self.hosts.offline_follower(&partition.topic, period, model) {
+                    Some(wait) if is_mostly_unexplained => Some(wait),
+                    _ if waits_for_follower => Some(WriteWait(
+                        WaitReason::FollowerUnreachable,
+                        Detail::Note("it did not fetch from the new leader"),
+                    )),
+                    _ => self.unanswered(log, &producers, period, last),
+                }
+            }
         };
         times.extend(in_producer.map(|cause| (cause, rest)));
         times

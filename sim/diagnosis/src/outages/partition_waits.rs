@@ -40,7 +40,9 @@ impl PartitionWaits {
         if let Some(created) = step.partition.as_ref().filter(|change| change.before.is_none())
             && let Some(periods) = self.deletions.get_mut(&model.log(created.log).id.partition)
         {
-            periods.iter_mut().for_each(|(_, end)| *end = event.at.min(*end));
+            for (_, end) in periods.iter_mut() {
+                *end = event.at.min(*end);
+            }
         }
         match (&event.data, step.log) {
             (EventData::Node(Observation::BecameLeader { epoch_start: end @ 1.., .. }), Some(log)) => {
@@ -53,7 +55,9 @@ impl PartitionWaits {
                 if let Some(&(since, end)) = self.takeovers.get(&log).filter(|(_, end)| to >= end) {
                     self.takeovers.remove(&log);
                     let periods = self.first_commits.entry(id.partition.clone()).or_default();
-                    periods.extend((*from < end).then_some((since, event.at)));
+                    if *from < end {
+                        periods.push((since, event.at));
+                    }
                 }
             }
             _ => {}

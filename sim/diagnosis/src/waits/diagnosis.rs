@@ -45,7 +45,7 @@ impl Diagnosis<'_> {
                 reader.planned.hosts.contains(&host)
                     && state.failure.as_ref().is_some_and(HostFailure::is_probe_kill)
             });
-            let slow = reader.repeated_slow_poll.as_ref().filter(|_| is_killed);
+            let slow = if is_killed { reader.repeated_slow_poll.as_ref() } else { None };
             let mut stopped = reader.planned.hosts.iter().filter(|host| model.has_stopped(**host));
             let reason = if stopped.all(|host| model.was_shut_down(*host)) {
                 WaitReason::ShutDown
@@ -117,7 +117,7 @@ impl Diagnosis<'_> {
             let text = format!("a few polls held all group.share.partition.max.record.locks={limit}");
             return Some(Condition::described(WaitReason::LockLimit, text));
         }
-        load.acquired.contains(next).then_some(WaitReason::Acquired.into()).or_else(|| self.remote_read())
+        if load.acquired.contains(next) { Some(WaitReason::Acquired.into()) } else { self.remote_read() }
     }
 
     fn log(&self) -> &LogModel {
@@ -149,19 +149,21 @@ impl Diagnosis<'_> {
     }
 
     fn restoring_global_tables(&self) -> Option<Condition> {
-        self.model
-            .awaits_global_tables(self.reader.planned.group.as_ref()?)
-            .then_some(WaitReason::RestoringGlobalTables.into())
+        if !self.model.awaits_global_tables(self.reader.planned.group.as_ref()?) {
+            return None;
+        }
+        Some(WaitReason::RestoringGlobalTables.into())
     }
 
     /// Returns why the group's coordinator does not serve requests, if it does not.
     fn unavailable_coordinator(&self) -> Option<Condition> {
         let log = self.offsets_log()?;
         if self.model.is_writable(log) {
-            return self
-                .model
-                .awaits_coordinator_load(&self.reader.planned.hosts)
-                .then_some(WaitReason::CoordinatorLoading.into());
+            return if self.model.awaits_coordinator_load(&self.reader.planned.hosts) {
+                Some(WaitReason::CoordinatorLoading.into())
+            } else {
+                None
+            };
         }
         let led = log.partition.as_ref().filter(|state| state.leader.is_some());
         let small = led.filter(|state| state.isr.len() < state.replicas.len().min(state.min_isr as usize));
@@ -185,7 +187,8 @@ impl Diagnosis<'_> {
 
     fn slow_poll(&self) -> Option<Condition> {
         let (spec, model) = (self.reader.spec(self.model)?, self.model);
-        let earlier = self.reader.repeated_slow_poll.as_ref().filter(|_| self.partition.is_redelivered);
+        let earlier =
+            if self.partition.is_redelivered { self.reader.repeated_slow_poll.as_ref() } else { None };
         let slow = model.slow_poll(spec).or_else(|| model.overlong_poll(spec)).or(earlier)?;
         Some(slow_poll_reason(slow))
     }
@@ -210,23 +213,25 @@ impl Diagnosis<'_> {
     /// Returns why no running member has the partition.
     fn without_owner(&self) -> Option<Condition> {
         let Diagnosis { reader, partition, model, .. } = *self;
-        (self.offsets_log().is_none().then_some(WaitReason::NoOffsetsTopic.into()))
-            .or_else(|| {
-                reader
-                    .is_undiscovered(partition, self.processed.wait, model)
-                    .then_some(WaitReason::Undiscovered.into())
-            })
-            .or_else(|| reader.dead_owner(partition).map(|host| Condition::at(WaitReason::OwnerDown, host)))
-            .or_else(|| {
-                reader
-                    .absent_static_owner(partition, model)
-                    .map(|host| Condition::at(WaitReason::Reserved, host))
-            })
-            .or_else(|| self.unreachable_coordinator())
-            .or_else(|| {
-                reader.awaited_member(model).map(|host| Condition::at(WaitReason::AwaitedMember, host))
-            })
-            .or_else(|| self.paused_consumer().map(|host| Condition::at(WaitReason::Paused, host)))
+        if self.offsets_log().is_none() {
+            return Some(WaitReason::NoOffsetsTopic.into());
+        }
+        if reader.is_undiscovered(partition, self.processed.wait, model) {
+            return Some(WaitReason::Undiscovered.into());
+        }
+        if let Some(host) = reader.dead_owner(partition) {
+            return Some(Condition::at(WaitReason::OwnerDown, host));
+        }
+        if let Some(host) = reader.absent_static_owner(partition, model) {
+            return Some(Condition::at(WaitReason::Reserved, host));
+        }
+        if let Some(condition) = self.unreachable_coordinator() {
+            return Some(condition);
+        }
+        if let Some(host) = reader.awaited_member(model) {
+            return Some(Condition::at(WaitReason::AwaitedMember, host));
+        }
+        self.paused_consumer().map(|host| Condition::at(WaitReason::Paused, host))
     }
 
     /// Returns what a rebalance waits for, once a session has expired while the records waited.
@@ -240,7 +245,10 @@ impl Diagnosis<'_> {
     }
 
     fn unreplicated_offsets(&self) -> Option<Condition> {
-        awaits_follower(self.offsets_log()?, self.model).then_some(WaitReason::OffsetsNotReplicated.into())
+        if !awaits_follower(self.offsets_log()?, self.model) {
+            return None;
+        }
+        Some(WaitReason::OffsetsNotReplicated.into())
     }
 
     /// Returns a paused consumer, if none is running.
@@ -255,18 +263,27 @@ impl Diagnosis<'_> {
         let Diagnosis { reader, partition, model, .. } = *self;
         let is_in_poll =
             reader.spec(model)?.per_record_members.contains(&owner) && model.client(owner).is_processing;
-        (self.fault_at(owner).map(during_fault))
-            .or_else(|| self.unreachable_coordinator())
-            .or(partition.is_repeating().then_some(WaitReason::Redelivery.into()))
-            .or_else(|| self.unreplicated_offsets())
-            .or(is_in_poll.then_some(WaitReason::Processing.into()))
-            .or(model.client(owner).is_in_round.then_some(WaitReason::ProcessingRound.into()))
-            .or_else(|| self.unavailable_output(owner))
-            .or_else(|| self.former_coordinator(owner))
-            .or_else(|| {
-                self.of_delivery(owner)
-                    .filter(|own| matches!(own.reason, WaitReason::Restoring | WaitReason::Locked))
-            })
+        if let Some(condition) =
+            self.fault_at(owner).map(during_fault).or_else(|| self.unreachable_coordinator())
+        {
+            return Some(condition);
+        }
+        if partition.is_repeating() {
+            return Some(WaitReason::Redelivery.into());
+        }
+        if let Some(condition) = self.unreplicated_offsets() {
+            return Some(condition);
+        }
+        if is_in_poll {
+            return Some(WaitReason::Processing.into());
+        }
+        if model.client(owner).is_in_round {
+            return Some(WaitReason::ProcessingRound.into());
+        }
+        self.unavailable_output(owner).or_else(|| self.former_coordinator(owner)).or_else(|| {
+            self.of_delivery(owner)
+                .filter(|own| matches!(own.reason, WaitReason::Restoring | WaitReason::Locked))
+        })
     }
 
     /// Returns why a running member does not finish its next record.
@@ -290,7 +307,9 @@ impl Diagnosis<'_> {
             .or(no_coordinator)
             .or_else(|| self.unreachable_coordinator())
             .or_else(|| self.unavailable_output(owner))
-            .or_else(|| self.reader.is_busy(owner, model).then_some(WaitReason::Processing.into()))
+            .or_else(|| {
+                if self.reader.is_busy(owner, model) { Some(WaitReason::Processing.into()) } else { None }
+            })
             .or_else(|| self.remote_read())
             .or_else(|| self.fetch_wait(owner))
     }
@@ -346,9 +365,11 @@ impl Diagnosis<'_> {
         } else if let Some(node) = partition.read_replica.filter(|node| lacks(log, *node, next, model)) {
             Some(Condition::at(WaitReason::LaggingFollower, model.host_of(node)?))
         } else {
-            is_throttled
-                .then_some(Condition::at(WaitReason::Throttled, owner))
-                .or_else(|| self.failing_remote_reads())
+            if is_throttled {
+                Some(Condition::at(WaitReason::Throttled, owner))
+            } else {
+                self.failing_remote_reads()
+            }
         }
     }
 
@@ -356,16 +377,23 @@ impl Diagnosis<'_> {
     fn remote_read(&self) -> Option<Condition> {
         let (log, next) = (self.log(), self.processed.wait?.offset);
         let leader = log.replica(self.model.leader_of(log)?)?;
-        ((log.start..leader.local_start).contains(&next)
-            && log.not_uploaded(&leader.chain, next..next + 1).is_empty())
-        .then_some(WaitReason::RemoteRead.into())
+        if (log.start..leader.local_start).contains(&next)
+            && log.not_uploaded(&leader.chain, next..next + 1).is_empty()
+        {
+            Some(WaitReason::RemoteRead.into())
+        } else {
+            None
+        }
     }
 
     /// Returns the reason if the owner's last fetch has needed the object store, and got no records.
     fn failing_remote_reads(&self) -> Option<Condition> {
         let (at, timeout) =
             self.partition.wait(StallKind::Processing, self.processed.wait?)?.failed_remote_read?;
-        (self.model.now() - at <= MAX_RETRY_PAUSE + timeout.unwrap_or_default()).then(|| match timeout {
+        if self.model.now() - at > MAX_RETRY_PAUSE + timeout.unwrap_or_default() {
+            return None;
+        }
+        Some(match timeout {
             None => WaitReason::FailedRemoteRead.into(),
             Some(wait) => Condition::described(
                 WaitReason::SlowRemoteRead,
@@ -418,12 +446,14 @@ impl Diagnosis<'_> {
             return Some(Condition::at(WaitReason::StaleLeader, broker));
         }
         let why = "which a reassignment had removed; it missed StopReplica and still acted as the leader";
-        is_removed_leader(broker, log, model).then(|| {
-            Condition::described(
-                WaitReason::StaleLeader,
-                format!("it kept fetching from {}, {why}", model.name(broker)),
-            )
-        })
+        if !is_removed_leader(broker, log, model) {
+            return None;
+        }
+
+        Some(Condition::described(
+            WaitReason::StaleLeader,
+            format!("it kept fetching from {}, {why}", model.name(broker)),
+        ))
     }
 
     /// Returns the reason if a partition of a topic that the member writes to accepts no writes.
@@ -451,8 +481,10 @@ impl Diagnosis<'_> {
             .copied()
             .filter(|broker| Some(*broker) != self.model.leader_of(log))?;
 
-        is_stale_leader(broker, log, self.model)
-            .then_some(Condition::at(WaitReason::StaleCoordinator, broker))
+        if !is_stale_leader(broker, log, self.model) {
+            return None;
+        }
+        Some(Condition::at(WaitReason::StaleCoordinator, broker))
     }
 }
 

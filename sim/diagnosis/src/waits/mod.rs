@@ -49,7 +49,9 @@ impl WaitReasons {
 
     /// Records that a log lost its records from offset `from` on.
     pub fn on_records_lost(&mut self, log: usize, from: Offset) {
-        self.readers.iter_mut().for_each(|reader| reader.on_records_lost(log, from));
+        for reader in &mut self.readers {
+            reader.on_records_lost(log, from);
+        }
     }
 
     /// Records a stall that has just ended.
@@ -96,7 +98,9 @@ impl WaitReasons {
                     .readers
                     .iter_mut()
                     .filter(|reader| reader.planned.group.as_deref() == Some(&**group));
-                own.for_each(|reader| reader.session_expired_at = Some(event.at));
+                for reader in own {
+                    reader.session_expired_at = Some(event.at);
+                }
             }
             (EventData::Node(Observation::Tiered(tiered)), _) => {
                 if let (TieredChange::ReadFailed { client_id, timeout, .. }, Some(log)) =
@@ -124,7 +128,9 @@ impl WaitReasons {
             if reader.planned.hosts.is_empty() {
                 continue;
             }
-            if let Some(id) = reader.planned.group.clone().filter(|_| reader.planned.is_share_group) {
+            if let Some(id) = reader.planned.group.clone()
+                && reader.planned.is_share_group
+            {
                 let (mut waits, group) = (Group::default(), measured.share_groups.entry(id).or_default());
                 reader.finish(progress, &mut waits, now, model);
                 (group.stalls, group.max_lag) = (waits.stalls, waits.max_lag);

@@ -168,7 +168,10 @@ impl Reader {
         };
         let is_restoring =
             !stores.is_empty() && self.restoring.contains(&(host, (part as u32, input.partition as u32)));
-        is_restoring.then(|| stores.iter().filter_map(changelog).collect())
+        if !is_restoring {
+            return None;
+        }
+        Some(stores.iter().filter_map(changelog).collect())
     }
 
     /// Returns whether the group has not noticed a partition that was added: no member has ever been assigned it,
@@ -199,19 +202,28 @@ impl Reader {
             .partitions
             .values_mut()
             .filter(|partition| assignment.is_some() && partition.owner == assignment);
-        owned.for_each(|partition| partition.abandoned_at = Some(now));
+        for partition in owned {
+            partition.abandoned_at = Some(now);
+        }
     }
 
     /// Returns the member whose previous process still has the partition at the coordinator.
     pub fn dead_owner(&self, partition: &Partition) -> Option<HostId> {
         let is_in_session = partition.abandoned_at > self.session_expired_at;
-        partition.owner.filter(|_| is_in_session).map(|(host, _)| host)
+        if is_in_session { partition.owner.map(|(host, _)| host) } else { None }
     }
 
     /// Returns the static member that has stopped and for which the coordinator keeps the partition.
     pub fn absent_static_owner(&self, partition: &Partition, model: &Model) -> Option<HostId> {
-        let (host, _) = partition.owner.filter(|_| self.spec(model).is_some_and(|spec| spec.is_static))?;
-        (model.cluster().state(host) == HostState::Down && !self.has_session_expired(model)).then_some(host)
+        let (host, _) = partition.owner?;
+        if !self.spec(model).is_some_and(|spec| spec.is_static) {
+            return None;
+        }
+        if model.cluster().state(host) == HostState::Down && !self.has_session_expired(model) {
+            Some(host)
+        } else {
+            None
+        }
     }
 
     /// Returns a member that cannot take part in a rebalance, because it has been processing one poll for a while.
@@ -235,7 +247,10 @@ impl Reader {
         let is_idle =
             |host| self.without_partitions.get(host).is_some_and(|since| model.now() - *since >= GRACE * 2);
         let idle = members().filter(|host| is_idle(*host)).count();
-        (idle > 0).then(|| (idle, members().count()))
+        if idle == 0 {
+            return None;
+        }
+        Some((idle, members().count()))
     }
 
     /// Returns whether the coordinator has removed a member just now, because its session had expired.
@@ -301,7 +316,9 @@ impl Reader {
             HistoryEvent::GroupAssigned { partitions, .. } => {
                 let previous = self.assignments.insert(host, event).map(|event| (host, event));
                 let since = self.without_partitions.remove(&host).unwrap_or(model.now());
-                self.without_partitions.extend(partitions.is_empty().then_some((host, since)));
+                if partitions.is_empty() {
+                    self.without_partitions.insert(host, since);
+                }
                 for partition in partitions {
                     if let Some(state) = self.named(partition, model) {
                         state.assign((host, event), previous, progress.processed(state.log).wait);
@@ -317,7 +334,9 @@ impl Reader {
             HistoryEvent::Stream(StreamEvent::Closed { task, is_clean }) => {
                 self.restoring.remove(&(host, *task));
                 self.running.remove(&(*task, host));
-                self.lost_tasks.extend((!is_clean).then_some((host, model.client(host).started)));
+                if !is_clean {
+                    self.lost_tasks.insert(host, model.client(host).started);
+                }
             }
             HistoryEvent::LeftPaused { partition } => self.named(partition, model)?.is_left_paused = true,
             HistoryEvent::Referred { partition, replica } => {

@@ -94,10 +94,16 @@ impl Stalls {
                 })
         });
         let with_others = |(stall, period): &(Stall, Period)| {
-            let others = self.long_waits.iter().filter(|_| stall.kind == StallKind::Processing);
-            let logs: VecSet<usize> =
-                others.filter(|wait| period.is_shared_by(wait)).map(|wait| wait.log).collect();
-            let recurrences = if stall.kind == StallKind::Processing { self.recurrences(period) } else { 0 };
+            if stall.kind != StallKind::Processing {
+                return Stall { other_partitions: 0, recurrences: 0, ..stall.clone() };
+            }
+            let logs: VecSet<usize> = self
+                .long_waits
+                .iter()
+                .filter(|wait| period.is_shared_by(wait))
+                .map(|wait| wait.log)
+                .collect();
+            let recurrences = self.recurrences(period);
             Stall { other_partitions: logs.len() as u32, recurrences, ..stall.clone() }
         };
         shown.map(|(_, kept)| with_others(kept)).collect()
@@ -128,9 +134,14 @@ impl Reader {
             (_, [.., (last, _)]) => (Vec::from_iter(parts.iter().copied().map(with_time)).join("; "), *last),
             (None, []) => return None,
         };
-        let rebalances = self.is_prolonged_by_rebalances(wait).then(|| {
-            format!(", and {} rebalances revoked the partition before its turn came", wait.reassignments)
-        });
+        let rebalances = if self.is_prolonged_by_rebalances(wait) {
+            Some(format!(
+                ", and {} rebalances revoked the partition before its turn came",
+                wait.reassignments
+            ))
+        } else {
+            None
+        };
         Some(text + &rebalances.or_else(|| self.awaited_session(last, wait, model)).unwrap_or_default())
     }
 

@@ -37,7 +37,9 @@ fn joining_and_time_without_waiting_records_are_not_stalls() {
 fn a_redelivery_is_not_progress() {
     let mut trace = ten_records();
     trace.poll(0, values(0..4));
-    (0..5).for_each(|_| _ = trace.wait(4_000).poll(0, values(0..4)));
+    for _ in 0..5 {
+        trace.wait(4_000).poll(0, values(0..4));
+    }
     trace.poll(4, values(4..10)).commit_acked(10);
     let group = measured(trace);
     assert_eq!(stalls(&group), [(StallKind::Processing, 20, true)]);

@@ -28,7 +28,7 @@ impl Subject<'_> {
         let (model, config, label) = (self.model, self.model.config(), condition.reason.label());
         let name = condition.host.map(|host| model.name(host)).unwrap_or_default();
         let fenced = if model.cluster().is_zookeeper_mode() { "had lost its session" } else { "was fenced" };
-        let expired = self.spec().filter(|_| self.reader.has_session_expired(model)).map(session);
+        let expired = if self.reader.has_session_expired(model) { self.spec().map(session) } else { None };
         let metadata_age = config.names.name("metadata.max.age.ms");
         match (condition.reason, &condition.text) {
             (OwnerIsolated, Some(fault)) => {
@@ -81,9 +81,11 @@ impl Subject<'_> {
     pub fn delay(&self, condition: &Condition) -> String {
         let overload = self.reader.overload(self.model);
         // More members do not help against a hot partition.
-        match overload.filter(|_| describe_skew(self.topic, self.model).is_none()) {
-            Some(overload) => format!("{}; {overload}", self.text(condition)),
-            None => self.text(condition),
+        match overload {
+            Some(overload) if describe_skew(self.topic, self.model).is_none() => {
+                format!("{}; {overload}", self.text(condition))
+            }
+            _ => self.text(condition),
         }
     }
 
@@ -153,7 +155,11 @@ fn describe_eviction(spec: &GroupSpec, time: Duration) -> Option<String> {
     let slow = spec.slow_polls.iter().filter(leaves).find(|slow| {
         (slow.limit - slow.limit / 10..=slow.limit * 2).contains(&time) || !slow.repeats && time >= slow.limit
     })?;
-    let session = slow.awaits_session.then(|| format!(", and in librdkafka then for {}", session(spec)));
+    let session = if slow.awaits_session {
+        Some(format!(", and in librdkafka then for {}", session(spec)))
+    } else {
+        None
+    };
     Some(format!(
         "; a member that does not poll keeps its partitions for max.poll.interval.ms={}{}",
         slow.limit.as_millis(),
@@ -171,8 +177,9 @@ fn describe_skew(topic: &str, model: &Model) -> Option<String> {
     let hot = logs().max_by_key(|log| log.committed.end())?;
     let (most, total) = (hot.committed.end(), logs().map(|log| log.committed.end()).sum::<i64>());
     let others = logs().count() as i64 - 1;
-    (others > 0 && most >= MIN_RECORDS && most * others >= 3 * (total - most)).then(|| {
-        let (partition, share) = (&hot.id.partition, most * 100 / total);
-        format!("; {partition} has {share}% of them, and only one member can read it")
-    })
+    if others <= 0 || most < MIN_RECORDS || most * others < 3 * (total - most) {
+        return None;
+    }
+    let (partition, share) = (&hot.id.partition, most * 100 / total);
+    Some(format!("; {partition} has {share}% of them, and only one member can read it"))
 }

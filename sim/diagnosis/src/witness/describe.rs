@@ -39,7 +39,10 @@ impl StepFormatter<'_> {
             let from = before.map(|before| format!("{} -> ", ids(&before.isr))).unwrap_or_default();
             parts.push(format!("isr({id}) {from}{}", ids(&state.isr)));
         }
-        (!parts.is_empty()).then(|| parts.join(", "))
+        if parts.is_empty() {
+            return None;
+        }
+        Some(parts.join(", "))
     }
 
     fn node(&self, node: NodeId) -> String {

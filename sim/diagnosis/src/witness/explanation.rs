@@ -240,9 +240,10 @@ impl<'a> Selector<'a> {
 
     /// Selects an event of a share-partition if it concerns the finding's first record, or all records.
     fn share(&mut self, at: usize, event: &ShareEvent) {
-        let Some((offset, _)) = self.query.offsets.filter(|_| self.wants(EvidenceKind::Share)) else {
+        let Some((offset, _)) = self.query.offsets else { return };
+        if !self.wants(EvidenceKind::Share) {
             return;
-        };
+        }
         let has = |first, last| (first..=last).contains(&offset);
         let is_relevant = match &event.change {
             ShareChange::Loaded { .. } | ShareChange::Written { error: Some(_), .. } => true,

@@ -81,9 +81,10 @@ fn find_record_events(
     let confirmed_at = window.ack.or(window.commit).unwrap_or(trace.len());
     let is_append = |event: &TraceEvent| appends(event, partition, offset).is_some();
     window.append = trace[..confirmed_at].iter().rposition(is_append);
-    let Some(append) = window.append.filter(|_| evidence_kinds.contains(&EvidenceKind::Overwrite)) else {
+    let Some(append) = window.append else { return };
+    if !evidence_kinds.contains(&EvidenceKind::Overwrite) {
         return;
-    };
+    }
     let epoch = appends(&trace[append], partition, offset);
     let is_other =
         |event: &TraceEvent| appends(event, partition, offset).is_some_and(|own| Some(own) != epoch);
@@ -138,7 +139,7 @@ fn is_quorum(event: &TraceEvent) -> bool {
 /// Returns the consumer's last reads and position changes for `reads-monotonic`, and otherwise the last
 /// deliveries of the affected offsets.
 fn reads(query: &ExplainQuery<'_>, partition: &TopicPartition, trace: &[TraceEvent]) -> Vec<usize> {
-    let host: Option<HostId> = query.host.filter(|_| query.check == "reads-monotonic");
+    let host: Option<HostId> = if query.check == "reads-monotonic" { query.host } else { None };
     let (low, high) = query.offsets.unwrap_or((Offset::MIN, Offset::MAX));
     last(trace, READS, |event| match &event.data {
         EventData::Client(HistoryEvent::Polled { partition: of, records, .. }) if of == partition => {
@@ -171,7 +172,11 @@ fn external_reads(
     };
     let (commit, reader) = events().find_map(|(at, data)| match data {
         ExternalEvent::Committed { client, group: of, offsets, .. } if **of == *group => {
-            offsets.iter().any(|(of, offset)| of == partition && *offset > first).then_some((at, client))
+            if offsets.iter().any(|(of, offset)| of == partition && *offset > first) {
+                Some((at, client))
+            } else {
+                None
+            }
         }
         _ => None,
     })?;

@@ -126,7 +126,7 @@ fn a_read_pause_is_attributed_to_an_open_transaction() {
             trace.node(0, Observation::FirstUndecided { log: log(), offset });
         };
         trace.send(values(2..3));
-        undecided(&mut trace, Some(1).filter(|_| is_open));
+        undecided(&mut trace, is_open.then_some(1));
         trace.wait(30_000);
         undecided(&mut trace, None);
         trace.poll(1, values(2..3));
