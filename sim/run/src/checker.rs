@@ -134,12 +134,11 @@ pub(super) fn checker_config(plan: &Plan) -> CheckerConfig {
         streams: streams(plan),
         tiered_storage: plan.has_tiered_storage().then(|| plan.tiered_storage.clone()),
         // External clients can join any group of a served cluster.
-        share_groups: btree_map(
-            plan.share_groups
-                .iter()
-                .filter(|_| plan.served.is_none())
-                .map(|(id, group)| (id.as_str().into(), group.clone())),
-        ),
+        share_groups: if plan.served.is_none() {
+            btree_map(plan.share_groups.iter().map(|(id, group)| (id.as_str().into(), group.clone())))
+        } else {
+            Default::default()
+        },
         has_external_clients,
         has_mirrors: plan.sites.is_some(),
         first_fetch_delays: btree_map(plan.first_fetch_delays()),
@@ -188,7 +187,9 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
     for member in &plan.members {
         let group = groups.entry(member.group.clone()).or_default();
         group.add_member(member.host, &member.topics);
-        group.libraries.extend((!member.client.is_java()).then_some((member.host, member.client)));
+        if !member.client.is_java() {
+            group.libraries.insert(member.host, member.client);
+        }
         group.is_static |= member.is_static;
         group.max_size = max_group_size(plan, member) as usize;
         group.refusals.extend(possible_refusals(plan, member).into_iter().map(|error| (member.host, error)));
@@ -224,9 +225,9 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         }
         group.stream_commit_interval =
             member.stream.as_ref().map(|_| member.config.typed().streams.commit_interval);
-        group
-            .processing_members
-            .extend((member.processing.is_some() && member.stream.is_none()).then_some(member.host));
+        if member.processing.is_some() && member.stream.is_none() {
+            group.processing_members.push(member.host);
+        }
         if group.has_processing_time
             && member.processing.as_ref().is_some_and(|work| work.per_record.is_some())
         {
@@ -265,7 +266,9 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
             .cloned()
             .partition(|topic| originals.clone().any(|(_, own)| own.contains(topic)));
     }
-    groups.iter_mut().for_each(|(id, group)| group.blocking_setting = group_misconfiguration(plan, id));
+    for (id, group) in groups.iter_mut() {
+        group.blocking_setting = group_misconfiguration(plan, id);
+    }
     groups
 }
 

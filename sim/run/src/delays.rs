@@ -154,7 +154,9 @@ impl DelayMeter {
     fn end(&mut self, at: Instant, is_finished: bool, is_over: impl Fn(HostId, &Work) -> bool) {
         self.open.retain(|(host, work), started| {
             let is_over = is_over(*host, work);
-            self.ended.extend(is_over.then(|| delay(work, started.clone(), at, is_finished)));
+            if is_over {
+                self.ended.push(delay(work, started.clone(), at, is_finished));
+            }
             !is_over
         });
     }

@@ -59,7 +59,7 @@ fn run_twice(
     lines: Option<(u64, u64)>,
 ) -> [RecordedRun; 2] {
     std::thread::scope(|scope| {
-        let other = scope.spawn(|| replay(plan, setup, options, lines));
+        let second = scope.spawn(|| replay(plan, setup, options, lines));
         let first = replay(plan, setup, options, lines);
         let second = second.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         [first, second]

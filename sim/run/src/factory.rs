@@ -208,7 +208,11 @@ fn group_member(plan: &Plan, member: &PlannedMember) -> GroupMember {
     let name = plan.host_name(member.host).to_owned();
     GroupMember {
         group: Arc::from(member.group.as_str()),
-        instance_id: member.is_static.then(|| Arc::from(member.instance_id.as_deref().unwrap_or(&name))),
+        instance_id: if member.is_static {
+            Some(Arc::from(member.instance_id.as_deref().unwrap_or(&name)))
+        } else {
+            None
+        },
         topics: member.topics.iter().map(|topic| Arc::from(topic.as_str())).collect(),
         pattern: member.pattern.as_deref().map(Arc::from),
         client_id: name,

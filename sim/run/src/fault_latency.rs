@@ -80,7 +80,9 @@ impl FaultLatency {
     /// Ends the period of a fault's `n`-th firing.
     pub(super) fn end(&mut self, id: &str, n: u32, at: Instant) {
         let ended = self.periods.iter_mut().filter(|period| period.fault.0 == id && period.fault.1 == n);
-        ended.for_each(|period| period.end = Some(at));
+        for period in ended {
+            period.end = Some(at);
+        }
     }
 
     /// Counts records that were sent at `sent` and acknowledged at `at`.

@@ -36,15 +36,21 @@ pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -
             let is_leader = leader.is_some_and(|leader| view.host_of(leader) == Some(host));
             let committed = view.high_watermark(&partition, Some(host)).unwrap_or(0);
             if is_leader && !partition.topic.starts_with("__") {
-                let mut whole = (plan.is_streamed(&partition.topic)
-                    || plan.has_copying_dead_letters(&partition.topic))
-                .then(|| contents.entry(partition.clone()).or_default());
+                let mut whole = if plan.is_streamed(&partition.topic)
+                    || plan.has_copying_dead_letters(&partition.topic)
+                {
+                    Some(contents.entry(partition.clone()).or_default())
+                } else {
+                    None
+                };
                 let readable = match plan.is_streamed_uncommitted(&partition.topic) {
                     true => committed,
                     false => view.last_stable_offset(&partition, Some(host)).unwrap_or(0),
                 };
                 // A log that is mostly deleted or compacted must not reserve much.
-                whole.iter_mut().for_each(|all| all.reserve(readable.clamp(0, 1 << 18) as usize));
+                if let Some(all) = &mut whole {
+                    all.reserve(readable.clamp(0, 1 << 18) as usize);
+                }
                 let keep = |batch: &Batch| {
                     if plan.has_other_clusters() {
                         let records = batch.records().map_while(Result::ok);
@@ -115,8 +121,8 @@ fn records(
     let (mut held, mut next) = (FinalLog::default(), log.log_start_offset().max(offsets.start));
     loop {
         let from = next;
-        let records = match remote.filter(|_| log.is_remote(from)) {
-            Some(segments) => {
+        let records = match remote {
+            Some(segments) if log.is_remote(from) => {
                 // An offset that is in no remote segment is skipped.
                 next += 1;
                 RemoteLog { log: &log, segments }
@@ -124,7 +130,7 @@ fn records(
                     .map(|read| read.records)
                     .unwrap_or_default()
             }
-            None => log.read(from, offsets.end, READ_BYTES, true, disk)?,
+            _ => log.read(from, offsets.end, READ_BYTES, true, disk)?,
         };
         for batch in batches(records).map_while(Result::ok) {
             next = batch.header.next_offset();

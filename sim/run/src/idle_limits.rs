@@ -18,10 +18,12 @@ const LOWEST_LIMIT: Duration = Duration::from_secs(1);
 pub fn idle_spec(plan: &Plan) -> IdleSpec {
     let network = plan.network.idle.as_ref();
     let limits = |given: &ConfigMap, max_idle: Option<Duration>, has_keepalive: bool| IdleLimits {
-        close_after_us: max_idle
-            .filter(|_| network.is_some() || given.contains_key(MAX_IDLE))
-            .map(|limit| u64::try_from(limit.max(LOWEST_LIMIT).as_micros()).unwrap_or(u64::MAX)),
-        keepalive_us: network.filter(|_| has_keepalive).map(|network| network.keepalive_us),
+        close_after_us: if network.is_some() || given.contains_key(MAX_IDLE) {
+            max_idle.map(|limit| u64::try_from(limit.max(LOWEST_LIMIT).as_micros()).unwrap_or(u64::MAX))
+        } else {
+            None
+        },
+        keepalive_us: if has_keepalive { network.map(|network| network.keepalive_us) } else { None },
     };
     let producers = plan.producers.iter().map(|producer| {
         let config = producer.config.typed();

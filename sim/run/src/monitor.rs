@@ -46,11 +46,16 @@ impl Monitor {
     /// Shows that the run has reached `now`. Returns why it must stop, if it must.
     pub fn check(&mut self, now: Instant) -> Option<EndReason> {
         let elapsed = self.started.elapsed();
-        if let Some(length) = self.length.filter(|_| elapsed >= LONG) {
+        if let Some(length) = self.length
+            && elapsed >= LONG
+        {
             self.show(now - Instant::ZERO, length, elapsed);
         }
         let used = bytes_in(&std::fs::read_to_string("/proc/self/status").ok()?, "VmRSS")?;
-        (used > memory_budget()?).then_some(EndReason::MemoryBudget)
+        if used <= memory_budget()? {
+            return None;
+        }
+        Some(EndReason::MemoryBudget)
     }
 
     fn show(&mut self, simulated: Duration, length: Duration, elapsed: Duration) {

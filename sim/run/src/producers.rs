@@ -131,7 +131,11 @@ fn recovery(config: &ProducerConfig) -> Duration {
 /// rules it out.
 fn not_idempotent(library: ClientLibrary, config: &ProducerConfig) -> Option<NotIdempotent> {
     if config.enable_idempotence {
-        return library.behaviour().reuses_sequences.then_some(NotIdempotent::ReusedSequences(library));
+        return if library.behaviour().reuses_sequences {
+            Some(NotIdempotent::ReusedSequences(library))
+        } else {
+            None
+        };
     }
     if library.row().is_some_and(|row| !row.covers(true, "enable.idempotence", "true")) {
         return Some(NotIdempotent::Unavailable(library));

@@ -114,7 +114,8 @@ pub fn node_program(
     // A served node takes real time to read its logs.
     let data = (advertised.is_none() || !plan.data.is_default()).then_some(data);
     // The quorum of a migration is static (KIP-853 needs a quorum that was formatted for it).
-    let static_quorum = (is_controller && plan.migrates()).then(|| (KRAFT_VERSION.to_owned(), 0));
+    let static_quorum =
+        if is_controller && plan.migrates() { Some((KRAFT_VERSION.to_owned(), 0)) } else { None };
     Ok(Box::new(NodeProgram {
         mode: if plan.is_zookeeper_mode() { NodeMode::ZooKeeper } else { NodeMode::KRaft },
         config: NodeConfig {

@@ -118,7 +118,11 @@ impl Recorder {
             is_any_blocked: false,
             options,
             strategy: None,
-            decoder: (!plan.external_hosts.is_empty()).then(|| FrameDecoder::new(plan.has_real_clients())),
+            decoder: if !plan.external_hosts.is_empty() {
+                Some(FrameDecoder::new(plan.has_real_clients()))
+            } else {
+                None
+            },
             plan,
         }
     }
@@ -190,9 +194,10 @@ impl Recorder {
         host: HostId,
         derive: impl FnOnce(&mut FrameDecoder) -> Vec<ExternalEvent>,
     ) {
-        let Some(decoder) = self.decoder.as_mut().filter(|_| self.plan.external_hosts.contains(&host)) else {
+        let Some(decoder) = self.decoder.as_mut() else { return };
+        if !self.plan.external_hosts.contains(&host) {
             return;
-        };
+        }
         for event in derive(decoder) {
             self.record(at, Some(host), EventData::Client(HistoryEvent::External(event)));
         }
@@ -218,8 +223,14 @@ impl Recorder {
 
     /// Passes the pending events to the checker, the statistics and the trace.
     pub fn check_pending(&mut self) {
-        self.pending.iter().for_each(|event| self.stats.observe(&self.plan, event));
-        self.pending.iter().filter(|_| self.lost_at.is_none()).for_each(|event| self.checker.observe(event));
+        for event in &self.pending {
+            self.stats.observe(&self.plan, event);
+        }
+        if self.lost_at.is_none() {
+            for event in &self.pending {
+                self.checker.observe(event);
+            }
+        }
         match self.options.trace_until {
             Some(until) => self.trace.extend(self.pending.drain(..).filter(|event| event.event <= until)),
             None => self.pending.clear(),
@@ -391,7 +402,7 @@ impl Observer for Recorder {
 
     /// A strategy may add a fault at any event, and the run must equal one that had this fault from the start.
     fn skip_window(&self) -> Option<SkipWindow> {
-        self.nemesis.skip_window().filter(|_| self.strategy.is_none())
+        if self.strategy.is_none() { self.nemesis.skip_window() } else { None }
     }
 
     fn steady_leaders(&mut self) -> Option<Leaders> {

@@ -62,7 +62,10 @@ pub fn serve(
 ) -> Result<Outcome, RunError> {
     let readiness = |observer: &dyn Observer| {
         let director = &(observer as &dyn Any).downcast_ref::<Session>()?.recorder.nemesis;
-        director.has_started().then(|| director.phases()[0].is_met)
+        if !director.has_started() {
+            return None;
+        }
+        Some(director.phases()[0].is_met)
     };
     run_live(plan, external, |mut live| {
         if let Some(is_ready) = live.start(readiness) {

@@ -132,7 +132,11 @@ impl Session {
         let deadline = control.now() + timeout;
         self.watchers.push(Box::new(move |recorder, now| {
             let holds = recorder.nemesis.holds(&condition, &recorder.view, now);
-            (holds || now >= deadline).then(|| done(holds)).is_some()
+            let is_over = holds || now >= deadline;
+            if is_over {
+                done(holds);
+            }
+            is_over
         }));
         self.run_watchers(control.now());
     }
@@ -149,7 +153,9 @@ impl Session {
         self.recorder.check_pending();
         let recorder = &self.recorder;
         let mut checker = KafkaChecker::new(&recorder.plan);
-        recorder.trace.iter().for_each(|event| checker.observe(event));
+        for event in &recorder.trace {
+            checker.observe(event);
+        }
         let (reason, traffic, disks) = (EndReason::Ended, Vec::new(), Vec::new());
         let end = SimulationEnd { reason, at: now, skipped_us: 0, inputs: 0, frames: 0, traffic, disks };
         Outcome {

@@ -107,7 +107,10 @@ pub fn simulate(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> Outco
 pub fn simulate_and_explain(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> Outcome {
     let outcome = simulate(plan, setup, options);
     let last = outcome.check_results.findings.iter().filter_map(Finding::last_event).max();
-    let Some(last) = last.filter(|_| options.trace_until.is_none()) else { return outcome };
+    let Some(last) = last else { return outcome };
+    if options.trace_until.is_some() {
+        return outcome;
+    }
     let mut again = simulate(plan, setup, RunOptions { trace_until: Some(last), ..options });
     if again.fingerprint != outcome.fingerprint {
         again.warnings.push("two runs of this plan differ: the witness is from the second one".to_owned());
@@ -144,7 +147,10 @@ pub fn simulate_cancellable(
         on_progress(now);
         monitor.check(now)
     });
-    (!cancelled.load(Ordering::Relaxed)).then_some(outcome)
+    if cancelled.load(Ordering::Relaxed) {
+        return None;
+    }
+    Some(outcome)
 }
 
 fn run_monitored(
@@ -336,14 +342,18 @@ pub(super) fn conclude(
     stats.finish(&data.logs);
     let other_clusters = std::mem::take(&mut data.other_clusters);
     let (check_results, diagnosis) = checker.finish(&final_state(recorder, &end, data));
-    if let Some(event) = check_results.stopped_at.filter(|_| check_results.is_metadata_lost) {
+    if let Some(event) = check_results.stopped_at
+        && check_results.is_metadata_lost
+    {
         stats.on_metadata_lost(event);
     }
     let (plan, unsettled) = (recorder.plan.clone(), recorder.nemesis.unsettled(&recorder.view));
     let mut operations = recorder.nemesis.operations(&recorder.view);
     explain_exits(&mut operations.exits, &diagnosis, &plan);
     let mut warnings = approximation_warnings(&plan);
-    warnings.extend(recorder.view.is_quorum_lost().then(|| liveness_warning(&plan, unsettled.first())));
+    if recorder.view.is_quorum_lost() {
+        warnings.push(liveness_warning(&plan, unsettled.first()));
+    }
     let mut outcome = Outcome {
         fingerprint: recorder.fingerprint.digest(),
         events: recorder.fingerprint.events(),
@@ -396,7 +406,7 @@ fn final_state(recorder: &Recorder, end: &SimulationEnd, data: FinalData) -> Fin
             && recorder.view.drained_except_blocked(),
         is_site_lost: is_lost,
         lost_with_site: data.lost_with_site,
-        settle_started: settle.filter(|_| !is_cut_short).map(|phase| phase.start),
+        settle_started: if is_cut_short { None } else { settle.map(|phase| phase.start) },
         at: recorder.lost_at.unwrap_or(end.at),
         reason: nemesis
             .unsettled(&recorder.view)

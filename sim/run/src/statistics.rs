@@ -100,10 +100,9 @@ impl RunStats {
         self.indeterminate += other.indeterminate;
         self.unsent += other.unsent;
         self.consumed += other.consumed;
-        other
-            .errors
-            .iter()
-            .for_each(|(error, count)| *self.errors.entry(error.to_string()).or_default() += count);
+        for (error, count) in &other.errors {
+            *self.errors.entry(error.to_string()).or_default() += count;
+        }
     }
 
     /// Returns the delays of a run that ended at `end`, in chronological order.
@@ -182,8 +181,10 @@ impl RunStats {
     fn on_stopped(&mut self, plan: &Plan, event: &TraceEvent, kind: &StopKind) {
         let Some(host) = event.host else { return };
         // A shutdown that outlasts its fault delays the restart.
-        if let Some(index) = self.shutdowns.remove(&host) {
-            self.faults[index].healed_at_us.iter_mut().for_each(|at| *at = event.at.0);
+        if let Some(index) = self.shutdowns.remove(&host)
+            && let Some(at) = &mut self.faults[index].healed_at_us
+        {
+            *at = event.at.0;
         }
         let name = plan.host_name(host).to_owned();
         match kind {

@@ -146,12 +146,16 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
         return vec!["the run was stopped early on request".to_owned()];
     }
     let mut missing = Vec::new();
-    for fault in evidence.unfired.iter().filter(|_| !evidence.expect.accepts_unfired) {
-        let is_unfinished = fault.reason == reports::model::UnfiredReason::Unfinished;
-        let result = if is_unfinished { "did not complete" } else { "had no effect" };
-        missing.push(format!("fault `{}` {result}: {}", fault.id, fault.detail));
+    if !evidence.expect.accepts_unfired {
+        for fault in evidence.unfired {
+            let is_unfinished = fault.reason == reports::model::UnfiredReason::Unfinished;
+            let result = if is_unfinished { "did not complete" } else { "had no effect" };
+            missing.push(format!("fault `{}` {result}: {}", fault.id, fault.detail));
+        }
     }
-    missing.extend(evidence.cut_short.iter().filter(|_| !evidence.expect.accepts_unfired).cloned());
+    if !evidence.expect.accepts_unfired {
+        missing.extend(evidence.cut_short.iter().cloned());
+    }
     for goal in evidence.reach.iter().filter(|goal| !goal.reached) {
         missing.push(format!(
             "goal {} not reached: expected {}, seen {}",

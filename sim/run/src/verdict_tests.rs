@@ -264,7 +264,11 @@ fn any_missing_evidence_makes_a_run_inconclusive() {
             seen.phases = vec![PhaseRecord { name, kind, start, end: None, is_met: false }];
         }),
         ("a run cut short", |seen| seen.end_reason = EndReason::EventBudget),
-        ("nothing evaluated", |seen| seen.findings.iter_mut().for_each(|finding| finding.evaluations = 0)),
+        ("nothing evaluated", |seen| {
+            for finding in &mut seen.findings {
+                finding.evaluations = 0;
+            }
+        }),
         ("a vacuous check that is named", |seen| seen.findings[0].result = CheckResult::Vacuous),
     ];
     for (what, change) in all {

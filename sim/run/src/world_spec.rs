@@ -44,9 +44,11 @@ fn host_specs(plan: &Plan, factory: &dyn ProgramFactory) -> Result<Vec<HostSpec>
     let (mut hosts, seen) = (Vec::new(), SlowRecordsSeen::default());
     let provisioned_later = plan.migration_controllers();
     let mut applications = factory.application_programs(plan);
-    let store = plan.has_tiered_storage().then(|| {
-        SharedStore::new(&LatencyDist::of(&plan.tiered_storage.latency), plan.tiered_storage.errors.0)
-    });
+    let store = if plan.has_tiered_storage() {
+        Some(SharedStore::new(&LatencyDist::of(&plan.tiered_storage.latency), plan.tiered_storage.errors.0))
+    } else {
+        None
+    };
     for (id, host) in plan.hosts().filter(|(id, _)| !plan.is_foreign(*id)) {
         let is_node = host.kind.is_server();
         hosts.push(HostSpec {
@@ -59,7 +61,7 @@ fn host_specs(plan: &Plan, factory: &dyn ProgramFactory) -> Result<Vec<HostSpec>
                 || Some(id) == plan.operator,
             is_node,
             clock: ClockSpec::default(),
-            object_store: store.clone().filter(|_| is_node),
+            object_store: if is_node { store.clone() } else { None },
         });
     }
     Ok(hosts)

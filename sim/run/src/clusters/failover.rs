@@ -188,13 +188,21 @@ impl ClusterSet {
                     || self.model.have_groups_caught_up(from);
             }
             Step::AwaitOffsets => return self.model.are_offsets_synced(from, to),
-            Step::ShutDown => hosts.iter().for_each(|host| world.deliver(*host, Input::ShutdownRequested)),
+            Step::ShutDown => {
+                for host in hosts.iter() {
+                    world.deliver(*host, Input::ShutdownRequested);
+                }
+            }
             Step::Switch => {
-                hosts.iter().for_each(|host| _ = world.crash(*host, CrashMode::Process));
+                for host in hosts.iter() {
+                    world.crash(*host, CrashMode::Process);
+                }
                 self.start_clients(kind, to, world);
             }
         }
-        hosts.into_iter().for_each(|host| self.retire(host));
+        for host in hosts {
+            self.retire(host);
+        }
         true
     }
 

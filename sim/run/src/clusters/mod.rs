@@ -139,7 +139,9 @@ impl ClusterSet {
             self.next_poll.get_or_insert(now + POLL_INTERVAL);
         }
         let next = self.clusters.iter().filter_map(|cluster| cluster.alarm).chain(self.next_poll).min();
-        if let Some(at) = next.filter(|_| std::mem::replace(&mut self.alarm, next) != next) {
+        if let Some(at) = next
+            && std::mem::replace(&mut self.alarm, next) != next
+        {
             world.wake_at(at);
         }
     }

@@ -125,7 +125,9 @@ pub(crate) fn merge(outcome: &mut Outcome) {
         operations.never_ready.extend(own.never_ready);
         operations.migration.extend(own.migration);
         operations.stuck.extend(own.stuck);
-        outcome.phases.iter_mut().zip(&other.phases).for_each(|(phase, own)| phase.is_met &= own.is_met);
+        for (phase, own) in outcome.phases.iter_mut().zip(&other.phases) {
+            phase.is_met &= own.is_met;
+        }
         if outcome.end_reason == EndReason::Settled {
             outcome.end_reason = other.end_reason;
         }
@@ -164,5 +166,7 @@ fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
     // One cluster with a group is enough to check `max_lag`.
     finding.unverified.retain(|reason| reason != WithinLimits::NO_GROUP || own.unverified.contains(reason));
     finding.unverified.extend(own.unverified.into_iter().filter(|reason| reason != WithinLimits::NO_GROUP));
-    own.skipped.into_iter().for_each(|(reason, count)| *finding.skipped.entry(reason).or_default() += count);
+    for (reason, count) in own.skipped {
+        *finding.skipped.entry(reason).or_default() += count;
+    }
 }

@@ -38,7 +38,9 @@ impl Program for ServerProgram {
             };
             let writes = (changes.iter().enumerate().filter(is_last).map(|(_, change)| change))
                 .filter_map(|it| ZnodeWrite::of(&it.path, it.before.as_ref(), it.after.as_ref()));
-            writes.for_each(|write| out.observe(Observation::ZkMode(ZkModeEvent::Committed { zxid, write })));
+            for write in writes {
+                out.observe(Observation::ZkMode(ZkModeEvent::Committed { zxid, write }));
+            }
         });
         let server = Server::boot(
             self.config.clone(),
