@@ -47,7 +47,11 @@ impl PlannedTransactions {
                 .commit_interval
                 .0
                 .saturating_add(table.commit_delay.map_or(0, |delay| delay.0)),
-            commit_delay_us: table.checkpoints.then(|| table.commit_delay.unwrap_or(table.commit_interval).0),
+            commit_delay_us: if table.checkpoints {
+                Some(table.commit_delay.unwrap_or(table.commit_interval).0)
+            } else {
+                None
+            },
         }
     }
 }
@@ -127,7 +131,8 @@ impl Plan {
     pub fn shared_transactional_id<'a>(&self, producer: &'a PlannedProducer) -> Option<&'a str> {
         let id = &producer.config.typed().transactional_id;
         let mut others = self.producers.iter().filter(|other| other.host != producer.host);
-        id.as_deref().filter(|_| others.any(|other| other.config.typed().transactional_id == *id))
+        let name = id.as_deref()?;
+        if others.any(|other| other.config.typed().transactional_id == *id) { Some(name) } else { None }
     }
 
     /// Marks the group members that stay down until a fault starts them. The members of a group's first `[[group]]`

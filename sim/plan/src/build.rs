@@ -53,7 +53,10 @@ const VERIFIER_MAX_AGE_MS: u64 = 1_000;
 
 /// Samples an index below `n`; `None` if `n` is 0.
 pub(super) fn random_index(n: usize, rng: &mut ChaCha8Rng) -> Option<usize> {
-    (n > 0).then(|| below(n as u64, rng) as usize)
+    if n == 0 {
+        return None;
+    }
+    Some(below(n as u64, rng) as usize)
 }
 
 impl Plan {
@@ -577,7 +580,7 @@ fn members(
                 host: push_client(hosts, format!("{}-{n}", group.name())),
                 group: group.id.clone(),
                 topics: group.subscriptions.get(n as usize).unwrap_or(&group.topics).clone(),
-                pattern: group.pattern.clone().filter(|_| !is_classic),
+                pattern: if is_classic { None } else { group.pattern.clone() },
                 client: group.client,
                 is_static: group.is_static,
                 instance_id: group.instances_of.as_ref().map(|name| format!("{name}-{n}")),
@@ -765,7 +768,8 @@ fn clients_lag_us(
     let expired = is_deleted.then(|| longest_ms(writers, DELIVERY_TIMEOUT));
     let is_classic = |config: &&ConfigMap| config.get("group.protocol").is_none_or(|name| name == "classic");
     let joining = members.clone().filter(is_classic);
-    let joined = may_lose_responses(scenario).then(|| longest_ms(joining, MAX_POLL_INTERVAL));
+    let joined =
+        if may_lose_responses(scenario) { Some(longest_ms(joining, MAX_POLL_INTERVAL)) } else { None };
     // A member that dies while joining is waited for in addition to its previous incarnation.
     let forgotten = 2 * longest_ms(members.clone(), SESSION);
     noticed

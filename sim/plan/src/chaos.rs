@@ -156,12 +156,12 @@ impl FaultGenerator<'_> {
     fn trigger(&self, at_us: u64, stream: &str) -> PlannedTrigger {
         let mut rng = self.seed.stream(&format!("{stream}/point"));
         let waits = below(1_000_000, &mut rng) < u64::from(self.swarm.at_points.0);
-        match weighted(&self.swarm.points, &mut rng).filter(|_| waits) {
-            None => PlannedTrigger::At { at_us },
-            Some(point) => {
+        match weighted(&self.swarm.points, &mut rng) {
+            Some(point) if waits => {
                 let point = PlannedPoint { point: point.clone(), node: None, partition: None, nth: 1 };
                 PlannedTrigger::On { point, after: None, from_us: Some(at_us), within_us: None }
             }
+            _ => PlannedTrigger::At { at_us },
         }
     }
 }
@@ -169,7 +169,10 @@ impl FaultGenerator<'_> {
 fn store_fault(table: &ChaosStore, rng: &mut ChaCha8Rng) -> Option<FaultAction> {
     let (target, index) = (weighted(&table.targets, rng)?.clone(), random_index(table.calls.len(), rng)?);
     let calls = if below(2, rng) == 0 { &table.calls[..] } else { &table.calls[index..=index] };
-    let delay = table.delay.as_ref().filter(|_| below(2, rng) == 0).map(|delay| Micros(sample(delay, rng)));
+    let delay = match &table.delay {
+        Some(delay) if below(2, rng) == 0 => Some(Micros(sample(delay, rng))),
+        _ => None,
+    };
     Some(faults::store_fault(target, calls, delay))
 }
 
@@ -214,7 +217,8 @@ fn node_targets(plan: &Plan) -> Vec<Target> {
     let places = plan.controller_targets().into_iter().enumerate();
     let lone = places.filter(|(_, host)| !brokers.contains(host));
     let lone: Vec<Target> = lone.map(|(place, _)| Target::Controller(place as u32)).collect();
-    let servers = (0..plan.zookeepers().len() as u32).filter(|_| plan.migrates()).map(Target::Zookeeper);
+    let server_count = if plan.migrates() { plan.zookeepers().len() as u32 } else { 0 };
+    let servers = (0..server_count).map(Target::Zookeeper);
     (plan.first_broker_id()..).take(brokers.len()).map(Target::Broker).chain(lone).chain(servers).collect()
 }
 

@@ -42,7 +42,9 @@ impl Plan {
             Vec::from_iter((1..=SPARE_HOSTS).map(|n| push_client(&mut self.hosts, format!("outside-{n}"))));
         self.external_hosts.extend([outside].iter().chain(&spare));
         self.served = Some(ServedHosts { outside, spare, members: Vec::new() });
-        self.faults.iter_mut().for_each(count_from_readiness);
+        for fault in &mut self.faults {
+            count_from_readiness(fault);
+        }
         self.phases.retain(|phase| phase.kind != PhaseKind::Settle);
         // The director waits for readiness instead, which also works if the metadata are read from a snapshot.
         if let Some(PhaseEnd::Until { condition: condition @ Condition::AllIsrFull, .. }) =

@@ -42,6 +42,9 @@ impl Plan {
     pub(super) fn excess_replicas(&self, topic: &str, factor: impl Into<i64>) -> Option<String> {
         let (key, factor, brokers) =
             (ReplicationKeys::of(topic).factor, factor.into(), self.initial_broker_count());
-        (factor > brokers as i64).then(|| format!("lower {key}={factor} to the number of brokers, {brokers}"))
+        if factor <= brokers as i64 {
+            return None;
+        }
+        Some(format!("lower {key}={factor} to the number of brokers, {brokers}"))
     }
 }

@@ -71,7 +71,10 @@ impl Sites {
     pub fn copy_of(&self, mirror: &PlannedMirror, topic: &str) -> Option<String> {
         let (config, source, target) =
             (mirror.config.typed(), &self.all[mirror.from].name, &self.all[mirror.to].name);
-        config.mirrors_topic(topic, target).then(|| config.remote_topic(source, topic))
+        if !config.mirrors_topic(topic, target) {
+            return None;
+        }
+        Some(config.remote_topic(source, topic))
     }
 
     /// Returns the longest time for which MirrorMaker or a moved group may make no progress after the last fault.
@@ -203,10 +206,9 @@ impl Plan {
                 self.hosts[index].name += &format!(".{cluster}");
             }
         }
-        self.faults
-            .iter_mut()
-            .filter(|fault| fault.is_chaos)
-            .for_each(|fault| fault.id += &format!(".{cluster}"));
+        for fault in self.faults.iter_mut().filter(|fault| fault.is_chaos) {
+            fault.id += &format!(".{cluster}");
+        }
         self
     }
 
@@ -216,7 +218,7 @@ impl Plan {
         let offsets = self.excess_replicas(OFFSETS_TOPIC, broker.offsets_topic_replication_factor);
         let transactions =
             self.excess_replicas(TRANSACTION_STATE_TOPIC, broker.transaction_topic_replication_factor);
-        offsets.or(transactions.filter(|_| config.is_exactly_once))
+        if config.is_exactly_once { offsets.or(transactions) } else { offsets }
     }
 }
 

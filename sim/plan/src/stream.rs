@@ -253,11 +253,15 @@ impl StreamPlanner<'_> {
         let further = (2..=config.typed().streams.threads).map(|n| add_thread(&format!("StreamThread-{n}")));
         let hosts = Vec::from_iter([process].into_iter().chain(further));
         let topic_name = |id: &usize| topology.topics[*id].name.to_string();
-        let global = (!table.global_tables.is_empty()).then(|| PlannedGlobalTables {
-            thread: add_thread("GlobalStreamThread"),
-            tables: table.global_tables.clone(),
-            topics: topology.global_tables.iter().map(topic_name).collect(),
-        });
+        let global = if !table.global_tables.is_empty() {
+            Some(PlannedGlobalTables {
+                thread: add_thread("GlobalStreamThread"),
+                tables: table.global_tables.clone(),
+                topics: topology.global_tables.iter().map(topic_name).collect(),
+            })
+        } else {
+            None
+        };
         let sources = topology.subtopologies.iter().flat_map(|part| &part.sources);
         let topics = Vec::from_iter(sources.clone().map(topic_name));
         let input = Input { group: &table.name, topics: &topics, producers: self.producers };
@@ -273,7 +277,11 @@ impl StreamPlanner<'_> {
                 leaves_group: table.leaves_group,
                 handler: table.uncaught_exception_handler,
                 writes: written.map(|topic| topic.name.to_string()).collect(),
-                transactional_id: table.is_exactly_once().then(|| self.hosts[host.0 as usize].name.clone()),
+                transactional_id: if table.is_exactly_once() {
+                    Some(self.hosts[host.0 as usize].name.clone())
+                } else {
+                    None
+                },
                 processing: processing.clone(),
                 global: global.clone(),
             };

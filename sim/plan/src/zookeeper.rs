@@ -51,7 +51,9 @@ impl Plan {
             .map(|hosts| hosts.into_iter().zip(self.first_broker_id()..));
         for (server, id) in numbered.into_iter().flatten() {
             let rack = self.broker(id).and_then(|broker| self.hosts[broker.0 as usize].rack.clone());
-            if let Some(rack) = rack.filter(|_| !self.racks.values().any(|hosts| hosts.contains(&server))) {
+            if let Some(rack) = rack
+                && !self.racks.values().any(|hosts| hosts.contains(&server))
+            {
                 self.racks.entry(rack).or_default().push(server);
             }
         }

@@ -252,7 +252,10 @@ impl ProducerConfig {
     /// Returns how the producer returns to `bootstrap.servers`, or `None` if it never does.
     pub fn rebootstrap(&self) -> Option<Rebootstrap> {
         let discards_topics = self.is_java();
-        self.rebootstraps.then_some(Rebootstrap { trigger: self.rebootstrap_trigger, discards_topics })
+        if !self.rebootstraps {
+            return None;
+        }
+        Some(Rebootstrap { trigger: self.rebootstrap_trigger, discards_topics })
     }
 
     /// Returns how long a request waits for its response at most.
@@ -267,9 +270,10 @@ impl ProducerConfig {
 
     /// Returns the hash that decides the partition of a key; `None` if keys are ignored.
     pub fn key_hash(&self) -> Option<KeyHash> {
-        self.partitioner
-            .map_or(Some(KeyHash::Murmur2), |own| own.hash)
-            .filter(|_| !self.partitioner_ignore_keys)
+        if self.partitioner_ignore_keys {
+            return None;
+        }
+        self.partitioner.map_or(Some(KeyHash::Murmur2), |own| own.hash)
     }
 }
 
@@ -287,7 +291,10 @@ impl ConsumerConfig {
 
     /// Returns how the consumer returns to `bootstrap.servers`, or `None` if it never does.
     pub fn rebootstrap(&self) -> Option<Rebootstrap> {
-        self.rebootstraps.then_some(Rebootstrap { trigger: self.rebootstrap_trigger, discards_topics: false })
+        if !self.rebootstraps {
+            return None;
+        }
+        Some(Rebootstrap { trigger: self.rebootstrap_trigger, discards_topics: false })
     }
 
     /// Returns how long a Fetch waits for its response. Source for librdkafka:
@@ -307,8 +314,10 @@ impl ConsumerConfig {
         let name = "auto.offset.reset";
         let skipping_reset_policy =
             matches!(self.auto_offset_reset, OffsetReset::Latest | OffsetReset::ByDuration(_));
-        skipping_reset_policy
-            .then(|| format!("{name}={}", self.given.get(name).map_or("latest", String::as_str)))
+        if !skipping_reset_policy {
+            return None;
+        }
+        Some(format!("{name}={}", self.given.get(name).map_or("latest", String::as_str)))
     }
 
     /// Builds the config from the defaults overridden by `values`.

@@ -343,8 +343,12 @@ impl MirrorConfig {
     pub fn created_topics(&self, source_alias: &str, target_alias: &str) -> Vec<MirrorTopic> {
         let mut topics =
             vec![self.positions_topic(source_alias), self.syncs_topic(source_alias, target_alias)];
-        topics.extend(self.emits_checkpoints.then(|| self.checkpoints_topic(source_alias)));
-        topics.extend(self.emits_heartbeats.then(|| self.heartbeats_topic()));
+        if self.emits_checkpoints {
+            topics.push(self.checkpoints_topic(source_alias));
+        }
+        if self.emits_heartbeats {
+            topics.push(self.heartbeats_topic());
+        }
         if self.emits_heartbeats && self.mirrors_topic(HEARTBEATS, target_alias) {
             let name = self.remote_topic(source_alias, HEARTBEATS);
             topics.push(MirrorTopic::compacted(false, name, self.replication_factor, "replication.factor"));

@@ -52,7 +52,8 @@ impl StreamsConfig {
 /// Parses `task.timeout.ms`. Returns `None` for `Long.MAX_VALUE`, which acts like 0, because Kafka adds it to
 /// the current time (`AbstractTask`, seen with Kafka Streams 4.4.0).
 fn task_timeout(name: &str, value: &str) -> Result<Option<Duration>, ConfigError> {
-    Ok(Some(ms(name, value)?).filter(|_| value.trim().parse() != Ok(i64::MAX)))
+    let duration = ms(name, value)?;
+    if value.trim().parse() == Ok(i64::MAX) { Ok(None) } else { Ok(Some(duration)) }
 }
 
 fn guarantee(name: &str, value: &str) -> Result<bool, ConfigError> {

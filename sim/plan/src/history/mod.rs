@@ -100,7 +100,11 @@ impl Value {
     /// it is out of range.
     pub fn producer_number(load: u32, incarnation: u32) -> Option<u32> {
         let number = load.checked_mul(Self::INCARNATIONS)?.checked_add(incarnation)?;
-        (incarnation < Self::INCARNATIONS && number < 1 << (64 - Self::COUNTER_BITS)).then_some(number)
+        if incarnation < Self::INCARNATIONS && number < 1 << (64 - Self::COUNTER_BITS) {
+            Some(number)
+        } else {
+            None
+        }
     }
 
     /// Returns the number of the producer application that sent the record, which is the same across its
@@ -356,7 +360,10 @@ pub fn full_queue(
     if max_records > 0 && records >= u64::from(max_records) {
         return Some(("queue.buffering.max.messages", u64::from(max_records)));
     }
-    (bytes >= max_bytes).then_some(("queue.buffering.max.kbytes", max_bytes / 1024))
+    if bytes < max_bytes {
+        return None;
+    }
+    Some(("queue.buffering.max.kbytes", max_bytes / 1024))
 }
 
 /// The default of `retries`, with which only `delivery.timeout.ms` ends the attempts (KIP-91).

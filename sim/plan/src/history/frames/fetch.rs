@@ -27,11 +27,10 @@ impl Positions {
         offset: Offset,
     ) -> Option<ExternalEvent> {
         let has_moved = self.0.insert((client.clone(), partition.clone()), offset) != Some(offset);
-        has_moved.then(|| ExternalEvent::Positioned {
-            client: client.clone(),
-            partition: partition.clone(),
-            offset,
-        })
+        if !has_moved {
+            return None;
+        }
+        Some(ExternalEvent::Positioned { client: client.clone(), partition: partition.clone(), offset })
     }
 
     /// Returns the event for records that a client has received.
@@ -44,7 +43,9 @@ impl Positions {
     /// are assigned to it.
     pub(super) fn forget_if_assigned(&mut self, event: &ExternalEvent) {
         if let ExternalEvent::OffsetsFetched { client, offsets, .. } = event {
-            offsets.iter().for_each(|(partition, _)| _ = self.0.remove(&(client.clone(), partition.clone())));
+            for (partition, _) in offsets.iter() {
+                self.0.remove(&(client.clone(), partition.clone()));
+            }
         }
     }
 }

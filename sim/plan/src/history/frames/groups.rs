@@ -63,12 +63,14 @@ impl Groups {
             }
             (Request::EndTxn(request), Response::EndTxn(response)) if response.error_code == 0 => {
                 let commits = self.0.remove(request.transactional_id.as_str());
-                return commits.filter(|_| request.committed).unwrap_or_default();
+                return if request.committed { commits.unwrap_or_default() } else { Vec::new() };
             }
             (Request::InitProducerId(request), Response::InitProducerId(response))
                 if response.error_code == 0 =>
             {
-                request.transactional_id.iter().for_each(|id| _ = self.0.remove(id.as_str()));
+                if let Some(id) = &request.transactional_id {
+                    self.0.remove(id.as_str());
+                }
             }
             _ => {}
         }
@@ -83,7 +85,10 @@ fn commit(
     is_member: bool,
 ) -> Option<ExternalEvent> {
     let (client, group) = (client.clone(), group.into());
-    (!offsets.is_empty()).then_some(ExternalEvent::Committed { client, group, offsets, is_member })
+    if offsets.is_empty() {
+        return None;
+    }
+    Some(ExternalEvent::Committed { client, group, offsets, is_member })
 }
 
 fn committed(

@@ -70,7 +70,10 @@ impl Members {
     /// A new consumer has a new connection, so one that joins where it has left was running all the time.
     fn join(&mut self, connection: u64, group: &str, member: &str) -> Option<Arc<str>> {
         self.joined.insert((group.into(), member.into()));
-        self.left.remove(&(connection, group.into())).then(|| group.into())
+        if !self.left.remove(&(connection, group.into())) {
+            return None;
+        }
+        Some(group.into())
     }
 
     fn leave(&mut self, connection: u64, group: &str, member: &str) -> Option<Arc<str>> {
@@ -83,6 +86,9 @@ impl Members {
     fn on_error(&mut self, group: &str, member: &str, code: i16) -> Option<Arc<str>> {
         let is_removed =
             code == ErrorCode::UnknownMemberId.code() || code == ErrorCode::FencedMemberEpoch.code();
-        (is_removed && self.joined.remove(&(group.into(), member.into()))).then(|| group.into())
+        if !is_removed || !self.joined.remove(&(group.into(), member.into())) {
+            return None;
+        }
+        Some(group.into())
     }
 }

@@ -141,8 +141,11 @@ impl FrameDecoder {
             }
             other => {
                 events.extend(groups::joining(&client, &other));
-                (groups::concerns_offsets(&other) || members::concerns_membership(&other))
-                    .then_some(Awaited::Group(other))
+                if groups::concerns_offsets(&other) || members::concerns_membership(&other) {
+                    Some(Awaited::Group(other))
+                } else {
+                    None
+                }
             }
         };
         let (correlation_id, api) = (head.correlation_id, (head.api_key, head.api_version));
@@ -183,7 +186,9 @@ impl FrameDecoder {
                     wire::rename_response_topics(&mut response, &mut |field| self.topics.name_in(field));
                 }
                 let mut events = self.groups.on_response(&client, &request, &response, &self.topics);
-                events.iter().for_each(|event| self.positions.forget_if_assigned(event));
+                for event in events.iter() {
+                    self.positions.forget_if_assigned(event);
+                }
                 if let Some(group) = self.members.on_response(connection.number, &request, &response) {
                     events.push(ExternalEvent::Evicted { client, group });
                 }
@@ -208,7 +213,9 @@ impl FrameDecoder {
             }
         }
         let disconnected = ExternalEvent::Disconnected { connection: connection.number };
-        events.extend(connection.has_unacknowledged_writes.then_some(disconnected));
+        if connection.has_unacknowledged_writes {
+            events.push(disconnected);
+        }
         events
     }
 

@@ -307,10 +307,12 @@ impl Producers {
         for recent in &mut self.all[sent.producer.number as usize].recent {
             recent.is_acknowledged |= recent.sent.records == sent.records;
         }
-        for content in sent.contents.iter().filter(|_| sent.retries > 0) {
-            let key = (sent.producer.client.clone(), *content);
-            if let Some((_, RetryMatch::Retry)) = self.first_failures.get(&key) {
-                self.first_failures.remove(&key);
+        if sent.retries > 0 {
+            for content in &sent.contents {
+                let key = (sent.producer.client.clone(), *content);
+                if let Some((_, RetryMatch::Retry)) = self.first_failures.get(&key) {
+                    self.first_failures.remove(&key);
+                }
             }
         }
     }

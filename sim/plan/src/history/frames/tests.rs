@@ -36,9 +36,9 @@ fn sent_batch(
     connection: u64,
     records: &[(i64, &str)],
 ) -> Arc<SentBatch> {
-    records
-        .iter()
-        .for_each(|(timestamp, value)| _ = batch.push(*timestamp, None, Some(value.as_bytes()), &[]));
+    for (timestamp, value) in records.iter() {
+        batch.push(*timestamp, None, Some(value.as_bytes()), &[]);
+    }
     let data = PartitionProduceData::default().with_records(Some(batch.build()));
     let data = TopicProduceData::default().with_name(orders()).with_partition_data(vec![data]);
     let request = ProduceRequest::default().with_acks(1).with_topic_data(vec![data]);
