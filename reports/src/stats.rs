@@ -42,7 +42,10 @@ impl Histogram {
             let mut seen = 0;
             self.0.iter().find_map(|(value, count)| {
                 seen += count;
-                (seen * 100 >= total * percent).then_some(*value)
+                if seen * 100 < total * percent {
+                    return None;
+                }
+                Some(*value)
             })
         };
         Some(Quantiles { p50: percentile(50)?, p99: percentile(99)?, max: percentile(100)? })

@@ -78,13 +78,15 @@ impl Report {
 
     /// Returns the reasons why the run tested less than a pass requires.
     pub(crate) fn inconclusive_reasons(&self) -> Vec<String> {
-        let unfired = self.unfired_faults.iter().filter(|_| !self.expected.accepts_unfired);
         let describe = |fault: &UnfiredFault| match fault.reason {
             UnfiredReason::Unfinished => format!("fault {} did not complete: {}", fault.id, fault.detail),
             _ => format!("fault {} had no effect", fault.id),
         };
-        let mut gaps: Vec<String> = unfired.map(describe).collect();
-        gaps.extend(self.operations.cut_short.iter().filter(|_| !self.expected.accepts_unfired).cloned());
+        let mut gaps: Vec<String> = Vec::new();
+        if !self.expected.accepts_unfired {
+            gaps.extend(self.unfired_faults.iter().map(describe));
+            gaps.extend(self.operations.cut_short.iter().cloned());
+        }
         gaps.extend(
             self.goals
                 .iter()
@@ -126,6 +128,9 @@ impl Report {
             ));
         }
         let agrees = self.exit_code == code || matches!(self.exit_code, 3 | 70);
-        (!agrees).then(|| format!("outcome {} with exit code {}", self.outcome, self.exit_code))
+        if agrees {
+            return None;
+        }
+        Some(format!("outcome {} with exit code {}", self.outcome, self.exit_code))
     }
 }

@@ -180,7 +180,10 @@ impl SeedFailovers {
             Quantiles::of(&mut with_failover.iter().filter_map(|run| value(run)).collect::<Vec<u64>>())
         };
         let sum = |value: &dyn Fn(&RunFailovers) -> u64| with_failover.iter().map(|run| value(run)).sum();
-        (!with_failover.is_empty()).then(|| SeedFailovers {
+        if with_failover.is_empty() {
+            return None;
+        }
+        Some(SeedFailovers {
             scenario: scenario.to_owned(),
             variant: variant.map(str::to_owned),
             runs: with_failover.len() as u64,

@@ -234,18 +234,22 @@ impl Recording {
     /// Reduces a long recording to the last value of each offset and count in each interval, and to their values just
     /// before each trace line. States, trace lines and every decrease of an offset are kept.
     pub fn downsampled(mut self) -> Recording {
-        let Some(end) = self.time_axis.t_us.last().filter(|_| self.time_axis.count() > Self::MAX_POINTS)
-        else {
+        let Some(end) = self.time_axis.t_us.last() else { return self };
+        if self.time_axis.count() <= Self::MAX_POINTS {
             return self;
-        };
+        }
         let resolution = end / Self::INTERVALS + 1;
         let mut intervals = Vec::from_iter(self.time_axis.t_us.iter().map(|t_us| t_us / resolution));
         let lines = Vec::from_iter(self.lines.iter().map(|line| line.at as usize));
         for (point, interval) in intervals.iter_mut().enumerate() {
             *interval += lines.partition_point(|line| *line < point) as i64;
         }
-        self.offset_tracks().for_each(|track| track.thin(&intervals, true));
-        self.count_tracks().for_each(|track| track.thin(&intervals, false));
+        for track in self.offset_tracks() {
+            track.thin(&intervals, true);
+        }
+        for track in self.count_tracks() {
+            track.thin(&intervals, false);
+        }
         self.remove_unused_points();
         Recording { resolution_us: Some(resolution as u64), ..self }
     }
@@ -270,21 +274,29 @@ impl Recording {
 
     /// Replaces every reference to a point of the time axis.
     fn map_points(&mut self, mut map: impl FnMut(u32) -> u32) {
-        let mut map_track =
-            |track: &mut Track| track.at.iter_mut().for_each(|at| *at = map(*at as u32).into());
-        self.offset_tracks().for_each(&mut map_track);
-        self.count_tracks().for_each(&mut map_track);
-        self.machines
-            .iter_mut()
-            .map(|machine| &mut machine.state)
-            .chain([&mut self.controller])
-            .for_each(map_track);
+        let mut map_track = |track: &mut Track| {
+            for at in &mut track.at {
+                *at = map(*at as u32).into();
+            }
+        };
+        for track in self.offset_tracks() {
+            map_track(track);
+        }
+        for track in self.count_tracks() {
+            map_track(track);
+        }
+        for track in self.machines.iter_mut().map(|machine| &mut machine.state).chain([&mut self.controller])
+        {
+            map_track(track);
+        }
         let states = self
             .partitions
             .iter_mut()
             .flat_map(|partition| &mut partition.committed)
             .map(|state| &mut state.at);
-        states.chain(self.lines.iter_mut().map(|line| &mut line.at)).for_each(|at| *at = map(*at));
+        for at in states.chain(self.lines.iter_mut().map(|line| &mut line.at)) {
+            *at = map(*at);
+        }
     }
 
     fn remove_unused_points(&mut self) {

@@ -88,7 +88,7 @@ fn findings(results: &AlertResults, style: &Style) -> String {
             out += &labelled(label, tone, &texts.join(", "), style);
         }
     };
-    let name_if = |alert: &Alert, holds: bool| holds.then(|| alert.name.clone());
+    let name_if = |alert: &Alert, holds: bool| if holds { Some(alert.name.clone()) } else { None };
     add("fired", Tone::Plain, &|alert| {
         Some(format!("{} at {}", alert.name, rounded_seconds(alert.periods.first()?.from_us)))
     });
@@ -100,7 +100,10 @@ fn findings(results: &AlertResults, style: &Style) -> String {
     });
     add("depends on phase", Tone::Warning, &|alert| {
         let (fired, all) = (alert.firing_phases, results.scrape_phases);
-        (0 < fired && fired < all).then(|| format!("{} fired in {fired} of {all}", alert.name))
+        if fired == 0 || fired >= all {
+            return None;
+        }
+        Some(format!("{} fired in {fired} of {all}", alert.name))
     });
     let is_silent = |alert: &Alert| alert.state == AlertState::Silent;
     let silent = results.alerts.iter().filter(|alert| is_silent(alert)).count();
@@ -175,7 +178,7 @@ fn incidents(suite: &SuiteReport) -> Vec<Incident<'_>> {
     for seeds in suite.scenarios() {
         for item in seeds {
             let full = if seeds.len() == 1 { item.name() } else { item.key.clone() };
-            let name = full.strip_prefix(&directory).filter(|_| is_shared).unwrap_or(&full);
+            let name = if is_shared { full.strip_prefix(&directory).unwrap_or(&full) } else { &full };
             incidents.extend(item.alerts.as_deref().map(|results| (printable(name), results)));
         }
     }

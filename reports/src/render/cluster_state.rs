@@ -89,16 +89,18 @@ fn clients(recording: &Recording, point: u32) -> Vec<Row> {
 /// Renders rows as aligned columns after an empty line. Returns an empty string if there is only the header.
 fn aligned(rows: &[Row], style: &Style) -> String {
     let mut out = String::new();
-    for (index, row) in rows.iter().enumerate().filter(|_| rows.len() > 1) {
-        let cell = |(column, cell): (usize, &String)| {
-            let width = rows.iter().map(|row| columns(&row[column])).max().unwrap_or(0);
-            left(&printable(cell), width)
-        };
-        let cells: Vec<String> = row.iter().enumerate().map(cell).collect();
-        let line = format!("  {}", cells.join("  "));
-        let tone = if index == 0 { Tone::Faint } else { Tone::Plain };
-        let gap = if index == 0 { "\n" } else { "" };
-        out.push_str(&format!("{gap}{}\n", style.paint(tone, line.trim_end())));
+    if rows.len() > 1 {
+        for (index, row) in rows.iter().enumerate() {
+            let cell = |(column, cell): (usize, &String)| {
+                let width = rows.iter().map(|row| columns(&row[column])).max().unwrap_or(0);
+                left(&printable(cell), width)
+            };
+            let cells: Vec<String> = row.iter().enumerate().map(cell).collect();
+            let line = format!("  {}", cells.join("  "));
+            let tone = if index == 0 { Tone::Faint } else { Tone::Plain };
+            let gap = if index == 0 { "\n" } else { "" };
+            out.push_str(&format!("{gap}{}\n", style.paint(tone, line.trim_end())));
+        }
     }
     out
 }

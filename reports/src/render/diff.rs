@@ -25,7 +25,7 @@ pub fn diff(diff: &RunDiff, style: &Style) -> String {
     out += &table("inputs, A -> B", &diff.inputs, style);
     out += &pair("the first event that differs", diff.first_event.as_ref(), style);
     let critical_event =
-        diff.first_major_event.as_ref().filter(|_| diff.first_major_event != diff.first_event);
+        if diff.first_major_event != diff.first_event { diff.first_major_event.as_ref() } else { None };
     out += &pair("the first fault, election or ISR change that differs", critical_event, style);
     out + &table("results, A -> B", &diff.results, style)
 }

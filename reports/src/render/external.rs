@@ -12,7 +12,9 @@ pub(super) fn lines(external: &ExternalClients) -> Vec<String> {
     let mut lines =
         Vec::from_iter(external.clients.iter().take(MAX_LINES).map(|(id, measured)| client(id, measured)));
     let omitted = external.clients.len() - lines.len();
-    lines.extend((omitted > 0).then(|| format!("{} in report.json", counted(omitted as u64, "more client"))));
+    if omitted > 0 {
+        lines.push(format!("{} in report.json", counted(omitted as u64, "more client")));
+    }
     lines.extend(external.groups.iter().map(|(id, group)| {
         let processed = format!("group {id} processed {}", counted(group.processed, "record"));
         match group.processed_again {

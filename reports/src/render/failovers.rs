@@ -167,7 +167,10 @@ fn totals(summary: &FailoverSummary) -> Vec<String> {
             _ => counts.iter().map(|(reason, count)| format!("{count} {reason}")).collect(),
         };
         let all = counted(counts.values().sum(), description);
-        (!counts.is_empty()).then(|| format!("{all} ({})", reasons.join(", ")))
+        if counts.is_empty() {
+            return None;
+        }
+        Some(format!("{all} ({})", reasons.join(", ")))
     };
     let isr = [changes(&summary.isr_shrinks, "shrink"), changes(&summary.isr_expands, "expansion")];
     let isr: Vec<String> = isr.into_iter().flatten().collect();

@@ -32,7 +32,9 @@ fn case(item: &SuiteItem, wall_us: Option<u64>) -> TestCase {
         ItemKind::Unexpected => TestCaseStatus::non_success(NonSuccessKind::Failure),
         _ => TestCaseStatus::non_success(NonSuccessKind::Error),
     };
-    if let Some(failure) = item.failure.as_ref().filter(|_| !item.found_by_other_seed) {
+    if let Some(failure) = item.failure.as_ref()
+        && !item.found_by_other_seed
+    {
         status
             .set_type(item.verdict.to_string())
             .set_message(&failure.headline)

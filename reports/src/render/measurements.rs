@@ -201,5 +201,8 @@ fn written_records(report: &Report) -> Option<String> {
             seconds(clients.blocked_us)
         ));
     }
-    (clients.produced > 0).then_some(text)
+    if clients.produced == 0 {
+        return None;
+    }
+    Some(text)
 }

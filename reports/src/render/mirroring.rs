@@ -64,7 +64,9 @@ fn translations(offsets: &[TranslatedOffset]) -> String {
         let translated = position.translated.map_or("no offset".to_owned(), |offset| offset.0.to_string());
         format!("{} {} -> {translated}", position.partition, position.committed.0)
     }));
-    parts.extend((offsets.len() > MAX_OFFSETS).then(|| format!("and {} more", offsets.len() - MAX_OFFSETS)));
+    if offsets.len() > MAX_OFFSETS {
+        parts.push(format!("and {} more", offsets.len() - MAX_OFFSETS));
+    }
     let reason = offsets.iter().find_map(|offset| offset.reason.as_ref());
     parts.join(", ") + &reason.map(|reason| format!(" ({reason})")).unwrap_or_default()
 }
@@ -93,7 +95,9 @@ fn failover(failover: &SiteFailover) -> Vec<String> {
     let groups = failover.groups.iter().map(|(id, group)| {
         let mut text = format!("group {id} read {} again on {to}", counted(group.read_again, "record"));
         text.extend(group.skipped.map(|count| format!(" and skipped {count}")));
-        text.extend((!group.offsets.is_empty()).then(|| format!(": {}", translations(&group.offsets))));
+        if !group.offsets.is_empty() {
+            text.push_str(&format!(": {}", translations(&group.offsets)));
+        }
         text
     });
     [first].into_iter().chain(groups).collect()

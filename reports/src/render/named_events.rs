@@ -21,7 +21,11 @@ pub(super) fn add(report: &Report, entries: &mut Vec<Entry>) {
     for named in dropped(report).chain(anomalies) {
         let mut known = entries.iter_mut().filter(|entry| entry.event == named.event).peekable();
         match known.peek() {
-            Some(_) => known.for_each(|entry| entry.priority = Priority::Evidence),
+            Some(_) => {
+                for entry in known {
+                    entry.priority = Priority::Evidence;
+                }
+            }
             None => entries.push(named),
         }
     }
@@ -33,7 +37,9 @@ fn add_operations(report: &Report, entries: &mut Vec<Entry>) {
     let ids = report.operations.permanent_faults.iter().map(String::as_str).chain([ProcessExit::PROBE]);
     for fault in ids.filter_map(|id| report.faults.iter().find(|fault| fault.id == id)) {
         let known = entries.iter_mut().filter(|entry| entry.event == Some(fault.event));
-        known.for_each(|entry| entry.priority = Priority::Evidence);
+        for entry in known {
+            entry.priority = Priority::Evidence;
+        }
     }
     let exits = report.operations.exits.iter().filter(|exit| exit.error != ProcessExit::PROBE);
     entries.extend(exits.take(EXITS).filter_map(|exit| {
@@ -81,7 +87,7 @@ fn of_anomaly(loss: &PermittedAnomaly, report: &Report) -> Vec<Entry> {
     let events = || loss.responsible.iter().rev().filter(|step| step.t_us < report.time.end_us);
     let election = events().find(|step| report.failovers.iter().any(|known| known.event == Some(step.event)));
     // The last event of a loss by retention is only the read that skipped the records.
-    let last = events().next().filter(|_| loss.cause != Some(CauseKind::Retention));
+    let last = if loss.cause != Some(CauseKind::Retention) { events().next() } else { None };
     entries.extend(election.into_iter().chain(last).map(responsible));
     let since = loss.responsible.first().map_or(0, |first| first.event);
     let truncation = report.truncations.iter().find(|truncation| {

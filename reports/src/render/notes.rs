@@ -112,8 +112,8 @@ fn unfired_remedy(fault: &UnfiredFault) -> &'static str {
 
 /// Returns what makes an inconclusive run conclusive.
 fn fixes(report: &Report) -> Vec<&'static str> {
-    let unfired = report.unfired_faults.iter().filter(|_| !report.expected.accepts_unfired);
-    let unfired = unfired.map(unfired_remedy);
+    let unfired = if report.expected.accepts_unfired { &[][..] } else { &report.unfired_faults };
+    let unfired = unfired.iter().map(unfired_remedy);
     let missed = report.goals.iter().filter(|goal| !goal.reached);
     let missed = missed.map(|_| "run longer, or lower the goals in [expect]");
     let cut_short = match report.end_reason {
@@ -125,7 +125,7 @@ fn fixes(report: &Report) -> Vec<&'static str> {
         }
         EndReason::WallWatchdog => Some("try again on an idle machine"),
     };
-    let cut = report.operations.cut_short.first().filter(|_| !report.expected.accepts_unfired);
+    let cut = if report.expected.accepts_unfired { None } else { report.operations.cut_short.first() };
     let cut = cut.map(|_| match report.operations.never_ready.is_empty() {
         true => "give the run a longer [[phase]], or set [expect] unfired = \"accepted\"",
         false => {

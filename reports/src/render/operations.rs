@@ -13,7 +13,10 @@ pub(crate) fn migration(report: &Report) -> Option<String> {
     let stages =
         report.operations.migration.iter().map(|stage| format!("{} {}", stage.name, seconds(stage.at_us)));
     let stages = Vec::from_iter(stages);
-    (!stages.is_empty()).then(|| format!("migration: {}", stages.join(", ")))
+    if stages.is_empty() {
+        return None;
+    }
+    Some(format!("migration: {}", stages.join(", ")))
 }
 
 /// Returns the notes about pending consequences, the faults that the settle phase undid, and those that stayed.
@@ -158,7 +161,10 @@ fn interrupted_start(exit: &ProcessExit, report: &Report) -> Option<String> {
 fn describe_faults(report: &Report, ids: &[String]) -> Option<String> {
     let faults = ids.iter().filter_map(|id| report.faults.iter().rfind(|fault| fault.id == *id));
     let descriptions: Vec<&str> = faults.map(|fault| fault.description.as_str()).collect();
-    (!descriptions.is_empty()).then(|| list(&descriptions))
+    if descriptions.is_empty() {
+        return None;
+    }
+    Some(list(&descriptions))
 }
 
 pub(super) fn list(items: &[&str]) -> String {

@@ -93,7 +93,9 @@ fn expected_label(item: &SuiteItem) -> Option<&'static str> {
 fn expected_findings(labels: &[&str]) -> String {
     let violations = labels.iter().filter(|label| **label == EXPECTED_VIOLATION).count();
     let findings = [(violations, "a violation"), (labels.len() - violations, "a loss or other anomaly")];
-    let describe = |(count, finding): (usize, &str)| (count > 0).then(|| format!("{count} with {finding}"));
+    let describe = |(count, finding): (usize, &str)| {
+        if count > 0 { Some(format!("{count} with {finding}")) } else { None }
+    };
     let parts: Vec<String> = findings.into_iter().filter_map(describe).collect();
     if parts.is_empty() { String::new() } else { format!(" ({})", parts.join(", ")) }
 }
@@ -198,7 +200,9 @@ fn not_as_expected(report: &SuiteReport, out: &str, style: &Style) -> String {
         if let Some(failure) = item.failure.as_ref().filter(|failure| failure.has_real_processes) {
             text.push_str(&format!("    = output: {}/{}\n", out.trim_end_matches('/'), printable(&item.key)));
             text.push_str(&format!("    = rerun: {}\n", failure.command));
-        } else if let Some(failure) = item.failure.as_ref().filter(|_| item.alerts.is_some()) {
+        } else if let Some(failure) = item.failure.as_ref()
+            && item.alerts.is_some()
+        {
             text.push_str(&format!("    = rerun: {}\n", failure.command));
         } else if item.report_digest.is_some() {
             let command = format!("kafkasim replay {}/{}/report.json", out.trim_end_matches('/'), item.key);

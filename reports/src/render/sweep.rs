@@ -171,7 +171,10 @@ fn table(report: &SweepReport, measurements: &[Column<'_>], style: &Style) -> St
     let tones = [Some(Tone::Strong); TITLE_LINES].into_iter().chain(report.cells.iter().map(tone));
     let line = |(row, tone): (usize, Option<Tone>)| {
         let text: String = all.iter().flat_map(|column| ["  ", &column[row]]).collect();
-        tone.filter(|_| !text.trim().is_empty()).map(|tone| style.paint(tone, text.trim_end()) + "\n")
+        if text.trim().is_empty() {
+            return None;
+        }
+        tone.map(|tone| style.paint(tone, text.trim_end()) + "\n")
     };
     tones.enumerate().filter_map(line).collect()
 }

@@ -194,12 +194,10 @@ fn effects(report: &Report, limit: usize, style: &Style) -> String {
         let is_repeated = !style.has_details && !reason.is_empty() && !reasons.insert(reason.clone());
         let row = match &effect.subject {
             EffectSubject::Deployment => Row::below(&effect.description, tone, reason, style),
-            subject => row_of(
-                &subject.to_string(),
-                &effect.description,
-                tone,
-                short.as_ref().filter(|_| is_repeated).unwrap_or(&reason),
-            ),
+            subject => {
+                let shortened = if is_repeated { short.as_ref() } else { None };
+                row_of(&subject.to_string(), &effect.description, tone, shortened.unwrap_or(&reason))
+            }
         };
         let min_lines = match effect.level {
             _ if rows.is_empty() && short.is_some() && effect.cause.is_some() => 2,
@@ -248,16 +246,19 @@ fn advice(report: &Report, limit: usize, style: &Style) -> String {
 fn acceptance(report: &Report) -> Option<String> {
     let found = BTreeSet::from_iter(report.permitted_anomalies.iter().map(|loss| loss.anomaly));
     let words = Vec::from_iter(found.iter().map(|anomaly| anomaly.name()));
-    report.is_permitted().then(|| format!("to accept it: [expect] accept = {words:?}"))
+    if !report.is_permitted() {
+        return None;
+    }
+    Some(format!("to accept it: [expect] accept = {words:?}"))
 }
 
 /// Renders the commands that reproduce the run, and the path of its report.
 fn footer(report: &Report, path: Option<&str>, style: &Style) -> String {
-    let trace = report
-        .reproduce
-        .trace_command
-        .as_deref()
-        .filter(|_| style.has_details || report.violated().next().is_some());
+    let trace = if style.has_details || report.violated().next().is_some() {
+        report.reproduce.trace_command.as_deref()
+    } else {
+        None
+    };
     let mut out = String::new();
     for (label, text) in [("rerun", Some(&*report.reproduce.command)), ("trace", trace), ("report", path)] {
         if let Some(text) = text.filter(|text| !text.is_empty()) {

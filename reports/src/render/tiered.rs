@@ -48,8 +48,11 @@ fn stall(all: &[RemoteReadStall]) -> Option<String> {
         true => format!("{} exceeded remote.fetch.max.wait.ms", counted(*timeouts, "remote read")),
         false => format!("{} failed with UNKNOWN_SERVER_ERROR", counted(*errors, "remote read")),
     };
-    let more = (!others.is_empty())
-        .then(|| format!("; {} stalled too", counted(others.len() as u64, "other consumer")));
+    let more = if !others.is_empty() {
+        Some(format!("; {} stalled too", counted(others.len() as u64, "other consumer")))
+    } else {
+        None
+    };
     Some(format!(
         "consumer {client_id} made no progress in {partition} for {}, without an exception: {reason}{}",
         seconds(*duration_us),

@@ -13,10 +13,12 @@ pub(crate) fn notice(configs: &[String]) -> Option<String> {
         None => config.clone(),
     });
     let these = if configs.len() == 1 { "this setting" } else { "these settings" };
-    (!configs.is_empty()).then(|| {
-        format!(
-            "{}. The result ignores {these}, so a real cluster may behave differently.",
-            Vec::from_iter(names).join(", ")
-        )
-    })
+    if configs.is_empty() {
+        return None;
+    }
+
+    Some(format!(
+        "{}. The result ignores {these}, so a real cluster may behave differently.",
+        Vec::from_iter(names).join(", ")
+    ))
 }

@@ -83,12 +83,14 @@ pub fn verdict_line(report: &Report) -> (&'static str, String) {
 
 /// Says in a few words why a run is inconclusive.
 fn shortfall(report: &Report) -> String {
-    match report.unfired_faults.first().filter(|_| !report.expected.accepts_unfired) {
-        Some(fault) => format!("fault `{}` did not take effect", fault.id),
-        None if report.end_reason != EndReason::Settled => {
+    match report.unfired_faults.first() {
+        Some(fault) if !report.expected.accepts_unfired => {
+            format!("fault `{}` did not take effect", fault.id)
+        }
+        _ if report.end_reason != EndReason::Settled => {
             "the run ended before the cluster had recovered".to_owned()
         }
-        None => "the run did not test what the scenario requires".to_owned(),
+        _ => "the run did not test what the scenario requires".to_owned(),
     }
 }
 

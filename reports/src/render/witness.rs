@@ -32,7 +32,8 @@ pub(super) fn render_all<'a>(report: &'a Report, style: &Style) -> Vec<(&'a Chec
         // One cause often violates several checks. Only the first witness and those of `error` checks are
         // shown.
         let is_shown = check.level == CheckLevel::Error || known.is_empty();
-        let text = check.witness.as_ref().filter(|_| is_shown).map(|witness| lines(witness, &known, style));
+        let text =
+            if is_shown { check.witness.as_ref().map(|witness| lines(witness, &known, style)) } else { None };
         known.extend(check.witness.iter().flat_map(|witness| &witness.steps).map(|step| step.event));
         witnesses.push((check, text.unwrap_or_default()));
     }

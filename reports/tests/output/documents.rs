@@ -69,7 +69,11 @@ fn an_unjustified_pass_is_a_contradiction() {
     let bad = support::inconclusive;
     let mutations: [Mutation; 9] = [
         |report| report.checks[0].result = CheckResult::Violated,
-        |report| report.checks.iter_mut().for_each(|check| check.result = CheckResult::Vacuous),
+        |report| {
+            for check in &mut report.checks {
+                check.result = CheckResult::Vacuous;
+            }
+        },
         |report| report.checks[0].evaluations = 0,
         |report| report.checks.clear(),
         |report| report.goals[0].reached = false,
@@ -121,8 +125,16 @@ fn no_number_is_a_float() {
     fn walk(value: &serde_json::Value) {
         match value {
             serde_json::Value::Number(number) => assert!(!number.is_f64(), "{number}"),
-            serde_json::Value::Array(values) => values.iter().for_each(walk),
-            serde_json::Value::Object(map) => map.values().for_each(walk),
+            serde_json::Value::Array(values) => {
+                for value in values.iter() {
+                    walk(value);
+                }
+            }
+            serde_json::Value::Object(map) => {
+                for value in map.values() {
+                    walk(value);
+                }
+            }
             _ => {}
         }
     }
