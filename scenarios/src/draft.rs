@@ -209,7 +209,11 @@ impl fmt::Display for Draft {
 /// Turns each Kafka config name into a single key, whether it was quoted or dotted.
 fn flatten_configs(node: &mut Node) {
     match &mut node.value {
-        Val::Array(items) => items.iter_mut().for_each(flatten_configs),
+        Val::Array(items) => {
+            for item in items.iter_mut() {
+                flatten_configs(item);
+            }
+        }
         Val::Table(table) => {
             for entry in &mut table.entries {
                 match &mut entry.node.value {

@@ -74,7 +74,9 @@ fn descend(
         Some(Kind::Config(_)) => {
             let incompatible_configs = incompatible_configs(table, rest, &value);
             let table = child(table, key, at)?;
-            incompatible_configs.iter().chain([&rest]).for_each(|name| remove_config(table, "", name));
+            for name in incompatible_configs.iter().chain([&rest]) {
+                remove_config(table, "", name);
+            }
             put(table, rest, value, at);
             Ok(())
         }

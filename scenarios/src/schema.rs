@@ -441,9 +441,15 @@ mod tests {
                             "{target}"
                         );
                     }
-                    map.values().for_each(|value| visit(value, root));
+                    for value in map.values() {
+                        visit(value, root);
+                    }
                 }
-                Json::Array(items) => items.iter().for_each(|value| visit(value, root)),
+                Json::Array(items) => {
+                    for value in items.iter() {
+                        visit(value, root);
+                    }
+                }
                 _ => {}
             }
         }

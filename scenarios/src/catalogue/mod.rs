@@ -225,7 +225,10 @@ impl Configs {
         let is_client =
             matches!(section, Section::Producer | Section::Consumer | Section::Transform | Section::Stream);
         let is_java = self.find(Section::Transform, name).is_some();
-        if let Some(help) = librdkafka::help(name).filter(|_| is_client && !is_java) {
+        if let Some(help) = librdkafka::help(name)
+            && is_client
+            && !is_java
+        {
             return help;
         }
         let elsewhere = Section::ALL.into_iter().find(|other| self.find(*other, name).is_some());

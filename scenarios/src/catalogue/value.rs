@@ -93,12 +93,17 @@ pub fn by_duration(text: &str) -> Option<Duration> {
     for (mut rest, units) in [(date, &[('D', 86_400)][..]), (time, &[('H', 3_600), ('M', 60), ('S', 1)])] {
         for &(unit, seconds) in units {
             let Some((count, after)) = rest.split_once(unit) else { continue };
-            let (whole, fraction) = count.split_once('.').filter(|_| unit == 'S').unwrap_or((count, ""));
+            let (whole, fraction) = match count.split_once('.') {
+                Some(parts) if unit == 'S' => parts,
+                _ => (count, ""),
+            };
             sum += Duration::from_secs(seconds) * whole.parse().ok()?
                 + Duration::from_nanos(format!("{fraction:0<9.9}").parse().ok()?);
             rest = after;
         }
-        rest.is_empty().then_some(())?;
+        if !rest.is_empty() {
+            return None;
+        }
     }
     Some(sum)
 }

@@ -232,8 +232,9 @@ impl Group {
     pub fn processing(&self) -> Option<Processing> {
         let Group { in_background, out_of_order, backlog, failures, on_commit_failure, .. } = *self;
         let per_record = self.processing_per_record;
-        let default = default_poll_time(per_record, &self.poison, &self.slow_record)
-            .or((!on_commit_failure.continues()).then(|| Distribution::constant(Micros(0))));
+        let no_time =
+            if on_commit_failure.continues() { None } else { Some(Distribution::constant(Micros(0))) };
+        let default = default_poll_time(per_record, &self.poison, &self.slow_record).or(no_time);
         self.processing.clone().or(default).map(|time| Processing {
             per_record,
             in_background,

@@ -60,7 +60,10 @@ impl Cluster {
     /// Returns the number of ZooKeeper servers; `None` with KRaft.
     pub fn zookeeper_count(&self) -> Option<&Value<u32>> {
         let count = self.zookeepers.as_ref().or(self.controllers.as_ref()).unwrap_or(&Value::Fixed(3));
-        (self.coordination == Coordination::Zookeeper).then_some(count)
+        if self.coordination != Coordination::Zookeeper {
+            return None;
+        }
+        Some(count)
     }
 }
 

@@ -189,7 +189,9 @@ impl Condition {
     pub fn visit_measures(&self, visit: &mut dyn FnMut(&Measure)) {
         match self {
             Condition::And(parts) | Condition::Or(parts) => {
-                parts.iter().for_each(|part| part.visit_measures(visit))
+                for part in parts.iter() {
+                    part.visit_measures(visit);
+                }
             }
             Condition::Not(inner) => inner.visit_measures(visit),
             Condition::Compare { left, right, .. } => {
@@ -207,7 +209,9 @@ impl Condition {
     pub fn visit_events(&self, visit: &mut dyn FnMut(&Point)) {
         match self {
             Condition::And(parts) | Condition::Or(parts) => {
-                parts.iter().for_each(|part| part.visit_events(visit))
+                for part in parts.iter() {
+                    part.visit_events(visit);
+                }
             }
             Condition::Not(inner) => inner.visit_events(visit),
             Condition::Event(point) => visit(point),

@@ -242,7 +242,10 @@ impl Scenario {
 
     /// Returns the number of KRaft controllers that a migration provisions; `None` without a migration.
     pub fn migration_controller_count(&self) -> Option<&Value<u32>> {
-        self.has_migration().then(|| self.cluster.controllers.as_ref().unwrap_or(&Value::Fixed(3)))
+        if !self.has_migration() {
+            return None;
+        }
+        Some(self.cluster.controllers.as_ref().unwrap_or(&Value::Fixed(3)))
     }
 
     /// Returns whether the scenario has any scripted or random fault.

@@ -83,8 +83,11 @@ impl Stream {
     /// Returns how the threads process records, if processing takes time.
     pub fn processing(&self) -> Option<Processing> {
         let per_record = self.processing_per_record;
-        (per_record.is_some() || self.slow_record.is_some())
-            .then(|| Processing { per_record, ..Processing::taking(Distribution::constant(Micros(0))) })
+        if per_record.is_some() || self.slow_record.is_some() {
+            Some(Processing { per_record, ..Processing::taking(Distribution::constant(Micros(0))) })
+        } else {
+            None
+        }
     }
 
     /// Returns whether the application uses transactions. If so, each instance's `transactional.id` is its

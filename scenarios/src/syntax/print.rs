@@ -19,7 +19,9 @@ pub(crate) fn print(root: &Node, is_wanted: &dyn Fn(&str) -> bool) -> String {
         }
         for element in tables(&entry.node).into_iter().flatten() {
             let _ = write!(text, "\n[[{}]]\n", key(&entry.key));
-            element.entries.iter().for_each(|own| line(&mut text, &key(&own.key), &own.node));
+            for own in &element.entries {
+                line(&mut text, &key(&own.key), &own.node);
+            }
         }
     }
     text
@@ -30,7 +32,9 @@ fn section(text: &mut String, name: &str, table: &Table) {
     let has_header = |node: &Node| name == "chaos" && node.as_table().is_some();
     if name.ends_with(".config") {
         let _ = write!(text, "\n[{name}]\n");
-        configs("", table).iter().for_each(|own| _ = writeln!(text, "{own}"));
+        for own in configs("", table).iter() {
+            _ = writeln!(text, "{own}");
+        }
         return;
     }
     let (own, inline): (Vec<_>, Vec<_>) =
@@ -38,7 +42,9 @@ fn section(text: &mut String, name: &str, table: &Table) {
     if !inline.is_empty() || own.is_empty() {
         let _ = write!(text, "\n[{name}]\n");
     }
-    inline.iter().for_each(|entry| line(text, &key(&entry.key), &entry.node));
+    for entry in inline.iter() {
+        line(text, &key(&entry.key), &entry.node);
+    }
     for entry in own {
         let name = format!("{name}.{}", key(&entry.key));
         match entry.node.as_table() {

@@ -24,7 +24,11 @@ pub(crate) fn parse_value(text: &str) -> Option<Node> {
 pub(crate) fn shift(node: &mut Node, offset: usize) {
     node.span = Span::new(node.span.start + offset, node.span.end + offset);
     match &mut node.value {
-        Val::Array(items) => items.iter_mut().for_each(|item| shift(item, offset)),
+        Val::Array(items) => {
+            for item in items.iter_mut() {
+                shift(item, offset);
+            }
+        }
         Val::Table(table) => {
             for entry in &mut table.entries {
                 entry.key_span = Span::new(entry.key_span.start + offset, entry.key_span.end + offset);
@@ -85,13 +89,19 @@ fn syntax_error(text: &str, error: &toml::de::Error) -> Diagnostic {
 /// Collects the inline tables that span several lines. They are TOML 1.1, which other parsers may reject.
 pub(crate) fn multi_line_inline_tables(text: &str, node: &Node, found: &mut Vec<Span>) {
     match &node.value {
-        Val::Array(items) => items.iter().for_each(|item| multi_line_inline_tables(text, item, found)),
+        Val::Array(items) => {
+            for item in items.iter() {
+                multi_line_inline_tables(text, item, found);
+            }
+        }
         Val::Table(table) => {
             let source = text.get(node.span.start..node.span.end).unwrap_or("");
             if source.starts_with('{') && source.contains('\n') {
                 found.push(node.span);
             }
-            table.entries.iter().for_each(|entry| multi_line_inline_tables(text, &entry.node, found));
+            for entry in &table.entries {
+                multi_line_inline_tables(text, &entry.node, found);
+            }
         }
         _ => {}
     }

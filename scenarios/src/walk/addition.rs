@@ -69,6 +69,9 @@ impl Parsed {
     fn finish<T>(&self, mut walk: Walk<'_>, name: &str, read: Option<T>) -> Result<T, Report> {
         names::references(&mut walk, &self.scenario);
         let report = Report::new(name, walk.text, walk.findings);
-        read.filter(|_| report.error_count() == 0).ok_or(report)
+        match read {
+            Some(read) if report.error_count() == 0 => Ok(read),
+            _ => Err(report),
+        }
     }
 }

@@ -87,7 +87,9 @@ impl Walk<'_> {
                 "cannot be combined with `transactional.id`",
             ),
         ] {
-            if let Some(node) = fields.node(key).filter(|_| is_broken) {
+            if let Some(node) = fields.node(key)
+                && is_broken
+            {
                 self.bad_value(node.span, format!("`{key}` {message}"));
             }
         }

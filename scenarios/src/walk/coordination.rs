@@ -16,7 +16,9 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     if coordination == Coordination::Zookeeper {
         check_zookeeper_cluster(walk, scenario, root);
     }
-    scenario.faults.iter().for_each(|fault| check_fault(walk, scenario, fault));
+    for fault in &scenario.faults {
+        check_fault(walk, scenario, fault);
+    }
 }
 
 /// Checks one fault against the scenario's `coordination`.
@@ -55,7 +57,7 @@ fn refuse_with_zookeeper(walk: &mut Walk<'_>, what: &str, reason: &str, span: Sp
 fn check_configs(walk: &mut Walk<'_>, coordination: Coordination, has_migration: bool) {
     for (section, name, value, span) in std::mem::take(&mut walk.configs) {
         let is_of_node = matches!(section, Section::Broker | Section::Controller);
-        let missing = walk.language.lacks_config(coordination, &name).filter(|_| is_of_node);
+        let missing = if is_of_node { walk.language.lacks_config(coordination, &name) } else { None };
         match (coordination, missing) {
             (Coordination::Kraft, Some(reason)) => {
                 walk.warn_ignored(section, &[(&name, span)], &format!("no effect with KRaft: {reason}"));
@@ -80,7 +82,9 @@ fn is_newer_than_migration(name: &str) -> bool {
 
 fn check_zookeeper_cluster(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     let entry = |key| value_of(root, "cluster")?.as_table()?.get(key);
-    if let Some(entry) = entry("observers").filter(|_| scenario.cluster.observers.max() > Some(0)) {
+    if let Some(entry) = entry("observers")
+        && scenario.cluster.observers.max() > Some(0)
+    {
         refuse_with_zookeeper(walk, "`observers`", "there are no KRaft controllers", entry.key_span);
     }
     let Some(entry) = entry("features") else { return };

@@ -13,7 +13,10 @@ fn suggest_target(text: &str) -> Option<String> {
     let (kind, number) = text.trim().rsplit_once('-')?;
     let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     let is_name = !kind.is_empty() && kind.chars().all(is_plain) && number.parse::<u32>().is_ok();
-    is_name.then(|| match kind {
+    if !is_name {
+        return None;
+    }
+    Some(match kind {
         "broker" | "controller" => format!("{kind}({number})"),
         _ => format!("client({kind}-{number})"),
     })

@@ -25,8 +25,10 @@ impl Walk<'_> {
         };
         let phase = fields.node("phase").and_then(|node| self.text(node));
         let is_permanent = fields.node("for").is_some_and(|node| node.as_str() == Some("forever"));
-        let duration =
-            fields.node("for").filter(|_| !is_permanent).and_then(|node| self.draw(node, Walk::duration));
+        let duration = match fields.node("for") {
+            Some(node) if !is_permanent => self.draw(node, Walk::duration),
+            _ => None,
+        };
         let trigger = self.trigger(&fields);
         let action = self.action(&fields);
         if let (Some((action, _)), Some(entry)) = (&action, fields.get("for"))
@@ -185,7 +187,9 @@ FaultAction::Site(SiteAction::Lose(_)) => "the loss of a site is permanent, so i
 
     fn action(&mut self, fields: &Fields<'_>) -> Option<(FaultAction, Span)> {
         // Mark every action key as read, whichever one is given.
-        actions().for_each(|(action, _)| _ = fields.get(action));
+        for (action, _) in actions() {
+            fields.get(action);
+        }
         let given: Vec<&Entry> = fields.table.entries.iter().filter(|entry| is_action(&entry.key)).collect();
         let Some(entry) = given.first() else {
             if fields.has_unknown_key() {
@@ -234,7 +238,9 @@ FaultAction::Site(SiteAction::Lose(_)) => "the loss of a site is permanent, so i
     pub(crate) fn disk_keys_fit(&mut self, fields: &Fields<'_>, mode: &Option<DiskMode>) {
         let mode = mode.map(|mode| if mode == DiskMode::SlowSync { DiskMode::Slow } else { mode });
         for (key, needs, word) in [("delay", DiskMode::Slow, "slow"), ("bytes", DiskMode::Full, "full")] {
-            if let Some(entry) = fields.table.get(key).filter(|_| mode.is_some_and(|mode| mode != needs)) {
+            if let Some(entry) = fields.table.get(key)
+                && mode.is_some_and(|mode| mode != needs)
+            {
                 let message = format!("`{key}` requires `mode = \"{word}\"`");
                 self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
             }
@@ -283,7 +289,10 @@ FaultAction::Site(SiteAction::Lose(_)) => "the loss of a site is permanent, so i
                 Some(id)
             })
             .collect();
-        (ids.len() == nodes.len()).then_some(Heal::Faults(ids))
+        if ids.len() != nodes.len() {
+            return None;
+        }
+        Some(Heal::Faults(ids))
     }
 }
 

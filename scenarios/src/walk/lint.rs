@@ -82,7 +82,9 @@ impl Walk<'_> {
             ConfigRole::Controllers => (&scenario.controller_config, &scenario.broker_config),
             ConfigRole::Brokers | ConfigRole::Both => (&scenario.broker_config, &scenario.controller_config),
         };
-        own.get(name).or_else(|| other.get(name).filter(|_| may_be_combined(scenario))).map(String::as_str)
+        own.get(name)
+            .or_else(|| if may_be_combined(scenario) { other.get(name) } else { None })
+            .map(String::as_str)
     }
 
     /// Returns a millisecond config's value on the nodes that use it, or else its default.
@@ -229,7 +231,10 @@ fn broker_config_span(walk: &Walk<'_>, root: &Table, name: &str) -> Option<Span>
 
 fn min_isr_in_brokers_files(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     let place = broker_config_span(walk, root, MIN_ISR);
-    let Some(span) = place.filter(|_| has_cluster_min_isr(walk, scenario)) else { return };
+    let Some(span) = place else { return };
+    if !has_cluster_min_isr(walk, scenario) {
+        return;
+    }
     let message =
         "with isolated controllers, `min.insync.replicas` in the brokers' static config has no effect";
     let finding = Diagnostic::warning("scn::min_isr_in_brokers_files", message).at(span, "");
@@ -267,14 +272,18 @@ fn fetch_longer_than_lag(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table)
     let [wait, lag] = ["replica.fetch.wait.max.ms", "replica.lag.time.max.ms"];
     let place = |name| broker_config_span(walk, root, name);
     let (wait_ms, lag_ms) = (walk.node_ms(scenario, wait), walk.node_ms(scenario, lag));
-    let Some(span) = place(wait).or_else(|| place(lag)).filter(|_| wait_ms > lag_ms) else { return };
+    let Some(span) = place(wait).or_else(|| place(lag)) else { return };
+    if wait_ms <= lag_ms {
+        return;
+    }
     let message = format!("Kafka brokers reject a {wait} ({wait_ms}) greater than {lag} ({lag_ms})");
     let finding = Diagnostic::warning("scn::refused_by_brokers", message).at(span, "");
     walk.report(finding.help("a follower with nothing to fetch would be removed from the ISR"));
 }
 
 fn min_isr(walk: &mut Walk<'_>, scenario: &Scenario, topic: &Topic) {
-    let of_brokers = scenario.broker_config.get(MIN_ISR).filter(|_| !has_cluster_min_isr(walk, scenario));
+    let of_brokers =
+        if has_cluster_min_isr(walk, scenario) { None } else { scenario.broker_config.get(MIN_ISR) };
     let set = topic.config.get(MIN_ISR).or(scenario.controller_config.get(MIN_ISR)).or(of_brokers);
     let min_isr: u32 = set.and_then(|text| text.parse().ok()).unwrap_or(1);
     let span = walk.first_line(topic.span);

@@ -7,7 +7,9 @@ use crate::model::{Fault, FaultAction, MIGRATION_POINT_PREFIX, MigrationPhase, P
 impl Walk<'_> {
     pub(crate) fn migrate_keys_fit(&mut self, fields: &Fields<'_>, to: &Option<MigrationPhase>) {
         let entry = fields.table.get("keep_migration_znode");
-        if let Some(entry) = entry.filter(|_| *to != Some(MigrationPhase::Zookeeper)) {
+        if let Some(entry) = entry
+            && *to != Some(MigrationPhase::Zookeeper)
+        {
             let message = "`keep_migration_znode` applies to a rollback: it requires `to = \"zookeeper\"`";
             self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
         }

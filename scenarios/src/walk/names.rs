@@ -24,7 +24,9 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     unique_transactional_ids(walk, scenario);
     references(walk, scenario);
     operations_on_groups(walk, scenario);
-    scenario.faults.iter().for_each(|fault| expiry(walk, scenario, fault));
+    for fault in &scenario.faults {
+        expiry(walk, scenario, fault);
+    }
     phases_of_faults(walk, scenario, root);
     after_cycles(walk, scenario);
     heals_of_permanent_faults(walk, scenario);

@@ -33,7 +33,10 @@ impl Walk<'_> {
         let is_from_read = from != Some(None);
         let shapes = [
             isolate.map(|isolate| {
-                let isolate = isolate.filter(|_| is_from_read)?;
+                let isolate = isolate?;
+                if !is_from_read {
+                    return None;
+                }
                 Some(PartitionShape::Isolate { isolate, from: from.flatten() })
             }),
             halves.map(|halves| halves.map(PartitionShape::Halves)),
@@ -123,7 +126,10 @@ impl Walk<'_> {
             return None;
         }
         let groups: Vec<Target> = items.iter().filter_map(|item| self.target(item)).collect();
-        (groups.len() == items.len()).then_some(groups)
+        if groups.len() != items.len() {
+            return None;
+        }
+        Some(groups)
     }
 
     /// Reads a bandwidth and returns it in bits per second.

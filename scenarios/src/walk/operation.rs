@@ -51,7 +51,10 @@ impl Walk<'_> {
         });
         let brokers = fields.node("brokers").and_then(|node| {
             let is_all = self.boolean(node)?;
-            is_all.then_some(AlterTarget::Brokers)
+            if !is_all {
+                return None;
+            }
+            Some(AlterTarget::Brokers)
         });
         let given: Vec<AlterTarget> = [topic, broker, brokers].into_iter().flatten().collect();
         let resource = <[AlterTarget; 1]>::try_from(given).ok().map(|[resource]| resource);
@@ -151,7 +154,10 @@ impl Walk<'_> {
 
     pub(crate) fn feature(&mut self, node: &Node) -> Option<String> {
         let name = self.text(node)?;
-        self.known_feature(&name, node).then_some(name)
+        if !self.known_feature(&name, node) {
+            return None;
+        }
+        Some(name)
     }
 
     fn group_id(&mut self, node: &Node) -> Option<String> {

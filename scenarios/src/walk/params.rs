@@ -34,9 +34,15 @@ fn substitute_all(walk: &mut Walk<'_>, root: &mut Table, params: &Table) {
 
 fn substitute(walk: &mut Walk<'_>, node: &mut Node, params: &Table) {
     match &mut node.value {
-        Val::Array(items) => items.iter_mut().for_each(|item| substitute(walk, item, params)),
+        Val::Array(items) => {
+            for item in items.iter_mut() {
+                substitute(walk, item, params);
+            }
+        }
         Val::Table(table) => {
-            table.entries.iter_mut().for_each(|entry| substitute(walk, &mut entry.node, params))
+            for entry in &mut table.entries {
+                substitute(walk, &mut entry.node, params);
+            }
         }
         Val::Str(text) => {
             let Some(name) = text.strip_prefix("${").and_then(|rest| rest.strip_suffix('}')) else {

@@ -28,7 +28,9 @@ impl Walk<'_> {
                 Err(findings) => {
                     let sql =
                         node.as_table().and_then(|table| table.get("sql")).map_or(node, |entry| &entry.node);
-                    findings.into_iter().for_each(|finding| self.report_inside(finding, sql));
+                    for finding in findings {
+                        self.report_inside(finding, sql);
+                    }
                     self.has_invalid_sql = true;
                 }
             }
