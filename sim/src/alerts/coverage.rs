@@ -66,9 +66,14 @@ impl Available<'_> {
         }
         if is_recorded {
             // A recording rule with a comparison may rightly have no result.
-            let recorded = self.recorded.filter(|_| selector.label_matchers().next().is_some())?;
+            let recorded = self.recorded?;
+            selector.label_matchers().next()?;
             let is_matched = recorded.iter().any(|labels| selector.matches(labels));
-            return (!is_matched).then(|| format!("the recording rules have written no series {selector}"));
+            return if !is_matched {
+                Some(format!("the recording rules have written no series {selector}"))
+            } else {
+                None
+            };
         }
         match self.names.iter().find(|name| selector.accepts_name(name)) {
             None => Some(self.unknown(selector.name())),
@@ -118,7 +123,8 @@ fn mismatch(selector: &Selector, series: &[Labels]) -> Option<String> {
     }
     let name = selector.name();
     let is_unmatched = |matcher: &&Matcher| own.iter().all(|labels| !matcher.matches(labels));
-    let Some(matcher) = selector.label_matchers().find(is_unmatched).filter(|_| !own.is_empty()) else {
+    let unmatched = if own.is_empty() { None } else { selector.label_matchers().find(is_unmatched) };
+    let Some(matcher) = unmatched else {
         return Some(format!("the run has no series {selector}"));
     };
     Some(match own.iter().find_map(|labels| labels.get(&matcher.label)) {

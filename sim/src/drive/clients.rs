@@ -150,7 +150,9 @@ fn adapt_plan(cluster: &TargetCluster) -> Plan {
                 .flat_map(|transform| [&mut transform.to, &mut transform.transactional_id]),
         );
     }
-    names.into_iter().for_each(|name| *name = cluster.prefixed(name));
+    for name in names {
+        *name = cluster.prefixed(name);
+    }
     plan
 }
 
@@ -232,7 +234,10 @@ impl Client {
     }
 
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.machine.as_ref().filter(|_| !self.is_paused)?.next_deadline()
+        if self.is_paused {
+            return None;
+        }
+        self.machine.as_ref()?.next_deadline()
     }
 
     /// Processes due timers and queued inputs, and returns the resulting events. `number` is the
@@ -275,7 +280,9 @@ impl Client {
                 }
                 _ => true,
             };
-            if let Some(machine) = self.machine.as_mut().filter(|_| is_awaited) {
+            if let Some(machine) = self.machine.as_mut()
+                && is_awaited
+            {
                 machine.step(now, input, &mut disk, &mut out);
                 self.apply_effects(number, &mut out, context);
             }

@@ -68,7 +68,10 @@ impl<'a> FaultScheduler<'a> {
         let action = match undone {
             Some(at) => self.active.remove(at).0,
             None => (0..self.states.len()).find_map(|fault| {
-                self.is_due(fault, resolver, phase?).then(|| self.resolve_targets(fault, resolver))?
+                if !self.is_due(fault, resolver, phase?) {
+                    return None;
+                }
+                self.resolve_targets(fault, resolver)
             })?,
         };
         self.is_busy = true;
@@ -91,10 +94,9 @@ impl<'a> FaultScheduler<'a> {
                         FaultAction::Crash { .. } | FaultAction::Shutdown { .. }
                     )
                 };
-                self.active
-                    .iter_mut()
-                    .filter(|(active, _)| is_down(active))
-                    .for_each(|(active, _)| active.targets = &active.targets - &action.targets);
+                for (active, _) in self.active.iter_mut().filter(|(active, _)| is_down(active)) {
+                    active.targets = &active.targets - &action.targets;
+                }
             }
             FaultAction::RollingRestart { .. }
             | FaultAction::Reset { .. }
@@ -123,7 +125,10 @@ impl<'a> FaultScheduler<'a> {
     /// Returns the time of the last fault action, if no further action is scheduled.
     pub fn idle_since(&self) -> Option<u64> {
         let is_idle = !self.is_busy && self.active.iter().all(|(_, until)| until.is_none());
-        (is_idle && self.states.iter().all(|state| state.is_over)).then_some(self.last_done)
+        if !is_idle || !self.states.iter().all(|state| state.is_over) {
+            return None;
+        }
+        Some(self.last_done)
     }
 
     /// Returns a message for each fault that never fired.
@@ -142,13 +147,11 @@ impl<'a> FaultScheduler<'a> {
 
     fn is_due(&mut self, number: usize, resolver: &Resolver<'_>, phase: (&str, u64)) -> bool {
         let fault = &self.plan.faults[number];
-        let Some(elapsed) = self
-            .trigger_origin(fault, phase)
-            .filter(|_| !self.states[number].is_over)
-            .map(|at| resolver.now_us - at)
-        else {
+        let Some(origin) = self.trigger_origin(fault, phase) else { return false };
+        if self.states[number].is_over {
             return false;
-        };
+        }
+        let elapsed = resolver.now_us - origin;
         let state = &mut self.states[number];
         let (is_due, is_last, within) = match &fault.trigger {
             PlannedTrigger::At { at_us } => (elapsed >= *at_us, true, None),

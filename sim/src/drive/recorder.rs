@@ -98,7 +98,9 @@ impl<'a> Recorder<'a> {
         };
         match event {
             HistoryEvent::Sent { partition, values } => {
-                values.iter().for_each(|value| self.sent(&process_name, planned(&partition), value))
+                for value in values.iter() {
+                    self.sent(&process_name, planned(&partition), value);
+                }
             }
             HistoryEvent::Acked { partition, base_offset, values, .. } => {
                 let partition = planned(&partition);
@@ -112,9 +114,9 @@ impl<'a> Recorder<'a> {
             }
             HistoryEvent::Failed { partition, is_definite, error, values, .. } => {
                 let line = json!({"ty": if is_definite { "fail" } else { "info" }, "err": error.to_string()});
-                values.into_iter().for_each(|value| {
-                    self.on_send_result(&process_name, &planned(&partition), None, value, line.clone())
-                });
+                for value in values {
+                    self.on_send_result(&process_name, &planned(&partition), None, value, line.clone());
+                }
             }
             HistoryEvent::TransactionBegun => {
                 process.transaction = Some(BTreeMap::new());
@@ -194,7 +196,9 @@ impl<'a> Recorder<'a> {
             return;
         };
         if is_committed == Some(true) {
-            sends.values().for_each(|(partition, offset)| self.progress.on_written(partition, *offset));
+            for (partition, offset) in sends.values() {
+                self.progress.on_written(partition, *offset);
+            }
         }
         let ty = is_committed.map_or("info", |committed| if committed { "ok" } else { "fail" });
         let mops: Vec<_> =

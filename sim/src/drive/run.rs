@@ -107,12 +107,9 @@ pub fn drive(
         file,
         interrupted,
     };
-    cluster
-        .plan
-        .phases
-        .iter()
-        .filter(|phase| phase.kind == PhaseKind::Run)
-        .for_each(|phase| run.run_phase(phase));
+    for phase in cluster.plan.phases.iter().filter(|phase| phase.kind == PhaseKind::Run) {
+        run.run_phase(phase);
+    }
     run.settle();
     Ok(run.end()?)
 }
@@ -168,7 +165,9 @@ impl<'a> Run<'a> {
     fn run_phase(&mut self, phase: &'a PlannedPhase) {
         let since = self.now_us();
         self.phase = Some((&phase.name, since));
-        phase.heal.iter().for_each(|heal| self.faults.heal(heal));
+        if let Some(heal) = &phase.heal {
+            self.faults.heal(heal);
+        }
         while !self.has_fatal_error && self.written.is_ok() {
             let now = self.now_us();
             let (is_over, is_late) = match &phase.end {
@@ -279,7 +278,9 @@ impl<'a> Run<'a> {
         let arrivals: Vec<LoopMessage> =
             self.inbox.recv_timeout(pause).into_iter().chain(self.inbox.try_iter()).collect();
         self.recorder.now = self.began.elapsed();
-        arrivals.into_iter().for_each(|arrival| self.handle(arrival));
+        for arrival in arrivals {
+            self.handle(arrival);
+        }
         for number in 0..self.clients.len() {
             let client = &mut self.clients[number];
             match client.poll(number, self.origin + self.recorder.now, &self.context) {
@@ -353,12 +354,16 @@ impl<'a> Run<'a> {
             _ => None,
         };
         if let Some(own) = own {
-            self.clients
+            for client in self
+                .clients
                 .iter_mut()
                 .filter(|client| action.targets.contains(&ResolvedTarget::Client(client.host)))
-                .for_each(own);
+            {
+                own(client);
+            }
         }
-        match self.hook.filter(|_| own.is_none() || !variables["nodes"].is_empty()) {
+        let hook = if own.is_none() || !variables["nodes"].is_empty() { self.hook } else { None };
+        match hook {
             Some(command) => {
                 let (command, arrivals) = (command.to_owned(), self.context.arrivals.clone());
                 let security = self.cluster.security.clone();
@@ -374,7 +379,9 @@ impl<'a> Run<'a> {
     }
 
     fn for_clients(&mut self, is_selected: impl Fn(&Role) -> bool, what: fn(&mut Client)) {
-        self.clients.iter_mut().filter(|client| is_selected(&client.role)).for_each(what);
+        for client in self.clients.iter_mut().filter(|client| is_selected(&client.role)) {
+            what(client);
+        }
     }
 
     fn now_us(&self) -> u64 {

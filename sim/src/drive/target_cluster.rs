@@ -146,12 +146,15 @@ impl TargetCluster {
         }
         let groups: BTreeSet<_> =
             self.plan.members.iter().map(|member| GroupId(text(&self.prefixed(&member.group)))).collect();
-        for address in self.addresses.values().filter(|_| !groups.is_empty()) {
-            let request = DeleteGroupsRequest::default().with_groups_names(groups.iter().cloned().collect());
-            // Only the coordinator can delete a group, and only once it is empty. A group whose topics are
-            // deleted expires by itself.
-            let _ = ClusterClient::new(vec![address.clone()], &self.security, ClusterClient::TIMEOUT)
-                .send(request);
+        if !groups.is_empty() {
+            for address in self.addresses.values() {
+                let request =
+                    DeleteGroupsRequest::default().with_groups_names(groups.iter().cloned().collect());
+                // Only the coordinator can delete a group, and only once it is empty. A group whose topics are
+                // deleted expires by itself.
+                let _ = ClusterClient::new(vec![address.clone()], &self.security, ClusterClient::TIMEOUT)
+                    .send(request);
+            }
         }
         let topics = self
             .configs

@@ -108,7 +108,9 @@ impl BaseScenario {
     pub fn with_operator(&self) -> BaseScenario {
         let mut base = self.clone();
         // A migration has an admin client already.
-        base.scenario.faults.extend((!self.scenario.has_migration()).then(operator_fault));
+        if !self.scenario.has_migration() {
+            base.scenario.faults.push(operator_fault());
+        }
         base
     }
 
@@ -159,7 +161,9 @@ impl BaseScenario {
         let mut scenario = self.scenario.clone();
         scenario.faults.extend_from_slice(faults);
         let run = scenario.phases.iter_mut().find(|phase| phase.kind == PhaseKind::Run);
-        run.into_iter().for_each(|run| run.end = PhaseEnd::For { length: length.unwrap_or(UNBOUNDED) });
+        if let Some(run) = run {
+            run.end = PhaseEnd::For { length: length.unwrap_or(UNBOUNDED) };
+        }
         scenario.skip_steady_state = length.is_some_and(|length| !is_long(length));
         let mut plan = Plan::from_scenario(&scenario, &self.digest, seed)?;
         let every = LANGUAGE.checks.iter();

@@ -182,7 +182,7 @@ impl Enumeration {
             run_state.view.acked_since(&self.script.last()) > 0
                 || now >= self.state.since + self.detection_time * 3
         };
-        (now >= self.state.since + self.detection_time && has_recovered()).then(|| self.end(now))?
+        if now >= self.state.since + self.detection_time && has_recovered() { self.end(now) } else { None }
     }
 
     /// Branches the run for each possible step at this injection point. The branch without a step comes last.
@@ -247,7 +247,13 @@ impl SearchStrategy for Enumeration {
             return if self.script.len() == 0 { self.end(now) } else { self.prune() };
         }
         let point = point?;
-        let stage = migrates.then_some(if self.script.len() == 0 { now } else { self.state.since });
+        let stage = if !migrates {
+            None
+        } else if self.script.len() == 0 {
+            Some(now)
+        } else {
+            Some(self.state.since)
+        };
         let is_new = self.is_new(run_state, world, |hasher| stage.hash(hasher));
         if self.merging >= Merging::InjectionPoints && !is_new {
             self.count(|points| points.merged += 1);

@@ -321,9 +321,10 @@ pub fn search_for_defect(
     let (mut result, mut spent) = (SearchResult::default(), vec![(0, 0); search_spaces.len()]);
     for seed in first.0.. {
         let next = search_spaces.iter().zip(&mut spent).min_by_key(|(_, (events, _))| *events);
-        let Some((search_space, (events, starts))) = next.filter(|_| result.cpu_us < budget_us) else {
+        let Some((search_space, (events, starts))) = next else { break };
+        if result.cpu_us >= budget_us {
             break;
-        };
+        }
         let Branches { leaves, cpu_us } = search_space.walk(Seed(seed), Branching::after(*starts), mode)?;
         *starts += 1;
         *events += leaves.iter().map(|leaf| leaf.events).sum::<u64>();

@@ -52,8 +52,10 @@ impl TargetPicker<'_> {
         let sites = self.run_state.plan.sites.as_ref()?;
         let targets =
             Vec::from_iter(sites.mirrors.iter().filter(|mirror| mirror.from == 0).map(|mirror| mirror.to));
-        (!targets.is_empty())
-            .then(|| [0, self.rng.pick(&targets)].map(|cluster| sites.all[cluster].name.clone()))
+        if targets.is_empty() {
+            return None;
+        }
+        Some([0, self.rng.pick(&targets)].map(|cluster| sites.all[cluster].name.clone()))
     }
 
     /// Chooses a failover that can be simulated.
@@ -61,14 +63,20 @@ impl TargetPicker<'_> {
         let (plan, [_, to]) = (self.run_state.plan, self.flow()?);
         let (target, failover) =
             (plan.clusters().nth(plan.sites.as_ref()?.index_of(&to))?, Failover::to(&to));
-        plan.can_fail_over_to(target).then_some(failover)
+        if !plan.can_fail_over_to(target) {
+            return None;
+        }
+        Some(failover)
     }
 
     /// Chooses a node of MirrorMaker.
     pub fn mirror_node(&mut self) -> Option<Target> {
         let plan = self.run_state.plan;
         let nodes = Vec::from_iter(plan.sites.as_ref()?.mirrors.iter().flat_map(|mirror| &mirror.nodes));
-        host_target(plan, (!nodes.is_empty()).then(|| *self.rng.pick(&nodes))?)
+        if nodes.is_empty() {
+            return None;
+        }
+        host_target(plan, *self.rng.pick(&nodes))
     }
 
     /// Samples a host with this role. Returns `None` if there is none now.
@@ -185,7 +193,10 @@ impl TargetPicker<'_> {
 
 /// Returns a random element, or `None` if the slice is empty.
 pub(super) fn any<T: Clone>(all: &[T], rng: &mut SimRng) -> Option<T> {
-    (!all.is_empty()).then(|| rng.pick(all))
+    if all.is_empty() {
+        return None;
+    }
+    Some(rng.pick(all))
 }
 
 /// Returns the time unit of steps, a "tick": a tenth of the broker session timeout.
@@ -200,8 +211,13 @@ pub(super) fn micros(duration: Duration) -> Micros {
 
 /// Returns the target that names a host; `None` for a client that the scenario does not declare.
 pub(super) fn host_target(plan: &Plan, host: HostId) -> Option<Target> {
-    let client =
-        || applications(plan).contains(&host).then(|| Target::Client(plan.host_name(host).to_owned()));
+    let client = || {
+        if applications(plan).contains(&host) {
+            Some(Target::Client(plan.host_name(host).to_owned()))
+        } else {
+            None
+        }
+    };
     let index = |all: Vec<HostId>| Some(all.iter().position(|candidate| *candidate == host)? as u32);
     let controller = || index(plan.controllers()).map(Target::Controller);
     let zookeeper = || index(plan.zookeepers()).map(Target::Zookeeper);
@@ -234,11 +250,15 @@ fn client_messages(plan: &Plan) -> Vec<Message> {
         name if name.contains("Group") || name.contains("Offset") => !plan.members.is_empty(),
         name => name.contains("Produce"),
     };
-    let of_shares =
-        SHARE_REQUESTS.into_iter().chain([ApiKey::ReadShareGroupState, ApiKey::WriteShareGroupState]);
-    let of_shares = of_shares.filter(|_| !plan.share_groups.is_empty());
-    let of_shares = of_shares.flat_map(|api| [request(api), Message { is_response: true, ..request(api) }]);
-    messages().into_iter().filter(is_sent).chain(of_shares).collect()
+    let mut sent: Vec<Message> = messages().into_iter().filter(is_sent).collect();
+    if !plan.share_groups.is_empty() {
+        for api in
+            SHARE_REQUESTS.into_iter().chain([ApiKey::ReadShareGroupState, ApiKey::WriteShareGroupState])
+        {
+            sent.extend([request(api), Message { is_response: true, ..request(api) }]);
+        }
+    }
+    sent
 }
 
 /// The APIs by which a member of a share group gets its assignment and its records, and acknowledges them.

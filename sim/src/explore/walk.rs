@@ -191,8 +191,11 @@ impl Walk {
         };
         self.awaited =
             (role_changes, now + MIN_DELAY..now + self.tick * (ROLE_CHANGE_WAIT - MIN_GAP_AFTER_ROLE_CHANGE));
-        self.next =
-            (self.script.len() + 1 < self.branching.steps).then(|| now + MIN_DELAY + self.tick * ticks);
+        self.next = if self.script.len() + 1 < self.branching.steps {
+            Some(now + MIN_DELAY + self.tick * ticks)
+        } else {
+            None
+        };
     }
 }
 

@@ -89,7 +89,9 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> WorkerPool<T, W> {
         }
         // Killing the workers ends the listener threads.
         drop((self, lines));
-        listeners.into_iter().for_each(|listener| _ = listener.join());
+        for listener in listeners {
+            _ = listener.join();
+        }
         result
     }
 
@@ -102,7 +104,9 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> WorkerPool<T, W> {
     /// Does the work sequentially and passes each result to the callback.
     #[cfg(not(unix))]
     pub fn receive(self, is_over: impl Fn() -> bool, mut on_result: impl FnMut(T)) -> Result<(), TreeError> {
-        (0..self.count).take_while(|_| !is_over()).for_each(|index| on_result((self.work)(index)));
+        for index in (0..self.count).take_while(|_| !is_over()) {
+            on_result((self.work)(index));
+        }
         Ok(())
     }
 }

@@ -194,7 +194,10 @@ impl Processes for Instances<'_> {
             return None;
         }
         let timer = self.clock.next_timer(&self.threads).unwrap_or(allowed);
-        (!timer.is_zero()).then(|| self.now() + timer.max(slack).min(allowed))
+        if timer.is_zero() {
+            return None;
+        }
+        Some(self.now() + timer.max(slack).min(allowed))
     }
 
     fn skip_to(&mut self, time: Instant) {
@@ -204,6 +207,8 @@ impl Processes for Instances<'_> {
 
 impl Drop for Instances<'_> {
     fn drop(&mut self) {
-        self.running.keys().for_each(|host| self.threads.kill(*host));
+        for host in self.running.keys() {
+            self.threads.kill(*host);
+        }
     }
 }

@@ -157,7 +157,10 @@ impl Threads {
         let (start, rest) = str::from_utf8(&bytes[..length]).ok()?.trim_end().split_once('/')?;
         let (runnable, newest) =
             (start.rsplit_once(' ')?.1.parse().ok()?, rest.split_once(' ')?.1.parse().ok()?);
-        (newest > 0).then_some((runnable, newest))
+        if newest == 0 {
+            return None;
+        }
+        Some((runnable, newest))
     }
 
     /// Returns whether all threads wait, and have the shared clock.
@@ -185,7 +188,8 @@ impl Threads {
             }
         }
         self.looks_without_clock = if without_clock.is_some() { self.looks_without_clock + 1 } else { 0 };
-        self.real_time_program = without_clock.filter(|_| self.looks_without_clock >= LOOKS_WITHOUT_CLOCK);
+        self.real_time_program =
+            if self.looks_without_clock >= LOOKS_WITHOUT_CLOCK { without_clock } else { None };
         self.looks_without_clock == 0 && !self.is_socket_thread_busy()
     }
 
@@ -232,9 +236,10 @@ impl Threads {
                 continue;
             }
             // The leader of a group is its watchdog.
-            let ids = Stat::of_process(id)
-                .filter(|_| !self.groups.contains_key(&id))
-                .and_then(|stat| stat.parent_and_group());
+            let ids = match Stat::of_process(id) {
+                Some(stat) if !self.groups.contains_key(&id) => stat.parent_and_group(),
+                _ => None,
+            };
             let host_of = |(parent, group)| {
                 self.members.get(&parent).map(|parent| parent.host).or(self.groups.get(&group).copied())
             };
@@ -250,11 +255,13 @@ impl Threads {
         self.refresh();
         for table in ["/proc/net/tcp", "/proc/net/tcp6"] {
             let sockets = sockets_at(&fs::read_to_string(table).unwrap_or_default(), port);
-            for (id, member) in self.members.iter().filter(|_| !sockets.is_empty()) {
-                let files = fs::read_dir(format!("/proc/{id}/fd")).into_iter().flatten().flatten();
-                let mut links = files.filter_map(|file| fs::read_link(file.path()).ok());
-                if links.any(|link| sockets.iter().any(|socket| link.as_os_str() == socket.as_str())) {
-                    return Some(member.host);
+            if !sockets.is_empty() {
+                for (id, member) in &self.members {
+                    let files = fs::read_dir(format!("/proc/{id}/fd")).into_iter().flatten().flatten();
+                    let mut links = files.filter_map(|file| fs::read_link(file.path()).ok());
+                    if links.any(|link| sockets.iter().any(|socket| link.as_os_str() == socket.as_str())) {
+                        return Some(member.host);
+                    }
                 }
             }
         }

@@ -168,8 +168,8 @@ fn broker_config(
             continue;
         }
         let imported = import_value(Section::Broker, &name, &value).ok();
-        if let Some(imported) =
-            imported.as_ref().filter(|_| entry.config_source == DYNAMIC_DEFAULT_BROKER_CONFIG)
+        if let Some(imported) = imported.as_ref()
+            && entry.config_source == DYNAMIC_DEFAULT_BROKER_CONFIG
         {
             if name == MIN_ISR || LANGUAGE.configs.role(&name) != ConfigRole::Brokers {
                 description.controller.insert(name.clone(), imported.clone());
@@ -280,7 +280,9 @@ fn members(
         }
         _ => return Ok(group),
     };
-    group.config.extend((!assignor.is_empty()).then(|| (setting.to_owned(), assignor.to_string())));
+    if !assignor.is_empty() {
+        group.config.insert(setting.to_owned(), assignor.to_string());
+    }
     Ok(group)
 }
 

@@ -396,5 +396,5 @@ pub(super) fn import_value(section: Section, name: &str, value: &str) -> Result<
     // MirrorMaker's regular expressions may have either character alone.
     let has_variable =
         if section == Section::Mirror { value.contains("${") } else { value.contains(['$', '{']) };
-    (is_known && !has_variable).then_some(value).ok_or(INVALID)
+    if is_known && !has_variable { Ok(value) } else { Err(INVALID) }
 }

@@ -153,7 +153,9 @@ fn detect(text: &str, values: Option<&Value>) -> Result<Content, FileError> {
         return Ok(Content::Variables(variables));
     }
     let is_flat = properties::is_flat(text);
-    if let Some(settings) = mirror_maker::parse(text).filter(|_| is_flat) {
+    if let Some(settings) = mirror_maker::parse(text)
+        && is_flat
+    {
         return Ok(Content::MirrorMaker(settings));
     }
     let documents = properties::documents(text);

@@ -33,7 +33,9 @@ impl ClusterDescription {
     pub(super) fn cluster_names(&self) -> Vec<&str> {
         let mut names = Vec::new();
         for name in self.flows.iter().flat_map(|flow| [flow.from.as_str(), flow.to.as_str()]) {
-            names.extend((!names.contains(&name)).then_some(name));
+            if !names.contains(&name) {
+                names.push(name);
+            }
         }
         names
     }

@@ -100,7 +100,8 @@ pub fn add_node(description: &mut ClusterDescription, mut settings: ConfigMap) -
     }
     let is_controller = roles.as_ref().is_some_and(|roles| roles.contains("controller"));
     let is_broker = roles.as_ref().is_none_or(|roles| roles.contains("broker"));
-    let zookeeper = take("zookeeper.connect").filter(|_| !is_controller);
+    let zookeeper = take("zookeeper.connect");
+    let zookeeper = if is_controller { None } else { zookeeper };
     description.uses_zookeeper |= zookeeper.is_some() || roles.is_none() && names_zookeeper;
     if roles.is_none() && zookeeper.is_none() {
         description.hints.has_partial_file = true;
@@ -124,7 +125,9 @@ pub fn add_node(description: &mut ClusterDescription, mut settings: ConfigMap) -
     let voter =
         description.voters.iter().copied().find(|id| is_controller && !description.brokers.contains_key(id));
     let id = id.or(voter).unwrap_or_else(|| free_id(description, is_broker));
-    description.voters.extend(is_controller.then_some(id));
+    if is_controller {
+        description.voters.insert(id);
+    }
     if is_controller && let Some(rack) = &rack {
         description.hints.voter_racks.insert(id, rack.clone());
     }
@@ -139,7 +142,9 @@ pub fn add_node(description: &mut ClusterDescription, mut settings: ConfigMap) -
         description.controller = config;
     } else if description.controller != config {
         description.note("the controllers' configs differ: the first value of each is used for all");
-        config.into_iter().for_each(|(name, value)| _ = description.controller.entry(name).or_insert(value));
+        for (name, value) in config {
+            description.controller.entry(name).or_insert(value);
+        }
     }
     Ok(id)
 }
@@ -149,14 +154,11 @@ fn free_id(description: &ClusterDescription, is_broker: bool) -> i32 {
     let holders = &description.hints.replica_holders;
     let is_free = |id: &i32| !description.brokers.contains_key(id) && !description.voters.contains(id);
     let first = description.brokers.keys().next().copied().unwrap_or(0);
-    let others = (first..i32::MAX).chain(0..first).filter(|id| !holders.contains(id));
-    holders
-        .iter()
-        .copied()
-        .filter(|_| is_broker)
-        .chain(others)
-        .find(is_free)
-        .expect("there are more ids than nodes")
+    let mut others = (first..i32::MAX).chain(0..first).filter(|id| !holders.contains(id));
+    if is_broker && let Some(id) = holders.iter().copied().find(is_free) {
+        return id;
+    }
+    others.find(is_free).expect("there are more ids than nodes")
 }
 
 /// Adds the brokers and controllers that no file describes. `requested` is the user's count of brokers.
@@ -181,9 +183,12 @@ pub fn assume_nodes(
             Err(ImportError::BrokerCount(files))
         };
     }
-    let combined =
-        description.voters.iter().filter(|_| hints.has_combined_file && !hints.has_controller_file);
-    for id in combined.chain(&hints.replica_holders) {
+    if hints.has_combined_file && !hints.has_controller_file {
+        for id in &description.voters {
+            description.brokers.entry(*id).or_insert_with(|| template.clone());
+        }
+    }
+    for id in &hints.replica_holders {
         description.brokers.entry(*id).or_insert_with(|| template.clone());
     }
     let known = description.brokers.len();

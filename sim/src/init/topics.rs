@@ -52,7 +52,9 @@ impl ClusterDescription {
         }
         match self.topics.iter_mut().find(|topic| topic.name == name) {
             Some(known) => {
-                config.into_iter().for_each(|(name, value)| _ = known.config.entry(name).or_insert(value))
+                for (name, value) in config {
+                    known.config.entry(name).or_insert(value);
+                }
             }
             None => self.topics.push(Topic {
                 name: name.into(),
@@ -74,9 +76,9 @@ impl ClusterDescription {
             wanted.is_empty() || wanted.contains(&topic.name) || self.source(&topic.name).is_some()
         });
         let mut first = wanted.to_vec();
-        first.extend(
-            self.producers.iter().filter_map(|producer| producer.topic.clone()).filter(|_| wanted.is_empty()),
-        );
+        if wanted.is_empty() {
+            first.extend(self.producers.iter().filter_map(|producer| producer.topic.clone()));
+        }
         if first.is_empty() && topics.is_empty() {
             first.push("orders".into());
         }
@@ -96,7 +98,9 @@ impl ClusterDescription {
             self.assume_size(topic);
         }
         self.topics = topics;
-        self.brokers.values_mut().for_each(|broker| broker.config.extend(self.hints.internal_topics.clone()));
+        for broker in self.brokers.values_mut() {
+            broker.config.extend(self.hints.internal_topics.clone());
+        }
     }
 
     /// Discards an assignment that a scenario cannot have.

@@ -40,11 +40,12 @@ pub fn fault_variants(description: &ClusterDescription) -> Vec<FaultVariant> {
             r#"at = "10s", partition = {{ isolate = "{leader}", from = "brokers", links = "replication" }}, for = "{}s""#,
             time + 1
         );
-        (topic.replication_factor > Some(1))
-            .then_some(isolation)
-            .into_iter()
-            .chain([crash(10 + time, &leader, mode)])
-            .collect()
+        let mut faults = Vec::new();
+        if topic.replication_factor > Some(1) {
+            faults.push(isolation);
+        }
+        faults.push(crash(10 + time, &leader, mode));
+        faults
     };
     let first = topic.assignment.first().and_then(|replicas| description.brokers.get(replicas.first()?));
     let (title, power_target) =
@@ -52,10 +53,12 @@ pub fn fault_variants(description: &ClusterDescription) -> Vec<FaultVariant> {
             Some(rack) => ("What if a whole rack loses power?", format!("rack({})", sanitize(rack))),
             None => ("What if all brokers lose power at once?", "brokers".to_owned()),
         };
-    let migration = description.uses_zookeeper.then(|| {
+    let migration = if description.uses_zookeeper {
         let fault = r#"at = "10s", migrate = "finalized""#.to_owned();
-        ("migration", "Does the migration to KRaft affect clients?", vec![fault])
-    });
+        Some(("migration", "Does the migration to KRaft affect clients?", vec![fault]))
+    } else {
+        None
+    };
     let instance = description.application.as_ref().map(|application| {
         let fault = crash(40, &format!("client({}-0)", application.name), "process");
         ("instance-crash", "Are the results of the queries correct after an instance crashes?", vec![fault])

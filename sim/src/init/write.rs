@@ -21,7 +21,8 @@ pub fn scenario(description: &ClusterDescription, name: &str) -> String {
     out += "allow = [\"partition_shorter_than_lag\"]\n";
     let headers =
         description.cluster_names().into_iter().map(|name| format!("[[cluster]]\nname = \"{name}\""));
-    for header in headers.chain(description.flows.is_empty().then(|| "[cluster]".to_owned())) {
+    let single_header = if description.flows.is_empty() { Some("[cluster]".to_owned()) } else { None };
+    for header in headers.chain(single_header) {
         out += &cluster(&header, description, &ids);
     }
     for Flow { from, to, values, .. } in &description.flows {
@@ -74,7 +75,9 @@ fn cluster(header: &str, description: &ClusterDescription, ids: &[i32]) -> Strin
     out += &format!("mode = \"{mode}\"\n");
     let mut racks: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     for (number, broker) in brokers() {
-        broker.rack.iter().for_each(|rack| racks.entry(sanitize(rack)).or_default().push(number));
+        if let Some(rack) = &broker.rack {
+            racks.entry(sanitize(rack)).or_default().push(number);
+        }
     }
     out.extend(racks.iter().map(|(rack, numbers)| format!("racks.{rack} = {numbers:?}\n")));
     for (rack, numbers) in &description.controller_racks {
@@ -96,7 +99,10 @@ fn node_configs(description: &ClusterDescription, ids: &[i32]) -> String {
             out += &format!("\n[[broker.override]]\nbrokers = [{number}]{own}");
         }
     }
-    out + &table("controller.config", description.controller.iter().filter(|_| !description.is_combined()))
+    if !description.is_combined() {
+        out += &table("controller.config", &description.controller);
+    }
+    out
 }
 
 fn topics(description: &ClusterDescription, ids: &[i32]) -> String {

@@ -41,7 +41,9 @@ pub(super) fn add_for_group(own: &mut [Guarantee], plan: &Plan, id: &str) {
         add(own, &FailureMode::ALL, "except for the poison record, which is skipped", &[Blocked]);
     }
     let policy = members.iter().find_map(|member| member.config.typed().consumer.skipping_reset_policy());
-    if let Some(policy) = policy.filter(|_| plan.groups_with_offsets.iter().any(|group| group == id)) {
+    if let Some(policy) = policy
+        && plan.groups_with_offsets.iter().any(|group| group == id)
+    {
         add(
             own,
             &FailureMode::ALL,

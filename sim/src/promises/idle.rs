@@ -18,7 +18,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         effect: "may be lost on an idle connection that the network has dropped, even without a fault",
         setting: |log| {
             let dropped = log.writer.dropped_connections.as_ref()?;
-            (log.writer.config.acks == Acks::None).then(|| dropped.setting(""))
+            if log.writer.config.acks != Acks::None {
+                return None;
+            }
+            Some(dropped.setting(""))
         },
         causes: &[WeakAck],
         source: "deployments/idle-connection-dropped",
@@ -33,8 +36,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
                 log.writer.delivery_timeout_key(),
                 config.delivery_timeout.as_millis()
             );
-            (config.acks != Acks::None && config.delivery_timeout <= dropped.wait)
-                .then(|| dropped.setting(&limit))
+            if config.acks == Acks::None || config.delivery_timeout > dropped.wait {
+                return None;
+            }
+            Some(dropped.setting(&limit))
         },
         causes: &[SendFailed],
         source: "deployments/idle-connection-dropped",
@@ -44,7 +49,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         effect: "may fail when a request on a dropped idle connection times out, even without a fault",
         setting: |log| {
             let (dropped, config) = (log.writer.dropped_connections.as_ref()?, &log.writer.config);
-            (config.acks != Acks::None && config.retries == 0).then(|| dropped.setting("retries=0 with "))
+            if config.acks == Acks::None || config.retries != 0 {
+                return None;
+            }
+            Some(dropped.setting("retries=0 with "))
         },
         causes: &[SendFailed],
         source: "deployments/idle-connection-dropped",
@@ -56,7 +64,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
             let (dropped, timeout) =
                 (log.writer.dropped_connections.as_ref()?, log.writer.config.transaction_timeout);
             let limit = format!("transaction.timeout.ms={} with ", timeout.as_millis());
-            (timeout <= dropped.transaction_length? + dropped.wait).then(|| dropped.setting(&limit))
+            if timeout > dropped.transaction_length? + dropped.wait {
+                return None;
+            }
+            Some(dropped.setting(&limit))
         },
         causes: &[ClientSetting],
         source: "deployments/idle-connection-dropped",

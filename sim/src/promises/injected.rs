@@ -74,7 +74,11 @@ impl Injection<'_> {
                     (CrashMode::Process, _) => Some(MultipleBrokerCrashes),
                     (CrashMode::Power, 1) => Some(BrokerPowerLoss),
                     (CrashMode::Power, _) => {
-                        (brokers >= self.plan.initial_broker_count()).then_some(ClusterPowerLoss)
+                        if brokers >= self.plan.initial_broker_count() {
+                            Some(ClusterPowerLoss)
+                        } else {
+                            None
+                        }
                     }
                     (CrashMode::Wipe, 1) => Some(DiskLoss),
                     (CrashMode::Wipe, _) => self.is_within_rack().then_some(RackLoss),
@@ -92,7 +96,13 @@ impl Injection<'_> {
                 [host] if self.plan.is_server(host) => Some(NodeOutage),
                 [_] if self.hits_mirror => Some(MirrorRestart),
                 [host] => self.plan.group_of(host).map(|_| Rebalance),
-                _ => (self.hits_only_servers() && self.is_within_rack()).then_some(RackOutage),
+                _ => {
+                    if self.hits_only_servers() && self.is_within_rack() {
+                        Some(RackOutage)
+                    } else {
+                        None
+                    }
+                }
             },
             FaultAction::Drop { what, .. }
                 if what.nth.is_some() && what.message == response(ApiKey::Produce) =>

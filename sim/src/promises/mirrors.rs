@@ -44,7 +44,10 @@ impl Settings for Flow {
 }
 
 fn setting(applies: bool, reason: impl Into<String>, remedy: &[&str]) -> Option<Setting> {
-    applies.then(|| Setting::new(reason, remedy.iter().map(|change| (*change).into()).collect()))
+    if !applies {
+        return None;
+    }
+    Some(Setting::new(reason, remedy.iter().map(|change| (*change).into()).collect()))
 }
 
 const RULES: &[Rule<Flow>] = &[
@@ -215,7 +218,8 @@ pub(super) fn promises(plan: &Plan) -> Vec<Guarantee> {
         let (config, target) = (mirror.config.typed().clone(), clusters[mirror.to].first_controller_config());
         let min_isr =
             TopicConfig::resolve(target, &Default::default()).map_or(1, |topic| topic.min_insync_replicas);
-        let members = Vec::from_iter(plan.members.iter().filter(|_| sites.accepts_clients(mirror.to)));
+        let members =
+            if sites.accepts_clients(mirror.to) { Vec::from_iter(&plan.members) } else { Vec::new() };
         let copied = clusters[mirror.from]
             .producers
             .iter()
@@ -249,7 +253,7 @@ pub(super) fn promises(plan: &Plan) -> Vec<Guarantee> {
         let subject = GuaranteeSubject::Mirror { flow: flow.name.clone() };
         let mut own = FAILURE_MODES.map(|mode| {
             let promise = super::promise(&subject, mode, rules::broken(RULES, &flow, mode));
-            Guarantee { remedy: promise.remedy.filter(|_| mode != SiteLoss), ..promise }
+            Guarantee { remedy: if mode != SiteLoss { promise.remedy } else { None }, ..promise }
         });
         super::conditions::add_for_flow(&mut own);
         own

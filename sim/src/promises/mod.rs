@@ -138,7 +138,8 @@ fn of_initial_config(plan: &Plan) -> Vec<Guarantee> {
                 == (&right.config, &right.topics, &right.processing, right.is_static)
         });
         let settings: Vec<Group> = kinds.into_iter().map(|member| Group::of(plan, member)).collect();
-        let transactions = member.transactional_id().is_some().then(|| Log::of_transactions(plan));
+        let transactions =
+            if member.transactional_id().is_some() { Some(Log::of_transactions(plan)) } else { None };
         let logs: Vec<Log> = std::iter::once(Log::of_offsets(plan)).chain(transactions).collect();
         let mut own = of_group(plan, &member.group, &logs, rules::GROUPS, &settings);
         // A group that cannot work at all survives nothing.
@@ -230,7 +231,8 @@ fn of_writer(plan: &Plan, topic: &PlannedTopic, writer: Writer) -> Vec<Guarantee
             && topic_storage.is_exposed_to(*failure_mode, &log.writer)
             && (tiered.is_some() || !tiered::FAILURE_MODES.contains(failure_mode))
     });
-    let state = log.writer.config.transactional_id.is_some().then(|| Log::of_transactions(plan));
+    let state =
+        if log.writer.config.transactional_id.is_some() { Some(Log::of_transactions(plan)) } else { None };
     let broken = |failure_mode| {
         let of_state =
             state.as_ref().map(|state| remedy::broken_rules(state, failure_mode)).unwrap_or_default();
@@ -292,7 +294,10 @@ fn promise(subject: &GuaranteeSubject, failure_mode: FailureMode, broken: Vec<Br
 fn join_distinct(parts: impl Iterator<Item = impl ToString>, separator: &str) -> Option<String> {
     let mut seen = VecSet::new();
     let texts = Vec::from_iter(parts.map(|part| part.to_string()).filter(|text| seen.insert(text.clone())));
-    (!texts.is_empty()).then(|| texts.join(separator))
+    if texts.is_empty() {
+        return None;
+    }
+    Some(texts.join(separator))
 }
 
 #[cfg(test)]

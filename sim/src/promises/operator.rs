@@ -33,7 +33,9 @@ pub(super) fn apply(plan: &mut Plan, operation: &Operation) -> bool {
         Operation::UpdateFeature { name, level } => set_level(plan, name, *level),
         Operation::Finalize { features: FinalizedFeatures::All, to } => {
             let release = to.as_ref().and_then(|name| name.parse().ok()).unwrap_or(plan.release);
-            release.features().for_each(|name| set_level(plan, name, release.default_level(name)));
+            for name in release.features() {
+                set_level(plan, name, release.default_level(name));
+            }
         }
         Operation::RemoveVoter { target } => {
             let voter = resolve_host(plan, target, plan.voters());
@@ -78,9 +80,11 @@ pub(super) fn upgrade(plan: &mut Plan, action: &FaultAction) -> bool {
 /// they do.
 pub(super) fn migrate(plan: &mut Plan, phase: MigrationPhase) -> bool {
     let has_moved = phase >= MigrationPhase::Hybrid;
-    for host in plan.zookeepers().into_iter().filter(|_| has_moved) {
-        let server = &mut plan.hosts[host.0 as usize];
-        server.kind = HostKind::Client { name: server.name.clone() };
+    if has_moved {
+        for host in plan.zookeepers().into_iter() {
+            let server = &mut plan.hosts[host.0 as usize];
+            server.kind = HostKind::Client { name: server.name.clone() };
+        }
     }
     has_moved
 }
@@ -115,7 +119,9 @@ fn alter(plan: &mut Plan, resource: &AlterTarget, config: &ConfigMap) {
     match resource {
         AlterTarget::Topic(name) => {
             let topics = plan.topics.iter_mut().filter(|topic| topic.name == *name);
-            topics.for_each(|topic| topic.config.extend(config.clone()));
+            for topic in topics {
+                topic.config.extend(config.clone());
+            }
         }
         AlterTarget::Brokers => {
             let nodes = plan.hosts.iter_mut().filter(|host| matches!(host.kind, HostKind::Node { .. }));

@@ -49,8 +49,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         effect: "cannot be written until the rack is back",
         setting: |log| {
             let needed = if log.writer.config.acks == Acks::All { log.min_isr } else { 1 };
-            (log.replicas < log.most_in_rack + needed)
-                .then(|| with_remedy(placement(log), Change::ThreeRacks(log.replication_keys)))
+            if log.replicas >= log.most_in_rack + needed {
+                return None;
+            }
+            Some(with_remedy(placement(log), Change::ThreeRacks(log.replication_keys)))
         },
         causes: &[],
         source: "KIP-36",
@@ -65,8 +67,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
                 false => Change::ThreeRacks(log.replication_keys),
             };
             let condition = (log.most_in_rack < log.replicas).then_some(IN_SYNC_IN_RACK);
-            (log.most_in_rack >= log.min_isr)
-                .then(|| Setting { condition, ..with_remedy(placement(log), remedy) })
+            if log.most_in_rack < log.min_isr {
+                return None;
+            }
+            Some(Setting { condition, ..with_remedy(placement(log), remedy) })
         },
         causes: &[CommittedSuffixLost],
         source: "KIP-36, KIP-966",
@@ -103,6 +107,8 @@ pub(super) fn voters_in_one_rack(quorum: &Quorum) -> Option<Setting> {
         true => format!("{most_in_rack} of {voters} {noun}s in one rack"),
         false => format!("{noun}s without a rack in [cluster] controller_racks"),
     };
-    ((most_in_rack + without_rack) * 2 >= voters)
-        .then(|| with_remedy(because, format!("3 {noun}s in 3 racks")))
+    if (most_in_rack + without_rack) * 2 < voters {
+        return None;
+    }
+    Some(with_remedy(because, format!("3 {noun}s in 3 racks")))
 }

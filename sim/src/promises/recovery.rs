@@ -39,7 +39,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
     Rule {
         modes: INTERRUPTIONS,
         effect: "may stay under-replicated, because a follower that leaves the ISR never catches up",
-        setting: |log| log.low_throttle.clone().filter(|_| log.replicas > 1),
+        setting: |log| if log.replicas > 1 { log.low_throttle.clone() } else { None },
         causes: &[Blocked],
         source: "KIP-73",
     },
@@ -59,10 +59,11 @@ pub(super) fn failing_restart(plan: &Plan) -> Option<Setting> {
     let recovery = (plan.data.unflushed / threads.max(1)).div_ceil(plan.data.recovery_rate).max(1);
     // The broker cannot register until its previous session has expired.
     let delay = recovery * 2 + plan.broker_session_timeout().as_secs();
-    (allowed <= recovery).then(|| {
-        let because = format!("a liveness probe that allows {allowed}s for a start of {recovery}s");
-        with_remedy(because, format!("probe.initial_delay={delay}s"))
-    })
+    if allowed > recovery {
+        return None;
+    }
+    let because = format!("a liveness probe that allows {allowed}s for a start of {recovery}s");
+    Some(with_remedy(because, format!("probe.initial_delay={delay}s")))
 }
 
 /// Returns the liveness probe of a member if it can end the processing of a record, or the restoration of a task.
@@ -77,11 +78,11 @@ pub(super) fn short_probe(plan: &Plan, member: &PlannedMember) -> Option<Setting
     }
     let restoration = plan.data.task_state.div_ceil(plan.data.restore_rate);
     let allowed = policy.startup_limit().0 / 1_000_000;
-    (member.stream.is_some() && restoration > allowed).then(|| {
-        let because =
-            format!("a liveness probe that allows {allowed}s for restoring a task in {restoration}s");
-        with_remedy(because, "a probe that outlasts the restoration of all tasks of an instance")
-    })
+    if member.stream.is_none() || restoration <= allowed {
+        return None;
+    }
+    let because = format!("a liveness probe that allows {allowed}s for restoring a task in {restoration}s");
+    Some(with_remedy(because, "a probe that outlasts the restoration of all tasks of an instance"))
 }
 
 /// Returns the replication throttles of a topic that its regular traffic can use up. All throttled partitions
@@ -101,8 +102,11 @@ pub(super) fn low_throttle(plan: &Plan, topic: &PlannedTopic) -> Option<Setting>
         };
         let needed: u64 = plan.topics.iter().filter(|topic| is_throttled(topic)).map(traffic).sum();
         let name = side.rate_config();
-        (is_throttled(topic) && rate <= needed)
-            .then(|| with_remedy(format!("{name}={rate}"), format!("{name}={}", needed * 2)))
+        if is_throttled(topic) && rate <= needed {
+            Some(with_remedy(format!("{name}={rate}"), format!("{name}={}", needed * 2)))
+        } else {
+            None
+        }
     };
     ThrottleSide::ALL.into_iter().filter_map(of_side).reduce(|leader, follower| Setting {
         because: format!("{} and {}", leader.because, follower.because),

@@ -70,7 +70,9 @@ pub(super) fn broken_rules(log: &Log, failure_mode: FailureMode) -> Vec<BrokenRu
     let Some(last) = all.last_mut() else { return all };
     let (mut changed, mut applied) = (log.clone(), Vec::new());
     while let Some(rule) = broken(&changed).into_iter().find(|rule| !applied.contains(&rule.setting.remedy)) {
-        rule.setting.remedy.iter().for_each(|change| change.apply(&mut changed));
+        for change in &rule.setting.remedy {
+            change.apply(&mut changed);
+        }
         applied.push(rule.setting.remedy);
     }
     last.setting.remedy = applied.concat();

@@ -25,7 +25,7 @@ impl Removed {
     pub fn replicas(plan: &Plan, topic: &PlannedTopic) -> Option<Removed> {
         let (mut hosts, replica_sets) = (removed_hosts(plan), operator::final_replicas(plan, topic));
         let is_in = |host: &HostId, ids: &Option<Vec<u32>>| {
-            let id = plan.node_id(*host).filter(|_| plan.brokers().contains(host));
+            let id = if plan.brokers().contains(host) { plan.node_id(*host) } else { None };
             id.is_some_and(|id| ids.as_ref().is_none_or(|ids| ids.contains(&(id.0 as u32))))
         };
         hosts.retain(|host| replica_sets.iter().any(|ids| is_in(host, ids)));
@@ -49,7 +49,10 @@ impl Removed {
 
     fn new(count: usize, hosts: &[HostId], plan: &Plan) -> Option<Removed> {
         let names = Vec::from_iter(hosts.iter().map(|host| plan.host_name(*host))).join(", ");
-        (count > 0).then_some(Removed { count: count as u32, names })
+        if count == 0 {
+            return None;
+        }
+        Some(Removed { count: count as u32, names })
     }
 }
 
@@ -109,7 +112,10 @@ pub(super) const QUORUM: &[Rule<Quorum>] = &[Rule {
 pub(super) fn too_few_voters(quorum: &Quorum, remedy: &str) -> Option<Setting> {
     let Removed { count, names } = quorum.removed.as_ref()?;
     let left = quorum.voters.saturating_sub(*count as usize + 1);
-    (left * 2 <= quorum.voters).then(|| with_remedy(format!("the removal of {names}"), remedy))
+    if left * 2 > quorum.voters {
+        return None;
+    }
+    Some(with_remedy(format!("the removal of {names}"), remedy))
 }
 
 /// Returns the number of running replicas that a write needs.
@@ -119,10 +125,12 @@ fn needed_replicas(log: &Log) -> u32 {
 
 fn too_few_replicas(log: &Log, is_too_few: impl FnOnce(u32) -> bool) -> Option<Setting> {
     let Removed { count, names } = log.removed.as_ref()?;
-    is_too_few(log.replicas.saturating_sub(*count)).then(|| {
-        with_remedy(
-            format!("the removal of {names}"),
-            format!("reassigning all replicas away from {names} first"),
-        )
-    })
+    if !is_too_few(log.replicas.saturating_sub(*count)) {
+        return None;
+    }
+
+    Some(with_remedy(
+        format!("the removal of {names}"),
+        format!("reassigning all replicas away from {names} first"),
+    ))
 }

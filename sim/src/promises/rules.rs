@@ -152,7 +152,13 @@ pub(super) const LOGS: &[Rule<Log>] = &[
             ProducerRetry,
         ],
         effect: "may be lost without an error to the producer",
-        setting: |log| (log.writer.config.acks == Acks::None).then(|| with_remedy("acks=0", Change::AcksAll)),
+        setting: |log| {
+            if log.writer.config.acks == Acks::None {
+                Some(with_remedy("acks=0", Change::AcksAll))
+            } else {
+                None
+            }
+        },
         causes: &[WeakAck],
         source: "recipe P02",
     },
@@ -161,7 +167,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         effect: "may be lost",
         setting: |log| {
             let is_alone = log.writer.config.acks == Acks::Leader && log.replicas > 1;
-            is_alone.then(|| with_remedy("acks=1", Change::AcksAll))
+            if !is_alone {
+                return None;
+            }
+            Some(with_remedy("acks=1", Change::AcksAll))
         },
         causes: &[WeakAck],
         source: "KAFKA-4793",
@@ -171,7 +180,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         effect: "may be lost",
         // With a minimum ISR of 2 and ELR, the controller knows another replica that has all committed
         // records.
-        setting: |log| Some(unclean(log).filter(|_| log.min_isr < 2 || !log.has_elr)?.only(ONE_IN_SYNC)),
+        setting: |log| {
+            let setting = unclean(log)?;
+            if log.min_isr < 2 || !log.has_elr { Some(setting.only(ONE_IN_SYNC)) } else { None }
+        },
         causes: &[CommittedSuffixLost],
         source: "KIP-106, KIP-966",
     },
@@ -185,7 +197,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
     Rule {
         modes: &[BrokerPowerLoss],
         effect: "may be lost",
-        setting: |log| single_copy(log).filter(|_| unsynced(log).is_some()),
+        setting: |log| if unsynced(log).is_some() { single_copy(log) } else { None },
         causes: &[CommittedSuffixLost],
         source: "KIP-966",
     },
@@ -199,7 +211,7 @@ pub(super) const LOGS: &[Rule<Log>] = &[
     Rule {
         modes: &[BrokerPowerLoss],
         effect: "may be lost",
-        setting: |log| elr_disabled(log).filter(|_| unsynced(log).is_some()),
+        setting: |log| if unsynced(log).is_some() { elr_disabled(log) } else { None },
         causes: &[CommittedSuffixLost],
         source: "KIP-966, KAFKA-15332",
     },
@@ -255,7 +267,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
             let batch = log.writer.config.batch_size;
             let is_refused = log.writer.config.enable_idempotence && i64::from(batch) > log.segment_bytes;
             let because = format!("batch.size={batch} above segment.bytes={}", log.segment_bytes);
-            is_refused.then(|| with_remedy(because, format!("segment.bytes of at least {batch}")))
+            if !is_refused {
+                return None;
+            }
+            Some(with_remedy(because, format!("segment.bytes of at least {batch}")))
         },
         causes: &[SendFailed, SequenceReset],
         source: "KIP-360",
@@ -266,8 +281,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         setting: |log| {
             let (config, limit) = (&log.writer.config, log.max_message_bytes);
             let because = format!("batch.size={} above max.message.bytes={limit}", config.batch_size);
-            (!config.is_java() && i64::from(config.batch_size) > limit)
-                .then(|| with_remedy(because, format!("batch.size={limit}")))
+            if config.is_java() || i64::from(config.batch_size) <= limit {
+                return None;
+            }
+            Some(with_remedy(because, format!("batch.size={limit}")))
         },
         causes: &[SendFailed, SequenceReset],
         source: "KIP-126",
@@ -277,7 +294,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         effect: "cannot be written until the broker is back",
         setting: |log| {
             let name = log.replication_keys.factor;
-            (log.replicas == 1).then(|| with_remedy(format!("{name}=1"), Change::Replicas(name, 3)))
+            if log.replicas != 1 {
+                return None;
+            }
+            Some(with_remedy(format!("{name}=1"), Change::Replicas(name, 3)))
         },
         causes: &[],
         source: "recipe P08",
@@ -291,7 +311,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
             let ReplicationKeys { factor, min_isr } = log.replication_keys;
             let remedy =
                 if log.replicas > 2 { Change::MinIsr(min_isr, 2) } else { Change::Replicas(factor, 3) };
-            needs_all.then(|| with_remedy(format!("{min_isr}={0} of {0} replicas", log.replicas), remedy))
+            if !needs_all {
+                return None;
+            }
+            Some(with_remedy(format!("{min_isr}={0} of {0} replicas", log.replicas), remedy))
         },
         causes: &[],
         source: "recipe P20",
@@ -316,7 +339,10 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
         modes: &[Rebalance],
         effect: "may be delivered again indefinitely, because a member leaves the group during each poll",
         setting: |group| {
-            let slow = group.slow_poll.as_ref().filter(|_| group.blocking_setting.is_none())?;
+            let slow = group.slow_poll.as_ref()?;
+            if group.blocking_setting.is_some() {
+                return None;
+            }
             let because = format!("a poll that can exceed max.poll.interval.ms={}", slow.limit.as_millis());
             Some(with_remedy(because, slow.setting.fix.to_string()))
         },
@@ -327,7 +353,10 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
         modes: &[Rebalance],
         effect: "after a record that cannot be processed stay unconsumed, even without a fault",
         setting: |group| {
-            group.stops_at_poison.then(|| with_remedy("a poison record", "poison.on_failure=skip"))
+            if !group.stops_at_poison {
+                return None;
+            }
+            Some(with_remedy("a poison record", "poison.on_failure=skip"))
         },
         causes: &[Blocked],
         source: "deployments/poison-pill",
@@ -351,9 +380,11 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
                     "a [[restart_policy]] with restart=true",
                 ))
             } else {
-                group
-                    .replaces_threads
-                    .then(|| with_remedy("group.instance.id with replace_thread", "static=false"))
+                if group.replaces_threads {
+                    Some(with_remedy("group.instance.id with replace_thread", "static=false"))
+                } else {
+                    None
+                }
             }
         },
         causes: &[Blocked],
@@ -364,10 +395,14 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
         effect: "may stay unconsumed: the member may fail with FENCED_INSTANCE_ID",
         setting: |group| {
             let is_at_risk = group.is_static && !group.config.is_assigned_by_broker();
-            is_at_risk.then(|| {
+            if !is_at_risk {
+                return None;
+            }
+
+            Some(
                 with_remedy("group.instance.id", "members without group.instance.id")
-                    .only("while a static member restarts")
-            })
+                    .only("while a static member restarts"),
+            )
         },
         causes: &[StaleAuthority],
         source: "KIP-345, recipe P24",
@@ -380,10 +415,14 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
             let is_cooperative =
                 !group.is_stream && group.config.assignors.first() == Some(&Assignor::CooperativeSticky);
             let is_at_risk = group.is_static && is_cooperative && !group.config.is_assigned_by_broker();
-            is_at_risk.then(|| {
+            if !is_at_risk {
+                return None;
+            }
+
+            Some(
                 with_remedy("group.instance.id with cooperative-sticky", "members without group.instance.id")
-                    .only("while a static member restarts")
-            })
+                    .only("while a static member restarts"),
+            )
         },
         causes: &[Blocked],
         source: "KIP-345, KIP-429",
@@ -397,7 +436,10 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
             }
             let is_early =
                 group.may_commit_early && group.config.enable_auto_commit && !group.is_transactional;
-            is_early.then(|| match group.is_java {
+            if !is_early {
+                return None;
+            }
+            Some(match group.is_java {
                 true => with_remedy(
                     "enable.auto.commit=true with background processing",
                     "enable.auto.commit=false",
@@ -414,7 +456,9 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
     Rule {
         modes: &[Rebalance],
         effect: "may stay unconsumed",
-        setting: |group| group.keeps_pauses.then(|| with_remedy(STAYS_PAUSED.0, STAYS_PAUSED.1)),
+        setting: |group| {
+            if group.keeps_pauses { Some(with_remedy(STAYS_PAUSED.0, STAYS_PAUSED.1)) } else { None }
+        },
         causes: &[Blocked],
         source: "rd_kafka_pause_partitions",
     },
@@ -422,7 +466,10 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
         modes: &[Rebalance],
         effect: "may be skipped",
         setting: |group| {
-            group.config.skipping_reset_policy().filter(|_| !group.has_offsets).map(|setting| {
+            if group.has_offsets {
+                return None;
+            }
+            group.config.skipping_reset_policy().map(|setting| {
                 with_remedy(setting, "auto.offset.reset=earliest")
                     .only("while a partition has no valid committed offset")
             })
@@ -436,10 +483,17 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
         setting: |group| {
             let minutes = group.offsets_retention.as_micros() / 60_000_000;
             let is_short = group.offsets_retention < group.max_downtime;
-            is_short.then(|| {
-                with_remedy(format!("offsets.retention.minutes={minutes}"), "offsets.retention.minutes=10080")
-                    .only("after the committed offsets have expired")
-            })
+            if !is_short {
+                return None;
+            }
+
+            Some(
+                with_remedy(
+                    format!("offsets.retention.minutes={minutes}"),
+                    "offsets.retention.minutes=10080",
+                )
+                .only("after the committed offsets have expired"),
+            )
         },
         causes: &[StateExpired, ClientSetting],
         source: "KIP-186, KIP-211",
@@ -455,9 +509,11 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
         modes: &[Rebalance],
         effect: "may be processed twice, and results may be duplicated or overwritten",
         setting: |group| {
-            (group.is_stream && !group.is_transactional).then(|| {
-                with_remedy("processing.guarantee=at_least_once", "processing.guarantee=exactly_once_v2")
-            })
+            if !group.is_stream || group.is_transactional {
+                return None;
+            }
+
+            Some(with_remedy("processing.guarantee=at_least_once", "processing.guarantee=exactly_once_v2"))
         },
         causes: &[ClientSetting],
         source: "KIP-129",
@@ -467,8 +523,10 @@ pub(super) const GROUPS: &[Rule<Group>] = &[
         effect: "of aborted transactions are consumed",
         setting: |group| {
             let is_dirty = group.reads_transactions && !group.config.is_read_committed;
-            is_dirty
-                .then(|| with_remedy("isolation.level=read_uncommitted", "isolation.level=read_committed"))
+            if !is_dirty {
+                return None;
+            }
+            Some(with_remedy("isolation.level=read_uncommitted", "isolation.level=read_committed"))
         },
         causes: &[ClientSetting],
         source: "KIP-98",
@@ -495,8 +553,10 @@ pub(super) const QUORUM: &[Rule<Quorum>] = &[
 
 /// Returns the number of controllers or ZooKeeper servers, if it is below `needed`.
 pub(super) fn fewer_voters_than(needed: usize, quorum: &Quorum) -> Option<Setting> {
-    (quorum.voters < needed)
-        .then(|| with_remedy(counted(quorum.voters as u64, quorum.noun), counted(3, quorum.noun)))
+    if quorum.voters >= needed {
+        return None;
+    }
+    Some(with_remedy(counted(quorum.voters as u64, quorum.noun), counted(3, quorum.noun)))
 }
 
 /// Returns a setting whose remedy is a single change.
@@ -517,7 +577,10 @@ fn unsynced(log: &Log) -> Option<Setting> {
 fn unclean(log: &Log) -> Option<Setting> {
     let is_open = log.is_unclean && log.replicas > 1;
     let name = "unclean.leader.election.enable";
-    is_open.then(|| with_remedy(format!("{name}=true"), format!("{name}=false")))
+    if !is_open {
+        return None;
+    }
+    Some(with_remedy(format!("{name}=true"), format!("{name}=false")))
 }
 
 /// Returns the setting that lets a committed record exist on only one disk.
@@ -537,7 +600,10 @@ fn single_copy(log: &Log) -> Option<Setting> {
 /// loses data.
 fn elr_disabled(log: &Log) -> Option<Setting> {
     let is_stuck = !log.has_elr && log.replicas > 1;
-    is_stuck.then(|| match log.is_zookeeper_mode {
+    if !is_stuck {
+        return None;
+    }
+    Some(match log.is_zookeeper_mode {
         true => with_remedy("no eligible leader replicas in ZooKeeper mode", "cluster.coordination=kraft")
             .only("while only one replica is in sync or the controller misses the restart"),
         false => {
@@ -556,18 +622,18 @@ fn without_idempotence(config: &ProducerConfig) -> Option<Setting> {
     }
     let in_flight = config.max_in_flight_requests_per_connection;
     let name = "max.in.flight.requests.per.connection";
-    let blocking_settings = [
-        config
-            .given
-            .contains_key("enable.idempotence")
-            .then(|| with_remedy("enable.idempotence=false", Change::Idempotence)),
-        (config.acks == Acks::Leader)
-            .then(|| with_remedy("acks=1, which disables idempotence", Change::AcksAll)),
-        (in_flight > 5).then(|| {
-            with_remedy(format!("{name}={in_flight}, which disables idempotence"), format!("{name}=5"))
-        }),
-    ];
-    blocking_settings.into_iter().flatten().reduce(Setting::with_remedy_of)
+    let mut blocking_settings = Vec::new();
+    if config.given.contains_key("enable.idempotence") {
+        blocking_settings.push(with_remedy("enable.idempotence=false", Change::Idempotence));
+    }
+    if config.acks == Acks::Leader {
+        blocking_settings.push(with_remedy("acks=1, which disables idempotence", Change::AcksAll));
+    }
+    if in_flight > 5 {
+        let setting = format!("{name}={in_flight}, which disables idempotence");
+        blocking_settings.push(with_remedy(setting, format!("{name}=5")));
+    }
+    blocking_settings.into_iter().reduce(Setting::with_remedy_of)
 }
 
 /// Returns a short `delivery.timeout.ms` if the application resends failed records. A timed-out record may be
@@ -578,5 +644,8 @@ fn resent_after_timeout(log: &Log) -> Option<Setting> {
     let is_early = log.writer.resends && own < default;
     let name = log.writer.delivery_timeout_key();
     let because = format!("{name}={ms} in an application that resends failed records");
-    is_early.then(|| with_remedy(because, format!("{name}={}", default.as_micros() / 1_000)))
+    if !is_early {
+        return None;
+    }
+    Some(with_remedy(because, format!("{name}={}", default.as_micros() / 1_000)))
 }

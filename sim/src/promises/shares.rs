@@ -86,8 +86,10 @@ impl ShareGroup<'_> {
         let Log { replicas, min_isr, .. } = Log::of_topic(self.plan, topic, Writer::default());
         let because =
             format!("replication.factor={replicas} with min.insync.replicas={min_isr} of {}", topic.name);
-        (replicas <= min_isr)
-            .then(|| with_remedy(because, format!("replication.factor={} for {}", min_isr + 1, topic.name)))
+        if replicas > min_isr {
+            return None;
+        }
+        Some(with_remedy(because, format!("replication.factor={} for {}", min_isr + 1, topic.name)))
     }
 
     /// Returns the lock duration, if a member can exceed it without a renewal.
@@ -95,27 +97,30 @@ impl ShareGroup<'_> {
         let lock = self.lock_duration();
         let can_renew = self.group.config.get(RENEWAL).is_none_or(|is_enabled| is_enabled == "true");
         let unrenewed_us = |member: &PlannedShareMember| {
-            member
-                .work
-                .renew_every
-                .filter(|_| can_renew)
-                .map_or(u64::MAX, |every| every.0)
-                .min(member.max_processing_us())
+            let renewal_us = match member.work.renew_every {
+                Some(every) if can_renew => every.0,
+                _ => u64::MAX,
+            };
+            renewal_us.min(member.max_processing_us())
         };
-        self.has_member(|member| u128::from(unrenewed_us(member)) >= lock.as_micros()).then(|| {
-            let because =
-                format!("a poll that can exceed share.record.lock.duration.ms={}", lock.as_millis());
-            let because = if can_renew { because } else { format!("{because}, with {RENEWAL}=false") };
-            with_remedy(because, "a longer lock, a lower max.poll.records, or renewals")
-        })
+        if !self.has_member(|member| u128::from(unrenewed_us(member)) >= lock.as_micros()) {
+            return None;
+        }
+        let because = format!("a poll that can exceed share.record.lock.duration.ms={}", lock.as_millis());
+        let because = if can_renew { because } else { format!("{because}, with {RENEWAL}=false") };
+        Some(with_remedy(because, "a longer lock, a lower max.poll.records, or renewals"))
     }
 
     fn unstored_start(&self) -> Option<Setting> {
         let policy = self.group.reset_policy();
-        (policy != "earliest").then(|| {
+        if policy == "earliest" {
+            return None;
+        }
+
+        Some(
             with_remedy(format!("share.auto.offset.reset={policy}"), "share.auto.offset.reset=earliest")
-                .only("before the first acknowledgement has stored the start offset")
-        })
+                .only("before the first acknowledgement has stored the start offset"),
+        )
     }
 }
 
@@ -158,7 +163,10 @@ pub(super) fn rules<'a>() -> [Rule<ShareGroup<'a>>; 11] {
             setting: |group| {
                 let hides =
                     group.has_member(|member| member.work.renew_every.is_some() && !member.work.commit_sync);
-                hides.then(|| with_remedy("RENEW without commitSync()", "commit_sync=true"))
+                if !hides {
+                    return None;
+                }
+                Some(with_remedy("RENEW without commitSync()", "commit_sync=true"))
             },
             causes: &[DeliveryLimit],
             source: "recipe P40",
@@ -168,7 +176,10 @@ pub(super) fn rules<'a>() -> [Rule<ShareGroup<'a>>; 11] {
             effect: "may reach the delivery limit together with a poison record",
             setting: |group| {
                 let is_batch = group.delivery_limit() <= 2 && group.reacts_to_poison(&[OnPoison::ReleaseAll]);
-                is_batch.then(|| with_remedy("share.delivery.count.limit=2", "share.delivery.count.limit=5"))
+                if !is_batch {
+                    return None;
+                }
+                Some(with_remedy("share.delivery.count.limit=2", "share.delivery.count.limit=5"))
             },
             causes: &[DeliveryLimit],
             source: "recipe P39",
@@ -177,9 +188,10 @@ pub(super) fn rules<'a>() -> [Rule<ShareGroup<'a>>; 11] {
             modes: &[Rebalance],
             effect: "may stay unprocessed, because each member that gets the poison record exits",
             setting: |group| {
-                group
-                    .reacts_to_poison(&[OnPoison::Crash])
-                    .then(|| with_remedy("a poison record", "poison.on_failure=reject"))
+                if !group.reacts_to_poison(&[OnPoison::Crash]) {
+                    return None;
+                }
+                Some(with_remedy("a poison record", "poison.on_failure=reject"))
             },
             causes: &[Blocked, DeliveryLimit],
             source: "KIP-932",
@@ -190,8 +202,10 @@ pub(super) fn rules<'a>() -> [Rule<ShareGroup<'a>>; 11] {
             setting: |group| {
                 let releases = group.reacts_to_poison(&[OnPoison::Release, OnPoison::ReleaseAll])
                     || group.has_member(|member| member.work.releases.0 > 0);
-                (releases && group.group.dead_letter_topic().is_none())
-                    .then(|| with_remedy("no dead-letter topic", "errors.deadletterqueue.topic.name"))
+                if !releases || group.group.dead_letter_topic().is_some() {
+                    return None;
+                }
+                Some(with_remedy("no dead-letter topic", "errors.deadletterqueue.topic.name"))
             },
             causes: &[DeliveryLimit],
             source: "KIP-1191",
@@ -215,13 +229,14 @@ pub(super) fn rules<'a>() -> [Rule<ShareGroup<'a>>; 11] {
             effect: "of aborted transactions are delivered",
             setting: |ShareGroup { plan, group }| {
                 let mut topics = group.members.iter().flat_map(|member| &member.topics);
-                (!group.is_read_committed() && topics.any(|topic| has_transactional_writer(plan, topic)))
-                    .then(|| {
-                        with_remedy(
-                            "share.isolation.level=read_uncommitted",
-                            "share.isolation.level=read_committed",
-                        )
-                    })
+                if group.is_read_committed() || !topics.any(|topic| has_transactional_writer(plan, topic)) {
+                    return None;
+                }
+
+                Some(with_remedy(
+                    "share.isolation.level=read_uncommitted",
+                    "share.isolation.level=read_committed",
+                ))
             },
             causes: &[ClientSetting],
             source: "KIP-98",

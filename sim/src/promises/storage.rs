@@ -49,12 +49,16 @@ impl Storage {
             _ => None,
         });
         let disk_bytes = disks.min();
-        let sharing = plan.topics.iter().filter(|_| disk_bytes.is_some());
+        let sharing = if disk_bytes.is_some() { &plan.topics[..] } else { &[] };
         Storage {
             behind: off(writer.timestamps_behind),
             ahead: off(writer.timestamps_ahead),
             clock_skew: ms(clock_skew),
-            expiration: writer.config.enable_idempotence.then(|| ms(broker.producer_id_expiration)),
+            expiration: if writer.config.enable_idempotence {
+                Some(ms(broker.producer_id_expiration))
+            } else {
+                None
+            },
             delivery_timeout: ms(writer.config.delivery_timeout),
             max_downtime: TopicConfig::default().delete_retention_ms.min((plan.time_limit_us / 1_000) as i64),
             has_transactions: plan
@@ -65,6 +69,7 @@ impl Storage {
                 || writer.config.transactional_id.is_some(),
             disk_bytes,
             sizes: sharing
+                .iter()
                 .map(|sharer| (sharer.name.clone(), max_topic_bytes(&config_of(sharer), sharer.partitions)))
                 .collect(),
             config,
@@ -104,7 +109,10 @@ impl Settings for Storage {
 /// `retention.bytes` by one segment.
 fn max_topic_bytes(config: &TopicConfig, partitions: u32) -> Option<u64> {
     let limit = config.tiering().map_or(config.retention_bytes, |tiering| tiering.local_retention_bytes);
-    let kept = u64::try_from(limit).ok().filter(|_| config.cleanup_policy.deletes)?;
+    let kept = u64::try_from(limit).ok()?;
+    if !config.cleanup_policy.deletes {
+        return None;
+    }
     Some((kept + config.segment_bytes as u64).saturating_mul(partitions.into()))
 }
 
@@ -127,7 +135,7 @@ pub(super) const RULES: &[Rule<Storage>] = &[
     Rule {
         modes: &[LongOutage],
         effect: "of aborted transactions may be consumed",
-        setting: |topic| short_delete_retention(topic).filter(|_| topic.has_transactions),
+        setting: |topic| if topic.has_transactions { short_delete_retention(topic) } else { None },
         causes: &[StateExpired],
         source: "recipe P35",
     },
@@ -135,8 +143,10 @@ pub(super) const RULES: &[Rule<Storage>] = &[
         modes: &[ClockSkew],
         effect: "may be deleted by retention immediately",
         setting: |topic| {
+            if !topic.config.cleanup_policy.deletes {
+                return None;
+            }
             skew_exceeds(topic.behind, "retention.ms", topic.config.retention_ms)
-                .filter(|_| topic.config.cleanup_policy.deletes)
         },
         causes: &[Retention],
         source: "KIP-32",
@@ -152,8 +162,10 @@ pub(super) const RULES: &[Rule<Storage>] = &[
         modes: &[ClockSkew],
         effect: "that were deleted may stay in a consumer's state, because it misses the tombstone",
         setting: |topic| {
+            if !topic.config.cleanup_policy.compacts {
+                return None;
+            }
             skew_exceeds(topic.clock_skew, "delete.retention.ms", topic.config.delete_retention_ms)
-                .filter(|_| topic.config.cleanup_policy.compacts)
         },
         causes: &[StateExpired],
         source: "KIP-534",
@@ -193,25 +205,34 @@ pub(super) fn short_retention(config: &TopicConfig, downtime_ms: i64) -> Option<
         limits.push(with_remedy(format!("retention.bytes={}", config.retention_bytes), "retention.bytes=-1"));
     }
     let setting = limits.into_iter().reduce(Setting::with_remedy_of)?;
-    config.cleanup_policy.deletes.then(|| setting.only(BEYOND_RETENTION))
+    if !config.cleanup_policy.deletes {
+        return None;
+    }
+    Some(setting.only(BEYOND_RETENTION))
 }
 
 fn short_delete_retention(topic: &Storage) -> Option<Setting> {
     let (own, default) = (topic.config.delete_retention_ms, TopicConfig::default().delete_retention_ms);
-    (topic.config.cleanup_policy.compacts && own < topic.max_downtime).then(|| {
+    if !topic.config.cleanup_policy.compacts || own >= topic.max_downtime {
+        return None;
+    }
+
+    Some(
         with_remedy(format!("delete.retention.ms={own}"), format!("delete.retention.ms={default}"))
-            .only(BEYOND_RETENTION)
-    })
+            .only(BEYOND_RETENTION),
+    )
 }
 
 /// Returns the config `name` if a timestamp skew of `off` reaches its `limit`. A limit of -1 is unlimited.
 fn skew_exceeds(off: i64, name: &str, limit: i64) -> Option<Setting> {
-    (off > 0 && (0..=off).contains(&limit)).then(|| {
-        with_remedy(
-            format!("timestamps that are off by {name}={limit} or more"),
-            format!("{name} above {off}"),
-        )
-    })
+    if off <= 0 || !(0..=off).contains(&limit) {
+        return None;
+    }
+
+    Some(with_remedy(
+        format!("timestamps that are off by {name}={limit} or more"),
+        format!("{name} above {off}"),
+    ))
 }
 
 /// Returns the setting with which a partition can forget a producer that still retries.
@@ -219,8 +240,10 @@ fn short_expiration(topic: &Storage) -> Option<Setting> {
     const NAME: &str = "producer.id.expiration.ms";
     let (limit, needed) = (topic.expiration?, topic.delivery_timeout.min(topic.max_downtime));
     skew_exceeds(topic.behind, NAME, limit).or_else(|| {
-        (limit < needed)
-            .then(|| with_remedy(format!("{NAME}={limit}"), format!("{NAME} above delivery.timeout.ms")))
+        if limit >= needed {
+            return None;
+        }
+        Some(with_remedy(format!("{NAME}={limit}"), format!("{NAME} above delivery.timeout.ms")))
     })
 }
 
@@ -229,7 +252,10 @@ fn out_of_range(topic: &Storage) -> Option<Setting> {
         skew_exceeds(topic.behind, "message.timestamp.before.max.ms", topic.config.timestamp_before_max_ms);
     let late =
         skew_exceeds(topic.ahead, "message.timestamp.after.max.ms", topic.config.timestamp_after_max_ms);
-    early.into_iter().chain(late).reduce(Setting::with_remedy_of).filter(|_| !topic.config.log_append_time)
+    if topic.config.log_append_time {
+        return None;
+    }
+    early.into_iter().chain(late).reduce(Setting::with_remedy_of)
 }
 
 fn exceeds_disk(topic: &Storage) -> Option<Setting> {

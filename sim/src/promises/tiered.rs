@@ -40,7 +40,10 @@ impl Tiered {
         });
         let parse = |values: &ConfigMap| TopicConfig::from_map(values).ok();
         let configs = || changes.clone().chain([&topic.config]).filter_map(parse);
-        (plan.has_tiered_storage() && configs().any(|config| config.is_tiered)).then(|| Tiered {
+        if !plan.has_tiered_storage() || !configs().any(|config| config.is_tiered) {
+            return None;
+        }
+        Some(Tiered {
             defects: plan.defect_set(),
             has_unclean_elections: plan.topic_config(topic).unclean_leader_election,
             may_be_turned_off: configs().any(|config| config.deletes_on_disable),
@@ -51,12 +54,14 @@ impl Tiered {
     }
 
     fn unclean_elections(&self, defect: TieringDefect) -> Option<Setting> {
-        (self.has_unclean_elections && !self.defects.corrects(defect)).then(|| {
-            with_remedy(
-                "unclean.leader.election.enable=true in Kafka 4.4.0",
-                "unclean.leader.election.enable=false",
-            )
-        })
+        if !self.has_unclean_elections || self.defects.corrects(defect) {
+            return None;
+        }
+
+        Some(with_remedy(
+            "unclean.leader.election.enable=true in Kafka 4.4.0",
+            "unclean.leader.election.enable=false",
+        ))
     }
 }
 
@@ -71,12 +76,14 @@ pub(super) const RULES: &[Rule<Tiered>] = &[
         modes: &[MoveToObjectStore],
         effect: "may be lost if tiered storage is turned off and on",
         setting: |topic| {
-            (topic.may_be_turned_off && !topic.defects.corrects(TieringDefect::Reenabled)).then(|| {
-                with_remedy(
-                    "remote.log.delete.on.disable=true in Kafka 4.4.0",
-                    "remote.log.copy.disable=true to pause uploads",
-                )
-            })
+            if !topic.may_be_turned_off || topic.defects.corrects(TieringDefect::Reenabled) {
+                return None;
+            }
+
+            Some(with_remedy(
+                "remote.log.delete.on.disable=true in Kafka 4.4.0",
+                "remote.log.copy.disable=true to pause uploads",
+            ))
         },
         causes: &[TieringReenabled],
         source: "recipe P43",
@@ -100,12 +107,14 @@ pub(super) const RULES: &[Rule<Tiered>] = &[
         effect: "may not reach consumers, which see no error",
         setting: |topic| {
             let (wait, latency) = (topic.fetch_max_wait.as_millis(), topic.latency.as_millis());
-            (latency >= wait).then(|| {
-                with_remedy(
-                    format!("remote.fetch.max.wait.ms={wait}"),
-                    format!("remote.fetch.max.wait.ms above {latency}"),
-                )
-            })
+            if latency < wait {
+                return None;
+            }
+
+            Some(with_remedy(
+                format!("remote.fetch.max.wait.ms={wait}"),
+                format!("remote.fetch.max.wait.ms above {latency}"),
+            ))
         },
         causes: &[Blocked],
         source: "KIP-1018",

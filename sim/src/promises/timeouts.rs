@@ -19,8 +19,11 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         modes: &[ProducerRetry],
         effect: "of the last transaction are aborted when the producer exits, even without a fault",
         setting: |log| {
-            (log.writer.exits_without_flush && log.writer.transaction_length.is_some())
-                .then(|| with_remedy("flush_on_exit=false", "flush_on_exit=true"))
+            if log.writer.exits_without_flush && log.writer.transaction_length.is_some() {
+                Some(with_remedy("flush_on_exit=false", "flush_on_exit=true"))
+            } else {
+                None
+            }
         },
         causes: &[ClientSetting],
         source: "KIP-98",
@@ -44,7 +47,10 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         modes: &[NodeOutage, RackOutage],
         effect: "may expire before the producer has found the new leader",
         setting: |log| {
-            let writer = log.writer.is_producer.then_some(&log.writer)?;
+            if !log.writer.is_producer {
+                return None;
+            }
+            let writer = &log.writer;
             short_timeout(
                 log,
                 (writer.delivery_timeout_key(), writer.config.delivery_timeout),
@@ -60,9 +66,13 @@ pub(super) const LOGS: &[Rule<Log>] = &[
         effect: "may fail before the producer has found the new leader",
         setting: |log| {
             let config = &log.writer.config;
-            (config.retry_backoff_max.saturating_mul(config.retries) <= log.failover
-                && config.retries < i32::MAX as u32)
-                .then(|| with_remedy(format!("retries={}", config.retries), format!("retries={}", i32::MAX)))
+            if config.retry_backoff_max.saturating_mul(config.retries) <= log.failover
+                && config.retries < i32::MAX as u32
+            {
+                Some(with_remedy(format!("retries={}", config.retries), format!("retries={}", i32::MAX)))
+            } else {
+                None
+            }
         },
         causes: &[SendFailed],
         source: "KIP-91",

@@ -23,7 +23,7 @@ impl<'a> ClusterTables<'a> {
 
     /// Returns the value, in TOML, of the key `cluster` in the cluster's tables. Those of the first need none.
     pub fn key(&self) -> Option<String> {
-        self.scenario.cluster.name.as_ref().filter(|_| self.index > 0).map(quoted)
+        if self.index > 0 { self.scenario.cluster.name.as_ref().map(quoted) } else { None }
     }
 
     /// Returns the indexes of the cluster's tables in a list of the file, such as `fault`.

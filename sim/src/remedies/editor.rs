@@ -28,9 +28,27 @@ impl Value<'_> {
         let number = current.parse::<i64>().ok().map(|number| u64::try_from(number).unwrap_or(u64::MAX));
         match self {
             Value::Is("all") if current == "-1" => None,
-            Value::Is(value) => (value != current).then(|| value.to_owned()),
-            Value::AtLeast(min) => number.is_none_or(|number| number < min).then(|| min.to_string()),
-            Value::AtMost(max) => number.is_none_or(|number| number > max).then(|| max.to_string()),
+            Value::Is(value) => {
+                if value != current {
+                    Some(value.to_owned())
+                } else {
+                    None
+                }
+            }
+            Value::AtLeast(min) => {
+                if number.is_none_or(|number| number < min) {
+                    Some(min.to_string())
+                } else {
+                    None
+                }
+            }
+            Value::AtMost(max) => {
+                if number.is_none_or(|number| number > max) {
+                    Some(max.to_string())
+                } else {
+                    None
+                }
+            }
         }
     }
 }
@@ -129,8 +147,8 @@ impl<'a> Editor<'a> {
         match &effect.subject {
             EffectSubject::Topic(name) => topic = Some(local(name)),
             EffectSubject::Group(id) => {
-                (group, topic) =
-                    (Some(local(id)), topic.or(Some(OFFSETS_TOPIC).filter(|_| effect.cause.is_some())))
+                let offsets_topic = if effect.cause.is_some() { Some(OFFSETS_TOPIC) } else { None };
+                (group, topic) = (Some(local(id)), topic.or(offsets_topic))
             }
             EffectSubject::Host(name) => {
                 if let Some((own, host)) =
@@ -184,13 +202,21 @@ impl<'a> Editor<'a> {
                 }
             }
             Setting::Mirrors(name, value) => self.set_on_mirrors(name, value),
-            Setting::All(ref settings) => settings.iter().for_each(|setting| self.apply(setting)),
+            Setting::All(ref settings) => {
+                for setting in settings.iter() {
+                    self.apply(setting);
+                }
+            }
             Setting::On(topic) => self.topic = Some(topic),
             Setting::Replicas(count) => self.set_replicas(count),
-            Setting::MinIsr(value) => match self.topic.filter(|_| self.topics().is_empty()) {
-                Some(OFFSETS_TOPIC) => self.set_on_nodes(self.cluster, "min.insync.replicas", value),
-                Some(topic) => self.set_on_nodes(self.cluster, ReplicationKeys::of(topic).min_isr, value),
-                None => self.set_on_topics("min.insync.replicas", value),
+            Setting::MinIsr(value) => match self.topic {
+                Some(OFFSETS_TOPIC) if self.topics().is_empty() => {
+                    self.set_on_nodes(self.cluster, "min.insync.replicas", value)
+                }
+                Some(topic) if self.topics().is_empty() => {
+                    self.set_on_nodes(self.cluster, ReplicationKeys::of(topic).min_isr, value)
+                }
+                _ => self.set_on_topics("min.insync.replicas", value),
             },
             Setting::Partitions(count) => {
                 for (path, topic) in self.topics() {

@@ -151,18 +151,19 @@ fn changes_for(
         .filter(|wait| !is_failover || *wait != WaitReason::LeaderUnreachable)
         .or(procedures::wait_of(effect.kind))
         .and_then(procedures::of_wait);
+    let mut advice = Vec::from_iter(of_causes);
+    advice.extend(of_wait.map(str::to_owned));
     // A stuck operation has more exact advice against the same error.
-    let of_errors =
-        table.errors().filter(|_| report.operations.stuck.is_empty()).filter_map(procedures::of_error);
-    let of_uploads = (effect.kind == EffectKind::NoUploads && effect.level == EffectLevel::Warning)
-        .then_some(procedures::DISK_FOR_OUTAGE);
-    let stuck = report.operations.stuck.iter().filter(|_| effect.kind == EffectKind::StuckOperation);
-    changes.extend(
-        of_causes
-            .chain(of_wait.into_iter().chain(of_errors).chain(of_uploads).map(str::to_owned))
-            .chain(stuck.map(|stuck| stuck.suggestion.clone()))
-            .map(Change::manual),
-    );
+    if report.operations.stuck.is_empty() {
+        advice.extend(table.errors().filter_map(procedures::of_error).map(str::to_owned));
+    }
+    if effect.kind == EffectKind::NoUploads && effect.level == EffectLevel::Warning {
+        advice.push(procedures::DISK_FOR_OUTAGE.to_owned());
+    }
+    if effect.kind == EffectKind::StuckOperation {
+        advice.extend(report.operations.stuck.iter().map(|stuck| stuck.suggestion.clone()));
+    }
+    changes.extend(advice.into_iter().map(Change::manual));
     changes
 }
 

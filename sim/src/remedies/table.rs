@@ -100,10 +100,11 @@ impl<'a> Table<'a> {
             self.effect.kind == EffectKind::Exit
                 && self.effect.subject == EffectSubject::Host(exit.host.clone())
         });
-        let group = self
-            .group
-            .filter(|_| self.effect.kind == EffectKind::Refused)
-            .and_then(|id| self.report.groups.get(id));
+        let group = if self.effect.kind == EffectKind::Refused {
+            self.group.and_then(|id| self.report.groups.get(id))
+        } else {
+            None
+        };
         exits
             .map(|exit| &exit.error)
             .chain(group.into_iter().flat_map(|group| group.refused.values()))
@@ -726,7 +727,9 @@ impl<'a> Table<'a> {
             Brokers("log.initial.task.delay.ms", AtMost(ms.saturating_mul(7))),
         ]);
         all.extend(producer.timestamps.iter().map(|_| vec![APPEND_TIME]));
-        all.iter_mut().for_each(|option| option.insert(0, On(&producer.topic)));
+        for option in all.iter_mut() {
+            option.insert(0, On(&producer.topic));
+        }
         all
     }
 

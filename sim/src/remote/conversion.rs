@@ -32,22 +32,23 @@ impl VersionConverter {
     pub fn down_convert(&self, request: &mut Request, version: i16) -> StrBytes {
         match request {
             Request::Produce(produce) if version < TOPIC_IDS_SINCE => {
-                produce
-                    .topic_data
-                    .iter_mut()
-                    .for_each(|topic| self.resolve_topic(&mut topic.name, &mut topic.topic_id));
+                for topic in &mut produce.topic_data {
+                    self.resolve_topic(&mut topic.name, &mut topic.topic_id);
+                }
             }
             Request::Fetch(fetch) if version < TOPIC_IDS_SINCE => {
-                fetch
-                    .topics
-                    .iter_mut()
-                    .for_each(|topic| self.resolve_topic(&mut topic.topic, &mut topic.topic_id));
-                fetch
-                    .forgotten_topics_data
-                    .iter_mut()
-                    .for_each(|topic| self.resolve_topic(&mut topic.topic, &mut topic.topic_id));
+                for topic in &mut fetch.topics {
+                    self.resolve_topic(&mut topic.topic, &mut topic.topic_id);
+                }
+                for topic in &mut fetch.forgotten_topics_data {
+                    self.resolve_topic(&mut topic.topic, &mut topic.topic_id);
+                }
                 let partitions = fetch.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
-                partitions.filter(|_| version < 12).for_each(|partition| partition.last_fetched_epoch = -1);
+                if version < 12 {
+                    for partition in partitions {
+                        partition.last_fetched_epoch = -1;
+                    }
+                }
             }
             Request::DeleteTopics(delete) if version < 6 => {
                 delete.topic_names = delete.topics.drain(..).filter_map(|topic| topic.name).collect();
@@ -76,16 +77,14 @@ impl VersionConverter {
     pub fn up_convert(&self, response: &mut Response, version: i16, subject: StrBytes) {
         match response {
             Response::Produce(produce) => {
-                produce
-                    .responses
-                    .iter_mut()
-                    .for_each(|topic| self.resolve_topic(&mut topic.name, &mut topic.topic_id));
+                for topic in &mut produce.responses {
+                    self.resolve_topic(&mut topic.name, &mut topic.topic_id);
+                }
             }
             Response::Fetch(fetch) => {
-                fetch
-                    .responses
-                    .iter_mut()
-                    .for_each(|topic| self.resolve_topic(&mut topic.topic, &mut topic.topic_id));
+                for topic in &mut fetch.responses {
+                    self.resolve_topic(&mut topic.topic, &mut topic.topic_id);
+                }
             }
             Response::Metadata(metadata) => {
                 for topic in metadata.topics.iter_mut().filter(|topic| topic.topic_id.is_nil()) {

@@ -112,9 +112,15 @@ impl Store {
             let mut parts = section.split("-----");
             let (label, body) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
             let der = BASE64.decode(String::from_iter(body.split_whitespace()));
-            let mut der = der.ok().filter(|_| parts.next().is_some()).ok_or(
-                "expected only Base64 between BEGIN and END; convert a key with openssl pkcs8 -topk8",
-            )?;
+            let mut der = match der {
+                Ok(der) if parts.next().is_some() => der,
+                _ => {
+                    return Err(
+                        "expected only Base64 between BEGIN and END; convert a key with openssl pkcs8 -topk8"
+                            .into(),
+                    );
+                }
+            };
             if label == "CERTIFICATE" {
                 store.certificates.push(der.into());
             } else if label.ends_with("PRIVATE KEY") && kind == StoreKind::Key {

@@ -126,9 +126,11 @@ fn permitted_loss(
         let partition = cause.partition.as_ref().map(ToString::to_string);
         m::ResponsibleEvent::new(cause.fault.clone(), cause.event, cause.at.0, partition, &cause.description)
     });
-    let explained = check
-        .filter(|_| loss.has_explanation())
-        .and_then(|check| explanation(outcome, &ExplainQuery::of_loss(check, loss)));
+    let explained = if loss.has_explanation() {
+        check.and_then(|check| explanation(outcome, &ExplainQuery::of_loss(check, loss)))
+    } else {
+        None
+    };
     let mut responsible: Vec<m::ResponsibleEvent> = match explained {
         // Skip the last step, which repeats the loss's `reason`.
         Some(explanation) => {

@@ -28,5 +28,8 @@ pub(super) fn own_names(outcome: &Outcome) -> Option<String> {
         configs.into_iter().filter_map(|java| Some((java.to_owned(), ClientNames::in_librdkafka(java)?))),
     );
     let pairs = Vec::from_iter(names.iter().map(|(java, own)| format!("{java} is {own}")));
-    (!pairs.is_empty()).then(|| format!("in librdkafka, {}", pairs.join(", ")))
+    if pairs.is_empty() {
+        return None;
+    }
+    Some(format!("in librdkafka, {}", pairs.join(", ")))
 }

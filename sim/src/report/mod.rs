@@ -110,7 +110,7 @@ fn measured_report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
     report.delays = outcome.stats.delays(plan, outcome.at);
     report.elections = events::elections(outcome);
     for (cluster, results) in outcome.clusters().map(|own| &own.check_results).enumerate() {
-        let site = plan.sites.as_ref().filter(|_| cluster > 0).map(|sites| &sites.all[cluster]);
+        let site = if cluster > 0 { plan.sites.as_ref().map(|sites| &sites.all[cluster]) } else { None };
         if let Some(ledger) = &results.ledger {
             report.ledger.get_or_insert_default().add(ledger, site.map(|site| site.name.as_str()));
         }
@@ -152,11 +152,21 @@ fn add_measurements(report: &mut Report, measured: Measurements, suffix: &str) {
         external,
         mirroring,
     } = measured;
-    failovers.iter_mut().for_each(|failover| failover.partition += suffix);
-    isr_changes.iter_mut().for_each(|change| change.partition += suffix);
-    truncations.iter_mut().for_each(|truncation| truncation.partition += suffix);
-    dropped_records.iter_mut().for_each(|dropped| dropped.topic += suffix);
-    recreated_topics.iter_mut().for_each(|recreated| recreated.topic += suffix);
+    for failover in failovers.iter_mut() {
+        failover.partition += suffix;
+    }
+    for change in isr_changes.iter_mut() {
+        change.partition += suffix;
+    }
+    for truncation in truncations.iter_mut() {
+        truncation.partition += suffix;
+    }
+    for dropped in dropped_records.iter_mut() {
+        dropped.topic += suffix;
+    }
+    for recreated in recreated_topics.iter_mut() {
+        recreated.topic += suffix;
+    }
     report.failovers.extend(failovers);
     report.isr_changes.extend(isr_changes);
     report.truncations.extend(truncations);

@@ -74,7 +74,7 @@ impl<'a> TracePrinter<'a> {
         {
             from = Debug;
         }
-        (from <= self.level).then_some(what)
+        if from <= self.level { Some(what) } else { None }
     }
 }
 

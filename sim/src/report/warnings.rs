@@ -80,7 +80,10 @@ fn stall_hint(outcome: &Outcome) -> Option<String> {
     let is_noticed = has_outage(outcome, WaitReason::SlowDisk);
     let hint = "mode = \"stall\" blocks only fsync, which writes do not wait for by default; a volume that hangs also \
         blocks appends: use mode = \"slow\", delay = \"1h\"";
-    (has_stall && !is_noticed).then(|| hint.to_owned())
+    if !has_stall || is_noticed {
+        return None;
+    }
+    Some(hint.to_owned())
 }
 
 /// Names the first request that `idle_timeout` has lost, unless an outage or a loss already has that reason.
@@ -90,12 +93,14 @@ fn dropped_connection_hint(outcome: &Outcome) -> Option<String> {
     let is_named = has_outage(outcome, cause)
         || outcome.losses().iter().any(|(_, loss)| loss.reason.contains(cause.label()));
     let (name, at) = (outcome.plan.host_name(host), reports::time::seconds(at.0));
-    (!is_named).then(|| {
-        format!(
-            "{name} lost a request at {at}: {}; try a connections.max.idle.ms below idle_timeout",
-            cause.label()
-        )
-    })
+    if is_named {
+        return None;
+    }
+
+    Some(format!(
+        "{name} lost a request at {at}: {}; try a connections.max.idle.ms below idle_timeout",
+        cause.label()
+    ))
 }
 
 /// Names each `client.id` of which several clients were throttled.
@@ -144,7 +149,10 @@ fn recovery_hint(outcome: &Outcome) -> Option<String> {
         });
     let hint = "log recovery covered only what this run wrote, and a real broker has far more to recover: \
         declare it, as in [data] unflushed = \"50GB\" (see `kafkasim show probe-kills-recovering-broker`)";
-    (is_awaited && has_crash && outcome.plan.data.unflushed == 0).then(|| hint.to_owned())
+    if !is_awaited || !has_crash || outcome.plan.data.unflushed != 0 {
+        return None;
+    }
+    Some(hint.to_owned())
 }
 
 fn has_outage(outcome: &Outcome, reason: WaitReason) -> bool {

@@ -245,7 +245,9 @@ pub fn remove_latency(plan: &mut Plan) {
         plan.tiered_storage.latency = at_once.clone();
     }
     (plan.disk.write, plan.disk.fsync, plan.network.latency) = (at_once.clone(), at_once.clone(), at_once);
-    plan.network.links.iter_mut().for_each(|link| link.latency = None);
+    for link in &mut plan.network.links {
+        link.latency = None;
+    }
 }
 
 #[expect(clippy::disallowed_types, reason = "external clients use the wall clock")]

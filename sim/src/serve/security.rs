@@ -91,9 +91,9 @@ impl Security {
     pub fn new(configs: BTreeMap<String, String>, scram: &[String]) -> Result<Security, SecurityError> {
         let mut configs = Unread { rest: configs, read: BTreeMap::new() };
         let protocol = client_protocol(&mut configs)?;
-        let (tls, requires_certificate) =
-            protocol.ends_with("SSL").then(|| read_tls(&mut configs)).transpose()?.unzip();
-        let sasl = protocol.starts_with("SASL").then(|| read_sasl(&mut configs)).transpose()?;
+        let tls = if protocol.ends_with("SSL") { Some(read_tls(&mut configs)?) } else { None };
+        let (tls, requires_certificate) = tls.unzip();
+        let sasl = if protocol.starts_with("SASL") { Some(read_sasl(&mut configs)?) } else { None };
         let authorizer = read_authorizer(&mut configs)?;
         if let Some(name) = configs.rest.keys().next() {
             let why = format!(
@@ -245,7 +245,10 @@ fn options_of(text: &str, separator: char) -> Option<Vec<(&str, &str)>> {
         options.push((key.trim(), value));
         rest = after.trim_start_matches(separator).trim_start();
     }
-    (!text.contains('\\')).then_some(options)
+    if text.contains('\\') {
+        return None;
+    }
+    Some(options)
 }
 
 fn read_authorizer(configs: &mut Unread) -> Result<Option<AuthorizerConfig>, SecurityError> {
@@ -275,12 +278,10 @@ fn credential(text: &str, enabled: &[String]) -> Result<UserScramCredentialRecor
             options.remove("iterations").map_or(Some(*ITERATIONS.start()), |count| count.parse().ok())?;
         let (user, password) = (options.remove("name")?, options.remove("password")?);
         let is_valid = options.is_empty() && !user.is_empty() && ITERATIONS.contains(&iterations);
-        is_valid.then_some((
-            Mechanism::from_name(mechanism)?,
-            user,
-            password,
-            NonZeroU32::new(iterations as u32)?,
-        ))
+        if !is_valid {
+            return None;
+        }
+        Some((Mechanism::from_name(mechanism)?, user, password, NonZeroU32::new(iterations as u32)?))
     };
     let expected = "expected SCRAM-SHA-256=[name=NAME,password=PASSWORD] or the same for SCRAM-SHA-512, \
                     optionally with iterations from 4096 to 16384";

@@ -115,7 +115,8 @@ fn attribute(der: &[u8]) -> Option<String> {
 fn escape(text: &str) -> String {
     let inner = text.len() - text.trim_start_matches(' ').len()..text.trim_end_matches(' ').len();
     let escaped = text.char_indices().flat_map(|(at, c)| {
-        (",=+<>#;\"\\".contains(c) || !inner.contains(&at)).then_some('\\').into_iter().chain([c])
+        let needs_escape = ",=+<>#;\"\\".contains(c) || !inner.contains(&at);
+        if needs_escape { vec!['\\', c] } else { vec![c] }
     });
     escaped.collect()
 }

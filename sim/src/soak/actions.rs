@@ -83,7 +83,11 @@ impl FaultGenerator<'_> {
         let target = if self.rng.one_in(2) { Target::Brokers } else { self.brokers() };
         let calls =
             if self.rng.one_in(2) { StoreCall::ALL.to_vec() } else { vec![self.rng.pick(&StoreCall::ALL)] };
-        let delay = self.rng.one_in(3).then(|| Micros::from_millis(self.rng.pick(&[300, 700, 5_000])));
+        let delay = if self.rng.one_in(3) {
+            Some(Micros::from_millis(self.rng.pick(&[300, 700, 5_000])))
+        } else {
+            None
+        };
         faults::store_fault(target, &calls, delay)
     }
 
@@ -234,7 +238,10 @@ impl FaultGenerator<'_> {
 
     /// Occasionally returns a new name to which a fault binds its target with `as`.
     pub fn bind(&mut self) -> Option<String> {
-        let name = self.rng.one_in(4).then(|| format!("victim{}", self.bound.len()))?;
+        if !self.rng.one_in(4) {
+            return None;
+        }
+        let name = format!("victim{}", self.bound.len());
         self.bound.push(name.clone());
         Some(name)
     }

@@ -71,7 +71,11 @@ impl FaultGenerator<'_> {
             true => Replicas::Target(Target::Brokers.random(count)),
             false => Replicas::Listed(self.rng.distinct(count, base.brokers + base.standby)),
         };
-        let throttle = (base.has.declared_data && !base.has.safety).then(|| self.rng.pick(&[100, 10_000]));
+        let throttle = if base.has.declared_data && !base.has.safety {
+            Some(self.rng.pick(&[100, 10_000]))
+        } else {
+            None
+        };
         Operation::Reassign { partition, replicas, throttle }
     }
 

@@ -108,7 +108,9 @@ impl Generator<'_> {
             (self.projection(&input, &filter), true)
         };
         let is_table = is_grouped || input.is_table;
-        self.partitioned.extend(input.relations.iter().filter(|_| input.is_table).cloned());
+        if input.is_table {
+            self.partitioned.extend(input.relations.iter().cloned());
+        }
         if is_table && !select.ends_with("EMIT FINAL") {
             let condition = self.rng.pick(&["", " WHERE k = 'k1'", " WHERE n > 2"]);
             self.pull_queries += &format!("SELECT * FROM {name}{condition};\n");

@@ -216,8 +216,11 @@ impl FaultGenerator<'_> {
     fn add_single_fault(&mut self) {
         let action = self.pick_action(SINGLE_FAULTS);
         let length_ms = self.rng.pick(&[300, 1_000, 3_000, 3_000, 6_000, 12_000, 12_000, 40_000]);
-        let duration = (action.lasts() && !matches!(action, FaultAction::Drop { .. }))
-            .then(|| Micros::from_millis(length_ms));
+        let duration = if action.lasts() && !matches!(action, FaultAction::Drop { .. }) {
+            Some(Micros::from_millis(length_ms))
+        } else {
+            None
+        };
         self.clock_ms += u64::from(self.rng.between(500, 6_000));
         self.add_now(action, duration);
         self.clock_ms += duration.map_or(0, |_| length_ms);
@@ -256,9 +259,11 @@ impl FaultGenerator<'_> {
         };
         // A fault without a duration holds up a migration until the settle phase.
         let endless_one_in = if self.base.has.migration { 32 } else { 8 };
-        let duration = (action.lasts() && !self.rng.one_in(endless_one_in)).then(|| {
-            Micros::from_millis(scale * self.rng.pick(&[100, 300, 700, 1_200, 2_000, 5_000, 10_000]))
-        });
+        let duration = if action.lasts() && !self.rng.one_in(endless_one_in) {
+            Some(Micros::from_millis(scale * self.rng.pick(&[100, 300, 700, 1_200, 2_000, 5_000, 10_000])))
+        } else {
+            None
+        };
         let stops_hosts = matches!(
             action,
             FaultAction::Crash { .. } | FaultAction::Shutdown { .. } | FaultAction::Pause { .. }

@@ -116,7 +116,10 @@ fn disagreement(history: &Recorded, check_results: &CheckResults) -> Option<Prob
                     }
                     _ => checks.contains(&LOST) && is_truncated_below_start(key, check_results),
                 });
-            (!is_reported).then(|| find(describe(found, checks)))
+            if is_reported {
+                return None;
+            }
+            Some(find(describe(found, checks)))
         })
     })
 }

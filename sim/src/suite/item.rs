@@ -28,7 +28,9 @@ fn line(parsed: &Parsed, report: &Report) -> u64 {
     let scenario = &parsed.scenario;
     let unfired = report.unfired_faults.iter().find_map(|fault| scenario.fault(&fault.id));
     let variant = scenario.variants.iter().find(|variant| scenario.variant.as_ref() == Some(&variant.name));
-    let place = (unfired.filter(|_| report.outcome == Word::Inconclusive).map(|fault| fault.trigger_span))
+    let trigger =
+        if report.outcome == Word::Inconclusive { unfired.map(|fault| fault.trigger_span) } else { None };
+    let place = (trigger)
         .or_else(|| parsed.span_of("expect"))
         .or(variant.map(|variant| variant.span))
         .or_else(|| parsed.span_of("name"));

@@ -79,8 +79,10 @@ impl Record for Entry {
     }
 
     fn missing_file(&self, out: &Path) -> Option<String> {
-        (self.item.exit_code != 0 && !has_report(&self.item, out))
-            .then(|| format!("the report of the failing run {}", self.item.key))
+        if self.item.exit_code == 0 || has_report(&self.item, out) {
+            return None;
+        }
+        Some(format!("the report of the failing run {}", self.item.key))
     }
 }
 
@@ -246,7 +248,9 @@ mod tests {
     /// Appends entries for these seeds and returns the number of entries that the journal had before.
     fn resume(out: &Path, head: &SuiteHeader, seeds: &[u64]) -> usize {
         let (journal, entries) = Journal::open(out, head).unwrap();
-        seeds.iter().for_each(|seed| journal.add(&entry(*seed)).unwrap());
+        for seed in seeds.iter() {
+            journal.add(&entry(*seed)).unwrap();
+        }
         entries.len()
     }
 

@@ -292,8 +292,10 @@ fn assignment_conflict(parts: &[ShardOutput], reference: &ShardOutput) -> Option
             }
         }
     }
-    (keys_digest(owners.into_keys()) != reference.head.plan_digest)
-        .then(|| format!("some runs are in no shard: {WHY}"))
+    if keys_digest(owners.into_keys()) == reference.head.plan_digest {
+        return None;
+    }
+    Some(format!("some runs are in no shard: {WHY}"))
 }
 
 fn fail_if_any(problems: impl Iterator<Item = String>) -> Result<(), SuiteError> {

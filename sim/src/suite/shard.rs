@@ -41,7 +41,10 @@ pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Sh
         count.parse().ok().filter(|count| (1..=COUNT_MAX).contains(count)).ok_or(ShardError::Syntax)?;
     let shard = |index: &str, offset: u32| {
         let index = index.parse::<u32>().ok()?.checked_add(offset)?;
-        (1..=count).contains(&index).then_some(Shard { index, count })
+        if !(1..=count).contains(&index) {
+            return None;
+        }
+        Some(Shard { index, count })
     };
     if index != "auto" {
         return shard(index, 0).ok_or(ShardError::Syntax);

@@ -78,7 +78,9 @@ mod tests {
     }
 
     fn beaten<const N: usize>(mut cells: [Cell; N]) -> [Option<u64>; N] {
-        cells.iter_mut().zip(1..).for_each(|(cell, number)| cell.number = number);
+        for (cell, number) in cells.iter_mut().zip(1..) {
+            cell.number = number;
+        }
         mark_dominated(&mut cells, &MEASURES.iter().map(|row| row.measure()).collect::<Vec<_>>());
         cells.map(|cell| cell.dominated_by)
     }

@@ -336,8 +336,10 @@ fn writes_unavailable(report: &Report, outcome: &Outcome) -> Option<u64> {
     let has_acks =
         producers.iter().any(|producer| producer.config.get("acks").is_none_or(|acks| acks != "0"));
     let windows = report.availability.values().flat_map(|partition| &partition.windows);
-    (has_acks && report.clients.acked > 0)
-        .then(|| windows.map(|window| window.to_us - window.from_us).max().unwrap_or(0))
+    if !has_acks || report.clients.acked == 0 {
+        return None;
+    }
+    Some(windows.map(|window| window.to_us - window.from_us).max().unwrap_or(0))
 }
 
 fn reads_unavailable(report: &Report, _: &Outcome) -> Option<u64> {

@@ -26,7 +26,10 @@ pub fn diff(runs: [(&ScenarioSource, &Outcome, &Report); 2]) -> RunDiff {
         });
         let same = left.iter().zip(&right).take_while(|(left, right)| is_same(left, right)).count();
         let first = [left, right].map(|steps| steps.get(same).cloned());
-        (is_replayed && first != [None, None]).then_some(first)
+        if !is_replayed || first == [None, None] {
+            return None;
+        }
+        Some(first)
     };
     RunDiff {
         schema: RunDiff::SCHEMA.to_owned(),

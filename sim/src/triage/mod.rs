@@ -59,7 +59,9 @@ fn clients_start_event(outcome: &Outcome) -> u64 {
 /// Returns a scenario without its [`LABELS`]. The limits of `[expect]` become bounds of their check.
 fn without_labels(parsed: &Parsed) -> Draft {
     let mut draft = Draft::of(parsed);
-    LABELS.iter().for_each(|label| draft.remove(label));
+    for label in LABELS.iter() {
+        draft.remove(label);
+    }
     let check = format!("checks.{WITHIN_LIMITS}");
     for (name, limit) in parsed.scenario.expect.limits() {
         let value = match limit {

@@ -81,7 +81,9 @@ impl Symptom {
     pub(super) fn of_finding(finding: &Finding) -> impl Iterator<Item = Symptom> {
         let key = |loss: &PermittedLoss| (loss.anomaly, loss.partition_label(), loss.reason.clone());
         let mut totals = BTreeMap::new();
-        finding.permitted.iter().for_each(|loss| *totals.entry(key(loss)).or_default() += loss.records);
+        for loss in &finding.permitted {
+            *totals.entry(key(loss)).or_default() += loss.records;
+        }
         let violated =
             finding.violations.first().map(|violation| (SymptomKind::Violated(violation.clone()), 0));
         let permitted = finding

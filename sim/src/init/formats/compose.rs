@@ -110,8 +110,16 @@ fn normalized(service: &Value, variables: &ConfigMap) -> Value {
 fn interpolate(value: &mut Value, variables: &ConfigMap) {
     match value {
         Value::String(text) => *text = environment::interpolate(text, variables),
-        Value::Array(items) => items.iter_mut().for_each(|item| interpolate(item, variables)),
-        Value::Object(map) => map.values_mut().for_each(|item| interpolate(item, variables)),
+        Value::Array(items) => {
+            for item in items.iter_mut() {
+                interpolate(item, variables);
+            }
+        }
+        Value::Object(map) => {
+            for item in map.values_mut() {
+                interpolate(item, variables);
+            }
+        }
         _ => {}
     }
 }
@@ -203,8 +211,10 @@ fn mounted_properties(volume: &Value) -> Option<String> {
     if ["server.properties", "kafka.properties"].iter().any(|name| target.contains(name)) {
         return Some(source.to_owned());
     }
-    (target.starts_with("/mnt/shared/config") && source.contains('/'))
-        .then(|| format!("{source}/server.properties"))
+    if !target.starts_with("/mnt/shared/config") || !source.contains('/') {
+        return None;
+    }
+    Some(format!("{source}/server.properties"))
 }
 
 /// Adds the topics of `kafka-topics --create` commands and of `KAFKA_CREATE_TOPICS`.

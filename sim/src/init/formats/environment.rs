@@ -13,10 +13,16 @@ pub fn parse(text: &str) -> Option<ConfigMap> {
     let variable = |line: &str| {
         let (name, value) = line.trim_start_matches("export ").split_once('=')?;
         let value = value.split(" #").next()?.trim().trim_matches(['"', '\'']);
-        name.chars().all(is_in_name).then(|| (name.to_owned(), value.to_owned()))
+        if !name.chars().all(is_in_name) {
+            return None;
+        }
+        Some((name.to_owned(), value.to_owned()))
     };
     let variables: ConfigMap = lines.map(variable).collect::<Option<_>>()?;
-    variables.keys().any(|name| name.contains(char::is_uppercase)).then_some(variables)
+    if !variables.keys().any(|name| name.contains(char::is_uppercase)) {
+        return None;
+    }
+    Some(variables)
 }
 
 fn is_in_name(c: char) -> bool {

@@ -60,8 +60,10 @@ impl Chart {
             Some(Chart::Bitnami)
         } else if has_named || has(values, &["replicaCount", "zookeeper"]) {
             Some(Chart::OldBitnami)
+        } else if has(values, &["provisioning", "extraEnvVars", "kraft"]) {
+            Some(Chart::Bitnami)
         } else {
-            has(values, &["provisioning", "extraEnvVars", "kraft"]).then_some(Chart::Bitnami)
+            None
         }
     }
 
@@ -118,7 +120,9 @@ pub fn read(
     side: &mut SideFiles,
 ) -> Result<(), FileError> {
     let mut merged = json!({});
-    documents.iter().for_each(|document| yaml::merge(&mut merged, document));
+    for document in documents.iter() {
+        yaml::merge(&mut merged, document);
+    }
     let (chart, values) = find_chart(&merged).ok_or(FileError::NoConfig)?;
     description
         .note(format!("the chart is assumed to be {}, with its defaults for all other values", chart.name()));
@@ -141,18 +145,21 @@ pub fn read(
         )?;
         let mut settings = settings(description, chart, [values, pool], side)?;
         settings.insert("process.roles".into(), roles.into());
-        settings.extend(has_zookeeper.then(|| ("zookeeper.connect".into(), "zookeeper".into())));
+        if has_zookeeper {
+            settings.insert("zookeeper.connect".into(), "zookeeper".into());
+        }
         let (size, is_ephemeral) = (size.unwrap_or(default_size), pool["persistence"]["enabled"] == "false");
         // The ids of Bitnami's pool of brokers start at 100.
-        let default_id = (chart == Chart::Bitnami && roles == "broker" && !has_zookeeper).then_some(100);
+        let default_id =
+            if chart == Chart::Bitnami && roles == "broker" && !has_zookeeper { Some(100) } else { None };
         let first_id = pool["minId"].as_str().and_then(|id| id.parse().ok()).or(default_id);
         add_pool(description, Pool { size, first_id, is_ephemeral, settings })?;
         if size > 0 && chart == Chart::Bitnami {
             description.require_read(pool)?;
         } else if size == 0 {
-            written_configs(pool)
-                .keys()
-                .for_each(|name| description.skip("set for a pool without nodes", name));
+            for name in written_configs(pool).keys() {
+                description.skip("set for a pool without nodes", name);
+            }
         }
     }
     if !description.has_brokers() {

@@ -55,7 +55,9 @@ pub fn read(description: &mut ClusterDescription, settings: &ConfigMap) -> Resul
             remedy: "set SOURCE->TARGET.enabled = true",
         });
     }
-    settings.keys().filter(|key| !used.contains(*key)).for_each(|key| note_unused(description, key));
+    for key in settings.keys().filter(|key| !used.contains(*key)) {
+        note_unused(description, key);
+    }
     Ok(())
 }
 
@@ -78,7 +80,8 @@ fn note_unused(description: &mut ClusterDescription, key: &str) {
     let right_key = description.flows.iter().find_map(|Flow { from, to, .. }| {
         let name = key.strip_prefix(&format!("{from}->{to}.")).unwrap_or(key);
         let name = name.trim_start_matches("source.").trim_start_matches("target.");
-        mirror_keys(name, from, to).pop().filter(|_| is_modelled(Section::Mirror, name))
+        let key = mirror_keys(name, from, to).pop()?;
+        if is_modelled(Section::Mirror, name) { Some(key) } else { None }
     });
     match right_key {
         Some(right) => {

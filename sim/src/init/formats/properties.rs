@@ -150,8 +150,10 @@ fn from_librdkafka(settings: &ConfigMap) -> Option<ConfigMap> {
             librdkafka::java_value(name, value).unwrap_or_else(|_| value.clone()),
         )
     };
-    (settings.keys().any(is_own) && !settings.keys().any(is_of_broker))
-        .then(|| settings.iter().map(translate).collect())
+    if !settings.keys().any(is_own) || settings.keys().any(is_of_broker) {
+        return None;
+    }
+    Some(settings.iter().map(translate).collect())
 }
 
 /// Classifies a file by the section that knows most of its config names, or by its file name on a tie.

@@ -90,10 +90,9 @@ pub fn read(
     if has_listener {
         listener(description, &mut kafka)?;
     }
-    kafka
-        .keys()
-        .filter(|key| !key.contains("properties."))
-        .for_each(|key| description.skip("not simulated", key));
+    for key in kafka.keys().filter(|key| !key.contains("properties.")) {
+        description.skip("not simulated", key);
+    }
     Ok(())
 }
 
@@ -155,9 +154,11 @@ fn resolve(value: &str, all: &ConfigMap, variables: &ConfigMap, depth: usize) ->
         let (name, default) =
             contents.split_once(':').map_or((contents, None), |(name, default)| (name, Some(default)));
         let property = || {
-            all.get(&canonical(name))
-                .filter(|_| depth < 4)
-                .map(|value| resolve(value, all, variables, depth + 1))
+            if depth < 4 {
+                all.get(&canonical(name)).map(|value| resolve(value, all, variables, depth + 1))
+            } else {
+                None
+            }
         };
         variables.get(name).cloned().or_else(property).or(default.map(str::to_owned))
     })

@@ -41,10 +41,9 @@ pub fn is_strimzi(document: &Value) -> bool {
 pub fn read(description: &mut ClusterDescription, documents: &[Value]) -> Result<(), FileError> {
     let (own, others): (Vec<_>, Vec<_>) =
         documents.iter().flat_map(resources).partition(|resource| is_imported(resource));
-    others
-        .iter()
-        .filter_map(|other| other["kind"].as_str())
-        .for_each(|kind| description.skip("other resources", kind));
+    for kind in others.iter().filter_map(|other| other["kind"].as_str()) {
+        description.skip("other resources", kind);
+    }
     let of_kind =
         |kind: &str| Vec::from_iter(own.iter().copied().filter(|resource| resource["kind"] == kind));
     let (clusters, pools) = (of_kind("Kafka"), of_kind("KafkaNodePool"));

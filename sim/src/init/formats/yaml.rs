@@ -30,7 +30,9 @@ pub fn flatten(value: &Value) -> ConfigMap {
 /// Merges mappings recursively, as Helm does with several files. Any other value replaces the old one.
 pub fn merge(base: &mut Value, over: &Value) {
     if base.is_object() && over.is_object() {
-        entries(over).for_each(|(key, value)| merge(&mut base[key], value));
+        for (key, value) in entries(over) {
+            merge(&mut base[key], value);
+        }
     } else {
         *base = over.clone();
     }

@@ -234,7 +234,7 @@ impl Collector {
                 let key = keys.of_client(host, partition);
                 // An end that a reader saw before this write is not the final one.
                 keys.all[key].end.take_if(|end| base_offset.is_none_or(|base| base >= *end));
-                let base_offset = base_offset.filter(|_| !keys.is_deleted(key));
+                let base_offset = if keys.is_deleted(key) { None } else { *base_offset };
                 for (n, value) in (0..).zip(values) {
                     let offset = base_offset.filter(|base| *base >= 0).map(|base| base + n);
                     // The outcome is unknown with acks=0, and in a deleted topic.
@@ -243,7 +243,9 @@ impl Collector {
             }
             HistoryEvent::Failed { partition, is_definite, values, .. } => {
                 let key = keys.of_client(host, partition);
-                values.iter().for_each(|value| self.resolve(*value, key, None, is_definite.then_some(false)));
+                for value in values.iter() {
+                    self.resolve(*value, key, None, is_definite.then_some(false));
+                }
             }
             HistoryEvent::Polled { partition, topic_id, records } => {
                 let key = match *topic_id {

@@ -33,7 +33,9 @@ fn visible_writes(run: &Collector) -> Vec<bool> {
                 && run.processes[*process].is_read_committed
             {
                 let sends = records.iter().filter_map(|(_, value)| send_of(run, *value));
-                sends.for_each(|send| is_visible[send.write] = true);
+                for send in sends {
+                    is_visible[send.write] = true;
+                }
             }
         }
     }
@@ -60,7 +62,9 @@ impl Lines<'_> {
             keys.insert(key.name.clone(), json!({"compacted": key.is_compacted || is_deleted}));
             // Consumers have read a log to its end only if the run settled and the partition has a leader.
             let is_read = ending.is_settled && !is_deleted && ending.logs.contains_key(&key.log.partition);
-            ends.extend(key.end.filter(|_| is_read).map(|end| (key.name.clone(), end.into())));
+            if is_read {
+                ends.extend(key.end.map(|end| (key.name.clone(), end.into())));
+            }
         }
         // Every change of position is recorded as a seek, so group members get no allowance for rebalances.
         let header =

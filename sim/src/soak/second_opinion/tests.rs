@@ -227,8 +227,12 @@ fn a_partition_with_unread_records_does_not_explain_the_loss_of_others() {
     {
         let finding =
             outcome.check_results.findings.iter_mut().find(|finding| finding.check == UNREAD).unwrap();
-        finding.permitted.iter_mut().for_each(|loss| loss.offsets = unread);
-        history.keys.iter_mut().for_each(|key| (key.end, key.polled_to) = (None, polled_to));
+        for loss in &mut finding.permitted {
+            loss.offsets = unread;
+        }
+        for key in &mut history.keys {
+            (key.end, key.polled_to) = (None, polled_to);
+        }
         let find = disagreement(&history, &outcome.check_results);
         assert_eq!(find.is_none(), is_explained, "{unread:?} {polled_to}: {find:?}");
     }

@@ -84,7 +84,13 @@ pub fn explain(
     what_if::faults(&context, &mut explanation);
     explanation.stop_reason = match effort.interrupted.load(Ordering::Relaxed) {
         true => Some(StopReason::Interrupted),
-        false => context.is_over_budget.load(Ordering::Relaxed).then_some(StopReason::Budget),
+        false => {
+            if context.is_over_budget.load(Ordering::Relaxed) {
+                Some(StopReason::Budget)
+            } else {
+                None
+            }
+        }
     };
     explanation.events = lines::choose(&context, &report(outcome, origin), &explanation.faults);
     explanation

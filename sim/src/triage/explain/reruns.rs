@@ -111,7 +111,9 @@ impl ExplainContext<'_> {
         let (done, workers) = (reruns.sample.runs, self.effort.workers);
         let count = runs.saturating_sub(done) as usize;
         let results = suite::parallel_map(count, workers, self.effort.interrupted, |n| run(done + n as u32));
-        results.into_iter().flatten().for_each(|rerun| reruns.add(rerun));
+        for rerun in results.into_iter().flatten() {
+            reruns.add(rerun);
+        }
     }
 
     /// Returns whether a continuation is inconclusive. A fault that matched no target or had no effect still
@@ -142,7 +144,11 @@ impl ExplainContext<'_> {
                 .unwrap_or(0)
         });
         let is_longer = now > before + before / 4 + UNAVAILABILITY_NOISE_US;
-        worst.into_iter().chain(is_longer.then(|| "writes are unavailable for longer".to_owned())).collect()
+        let mut harms = Vec::from_iter(worst);
+        if is_longer {
+            harms.push("writes are unavailable for longer".to_owned());
+        }
+        harms
     }
 }
 

@@ -136,7 +136,10 @@ fn with_the_same_faults(
     baseline: Sample,
 ) -> Option<Reruns> {
     let first_rerun = |plan: &Plan| {
-        context.may_rerun().then(|| context.rerun(Continuation { plan, after, left_out, until: None }, 0))
+        if !context.may_rerun() {
+            return None;
+        }
+        Some(context.rerun(Continuation { plan, after, left_out, until: None }, 0))
     };
     let mut first = first_rerun(&plan)?;
     for firing in context.firings() {

@@ -146,7 +146,9 @@ impl Shrinker {
         }
         // Bisecting a few edits costs more runs than trying each.
         let part = if edits.len() <= 4 { 1 } else { edits.len().div_ceil(2) };
-        edits.chunks(part).for_each(|edits| self.bisect(edits, watcher));
+        for edits in edits.chunks(part) {
+            self.bisect(edits, watcher);
+        }
     }
 
     /// Applies these edits and keeps them if the symptom still occurs. Returns whether they were kept.
@@ -155,7 +157,9 @@ impl Shrinker {
             return false;
         }
         let mut draft = self.best.draft.clone();
-        edits.iter().for_each(|edit| edit.apply(&mut draft));
+        for edit in edits.iter() {
+            edit.apply(&mut draft);
+        }
         let seed = edits.iter().find_map(|edit| edit.seed).unwrap_or(self.best.plan().seed);
         let Some(case) = self.case(draft, seed, watcher) else { return false };
         let is_better = case.size() <= self.original
@@ -202,14 +206,18 @@ impl Shrinker {
     fn run(&mut self, plan: &Plan, watcher: Watcher<'_>) -> Option<Outcome> {
         self.is_stopped = self.is_stopped || !watcher(self);
         self.runs += u64::from(!self.is_stopped);
-        (!self.is_stopped).then(|| run(plan))
+        if self.is_stopped {
+            return None;
+        }
+        Some(run(plan))
     }
 
     /// Returns the symptom if this run reproduces it with a matching verdict. A permitted loss must not be
     /// masked by a violation or an inconclusive run.
     fn symptom_in(&self, outcome: &Outcome) -> Option<Symptom> {
         let verdicts = [self.best.symptom.verdict(), self.best.outcome.conclusion.verdict];
-        self.best.symptom.find_in(outcome).filter(|_| verdicts.contains(&outcome.conclusion.verdict))
+        let symptom = self.best.symptom.find_in(outcome)?;
+        if verdicts.contains(&outcome.conclusion.verdict) { Some(symptom) } else { None }
     }
 }
 

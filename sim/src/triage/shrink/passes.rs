@@ -72,7 +72,10 @@ fn faults(case: &Case) -> Vec<Edit> {
 /// another seed the first few may suffice.
 fn other_seed(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     let edits = OTHER_SEEDS.map(|seed| Edit::new(EditGoal::Sooner).on_seed(Seed(seed)));
-    (choice == 0 && case.firings().count() > 3).then(|| edits.collect())
+    if choice != 0 || case.firings().count() <= 3 {
+        return None;
+    }
+    Some(edits.collect())
 }
 
 /// Removes a fault that others wait for with `after`, and makes those fire at their original times.
@@ -83,7 +86,7 @@ fn unchain_faults(case: &Case, n: usize) -> Option<Vec<Edit>> {
         .filter(|n| case.draft.get(&format!("fault.{n}.after")).is_some_and(|after| after.value == id));
     let times: Vec<(usize, u64)> = waiting.filter_map(|n| Some((n, *times_of(case, n).first()?))).collect();
     let edit = times.iter().fold(Edit::default(), |edit, (n, at)| fire_at(edit, *n, *at));
-    Some(Vec::from_iter((!times.is_empty()).then(|| edit.remove(format!("fault.{n}")))))
+    Some(if times.is_empty() { Vec::new() } else { vec![edit.remove(format!("fault.{n}"))] })
 }
 
 /// Makes a repeating fault fire only once, or not after the symptom.

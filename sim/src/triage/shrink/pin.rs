@@ -62,8 +62,9 @@ fn counts_in(scenario: &Scenario, plan: &Plan) -> Vec<(String, u64)> {
         (plan.quorum().size_key().to_owned(), plan.quorum_members().len() as u64),
         ("cluster.brokers".to_owned(), plan.initial_broker_count() as u64),
     ];
-    counts
-        .extend(plan.migrates().then(|| ("cluster.controllers".to_owned(), plan.controllers().len() as u64)));
+    if plan.migrates() {
+        counts.push(("cluster.controllers".to_owned(), plan.controllers().len() as u64));
+    }
     for (n, topic) in plan.topics.iter().take(scenario.topics.len()).enumerate() {
         counts.push((format!("topic.{n}.partitions"), topic.partitions.into()));
         counts.push((format!("topic.{n}.replication_factor"), topic.replication_factor.into()));
@@ -130,7 +131,10 @@ fn intervals(scenario: &Scenario, plan: &Plan) -> impl Iterator<Item = (usize, u
 /// Turns the random faults that fired before the symptom into scripted ones. Those triggered by an event fire
 /// just after its time or, if that changes the run, on the event itself.
 pub(super) fn chaos(case: &Case, choice: usize) -> Option<Vec<Edit>> {
-    case.draft.get("chaos").filter(|_| choice == 0)?;
+    case.draft.get("chaos")?;
+    if choice != 0 {
+        return None;
+    }
     let outcome = run_traced(case.plan());
     let written = |is_exact: bool| {
         let tables = case.firings().filter_map(|firing| {
