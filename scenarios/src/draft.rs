@@ -209,7 +209,11 @@ impl fmt::Display for Draft {
 /// Turns each Kafka config name into a single key, whether it was quoted or dotted.
 fn flatten_configs(node: &mut Node) {
     match &mut node.value {
-        Val::Array(items) => items.iter_mut().for_each(flatten_configs),
+        Val::Array(items) => {
+            for item in items.iter_mut() {
+                flatten_configs(item);
+            }
+        }
         Val::Table(table) => {
             for entry in &mut table.entries {
                 match &mut entry.node.value {
@@ -223,11 +227,11 @@ fn flatten_configs(node: &mut Node) {
 }
 
 fn flat(table: &Table, prefix: &str) -> Vec<Entry> {
-    let one = |entry: &Entry| match entry.node.as_table() {
+    let print_entry = |entry: &Entry| match entry.node.as_table() {
         Some(inner) => flat(inner, &format!("{prefix}{}.", entry.key)),
         None => vec![Entry { key: format!("{prefix}{}", entry.key), ..entry.clone() }],
     };
-    table.entries.iter().flat_map(one).collect()
+    table.entries.iter().flat_map(print_entry).collect()
 }
 
 fn children(node: &Node) -> Vec<(String, &Node)> {

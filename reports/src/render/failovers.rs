@@ -84,8 +84,8 @@ fn stalls(report: &Report) -> Vec<(&String, &Window)> {
         let mut elections = report
             .failovers
             .iter()
-            .filter(|one| one.partition == **partition)
-            .filter_map(|one| one.elected_us);
+            .filter(|failover| failover.partition == **partition)
+            .filter_map(|failover| failover.elected_us);
         window.to_us >= window.from_us + STALL_US
             && !elections.any(|at| (window.from_us.saturating_sub(STALL_US)..=window.to_us).contains(&at))
     };
@@ -167,7 +167,10 @@ fn totals(summary: &FailoverSummary) -> Vec<String> {
             _ => counts.iter().map(|(reason, count)| format!("{count} {reason}")).collect(),
         };
         let all = counted(counts.values().sum(), description);
-        (!counts.is_empty()).then(|| format!("{all} ({})", reasons.join(", ")))
+        if counts.is_empty() {
+            return None;
+        }
+        Some(format!("{all} ({})", reasons.join(", ")))
     };
     let isr = [changes(&summary.isr_shrinks, "shrink"), changes(&summary.isr_expands, "expansion")];
     let isr: Vec<String> = isr.into_iter().flatten().collect();

@@ -10,9 +10,13 @@ const MAX_LISTED: usize = 4;
 
 /// Lists the stages of the migration to KRaft with their times, if there is one.
 pub(crate) fn migration(report: &Report) -> Option<String> {
-    let stages = report.operations.migration.iter().map(|one| format!("{} {}", one.name, seconds(one.at_us)));
+    let stages =
+        report.operations.migration.iter().map(|stage| format!("{} {}", stage.name, seconds(stage.at_us)));
     let stages = Vec::from_iter(stages);
-    (!stages.is_empty()).then(|| format!("migration: {}", stages.join(", ")))
+    if stages.is_empty() {
+        return None;
+    }
+    Some(format!("migration: {}", stages.join(", ")))
 }
 
 /// Returns the notes about pending consequences, the faults that the settle phase undid, and those that stayed.
@@ -109,10 +113,10 @@ fn meaning(exit: &ProcessExit, report: &Report) -> Option<String> {
 /// Returns whether writes waited for a controller quorum when a process first exited.
 fn lacks_quorum(exit: &ProcessExit, report: &Report) -> bool {
     let windows = report.availability.values().flat_map(|partition| &partition.windows);
-    windows.filter(|one| one.cause == Some(WaitReason::NoQuorum)).any(|one| {
+    windows.filter(|window| window.cause == Some(WaitReason::NoQuorum)).any(|window| {
         exit.times_us
             .first()
-            .is_some_and(|at| (one.from_us.saturating_sub(MIN_REPORTED_US)..one.to_us).contains(at))
+            .is_some_and(|at| (window.from_us.saturating_sub(MIN_REPORTED_US)..window.to_us).contains(at))
     })
 }
 
@@ -141,9 +145,11 @@ fn impairment<'a>(exit: &ProcessExit, report: &'a Report) -> Option<&'a str> {
 
 /// Returns a clause about the work that a liveness probe interrupted, if it killed a process that was starting.
 fn interrupted_start(exit: &ProcessExit, report: &Report) -> Option<String> {
-    let delays = report.delays.iter().filter(|one| exit.error == ProcessExit::PROBE && one.host == exit.host);
-    let mut interrupted = delays.filter(|one| exit.times_us.contains(&(one.start_us + one.duration_us)));
-    let work = interrupted.find_map(|one| match one.kind {
+    let delays =
+        report.delays.iter().filter(|delay| exit.error == ProcessExit::PROBE && delay.host == exit.host);
+    let mut interrupted =
+        delays.filter(|delay| exit.times_us.contains(&(delay.start_us + delay.duration_us)));
+    let work = interrupted.find_map(|delay| match delay.kind {
         DelayKind::LogRecovery => Some("log recovery"),
         DelayKind::StateRestoration => Some("state restoration"),
         _ => None,
@@ -155,7 +161,10 @@ fn interrupted_start(exit: &ProcessExit, report: &Report) -> Option<String> {
 fn describe_faults(report: &Report, ids: &[String]) -> Option<String> {
     let faults = ids.iter().filter_map(|id| report.faults.iter().rfind(|fault| fault.id == *id));
     let descriptions: Vec<&str> = faults.map(|fault| fault.description.as_str()).collect();
-    (!descriptions.is_empty()).then(|| list(&descriptions))
+    if descriptions.is_empty() {
+        return None;
+    }
+    Some(list(&descriptions))
 }
 
 pub(super) fn list(items: &[&str]) -> String {

@@ -7,7 +7,9 @@ use crate::time::seconds;
 /// Returns one line for each tiered topic, and one for its consumer with the longest stall.
 pub(super) fn lines(report: &Report) -> impl Iterator<Item = String> {
     let all = report.tiered_topics.iter();
-    all.flat_map(|(name, one)| [topic(name, one)].into_iter().chain(stall(&one.stalled_consumers)))
+    all.flat_map(|(name, measured)| {
+        [topic(name, measured)].into_iter().chain(stall(&measured.stalled_consumers))
+    })
 }
 
 /// Formats a number of bytes with a decimal unit.
@@ -46,8 +48,11 @@ fn stall(all: &[RemoteReadStall]) -> Option<String> {
         true => format!("{} exceeded remote.fetch.max.wait.ms", counted(*timeouts, "remote read")),
         false => format!("{} failed with UNKNOWN_SERVER_ERROR", counted(*errors, "remote read")),
     };
-    let more = (!others.is_empty())
-        .then(|| format!("; {} stalled too", counted(others.len() as u64, "other consumer")));
+    let more = if !others.is_empty() {
+        Some(format!("; {} stalled too", counted(others.len() as u64, "other consumer")))
+    } else {
+        None
+    };
     Some(format!(
         "consumer {client_id} made no progress in {partition} for {}, without an exception: {reason}{}",
         seconds(*duration_us),

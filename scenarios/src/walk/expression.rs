@@ -13,7 +13,10 @@ fn suggest_target(text: &str) -> Option<String> {
     let (kind, number) = text.trim().rsplit_once('-')?;
     let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     let is_name = !kind.is_empty() && kind.chars().all(is_plain) && number.parse::<u32>().is_ok();
-    is_name.then(|| match kind {
+    if !is_name {
+        return None;
+    }
+    Some(match kind {
         "broker" | "controller" => format!("{kind}({number})"),
         _ => format!("client({kind}-{number})"),
     })
@@ -53,12 +56,12 @@ impl Walk<'_> {
     /// Reads a list of exactly two targets.
     pub(crate) fn two_targets(&mut self, node: &Node) -> Option<(Target, Target)> {
         let items = self.list(node, "this must be a list of two targets")?;
-        let [one, other] = items else {
+        let [left, right] = items else {
             self.bad_value(node.span, "expected a list of exactly two targets");
             return None;
         };
-        let (one, other) = (self.target(one), self.target(other));
-        one.zip(other)
+        let (left, right) = (self.target(left), self.target(right));
+        left.zip(right)
     }
 
     fn expression<T>(

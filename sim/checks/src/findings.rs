@@ -302,14 +302,19 @@ impl Finding {
             format!("{records} records {}: {}", loss.anomaly, loss.reason)
         });
         let causes: Vec<&str> = self.causes.iter().map(|cause| cause.name()).collect();
-        let explained =
-            (!causes.is_empty()).then(|| format!("{} explained by {}", self.explained, causes.join(", ")));
+        let explained = if !causes.is_empty() {
+            Some(format!("{} explained by {}", self.explained, causes.join(", ")))
+        } else {
+            None
+        };
         violation.or(harm).or(explained)
     }
 
     /// Returns the number of the last trace event that is needed to explain this finding.
     pub fn last_event(&self) -> Option<u64> {
-        let of_violation = |one: &Violation| one.steps.iter().map(|step| step.event).chain([one.event]).max();
+        let of_violation = |violation: &Violation| {
+            violation.steps.iter().map(|step| step.event).chain([violation.event]).max()
+        };
         let loss_events = self.permitted.iter().filter(|loss| loss.has_explanation()).map(|loss| loss.event);
         self.violations.iter().filter_map(of_violation).chain(loss_events).max()
     }

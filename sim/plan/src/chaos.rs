@@ -55,8 +55,8 @@ pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -
     if let Some(link) = &chaos.link {
         let nodes = node_targets(plan);
         random_faults.kind("link", link.mean_every, &link.hold, &mut all, |rng| {
-            let (one, other) = two_of(&nodes, rng)?;
-            let scope = LinkScope::Between { one, other };
+            let (first, second) = two_of(&nodes, rng)?;
+            let scope = LinkScope::Between { one: first, other: second };
             Some(FaultAction::Link {
                 scope,
                 delay: link.effect.delay.clone(),
@@ -156,20 +156,23 @@ impl FaultGenerator<'_> {
     fn trigger(&self, at_us: u64, stream: &str) -> PlannedTrigger {
         let mut rng = self.seed.stream(&format!("{stream}/point"));
         let waits = below(1_000_000, &mut rng) < u64::from(self.swarm.at_points.0);
-        match weighted(&self.swarm.points, &mut rng).filter(|_| waits) {
-            None => PlannedTrigger::At { at_us },
-            Some(point) => {
+        match weighted(&self.swarm.points, &mut rng) {
+            Some(point) if waits => {
                 let point = PlannedPoint { point: point.clone(), node: None, partition: None, nth: 1 };
                 PlannedTrigger::On { point, after: None, from_us: Some(at_us), within_us: None }
             }
+            _ => PlannedTrigger::At { at_us },
         }
     }
 }
 
 fn store_fault(table: &ChaosStore, rng: &mut ChaCha8Rng) -> Option<FaultAction> {
-    let (target, one) = (weighted(&table.targets, rng)?.clone(), random_index(table.calls.len(), rng)?);
-    let calls = if below(2, rng) == 0 { &table.calls[..] } else { &table.calls[one..=one] };
-    let delay = table.delay.as_ref().filter(|_| below(2, rng) == 0).map(|delay| Micros(sample(delay, rng)));
+    let (target, index) = (weighted(&table.targets, rng)?.clone(), random_index(table.calls.len(), rng)?);
+    let calls = if below(2, rng) == 0 { &table.calls[..] } else { &table.calls[index..=index] };
+    let delay = match &table.delay {
+        Some(delay) if below(2, rng) == 0 => Some(Micros(sample(delay, rng))),
+        _ => None,
+    };
     Some(faults::store_fault(target, calls, delay))
 }
 
@@ -214,14 +217,15 @@ fn node_targets(plan: &Plan) -> Vec<Target> {
     let places = plan.controller_targets().into_iter().enumerate();
     let lone = places.filter(|(_, host)| !brokers.contains(host));
     let lone: Vec<Target> = lone.map(|(place, _)| Target::Controller(place as u32)).collect();
-    let servers = (0..plan.zookeepers().len() as u32).filter(|_| plan.migrates()).map(Target::Zookeeper);
+    let server_count = if plan.migrates() { plan.zookeepers().len() as u32 } else { 0 };
+    let servers = (0..server_count).map(Target::Zookeeper);
     (plan.first_broker_id()..).take(brokers.len()).map(Target::Broker).chain(lone).chain(servers).collect()
 }
 
 fn two_of(nodes: &[Target], rng: &mut ChaCha8Rng) -> Option<(Target, Target)> {
-    let one = random_index(nodes.len(), rng)?;
+    let first_index = random_index(nodes.len(), rng)?;
     let mut rest: Vec<&Target> = nodes.iter().collect();
-    let one = rest.remove(one);
-    let other = *rest.get(random_index(rest.len(), rng)?)?;
-    Some((one.clone(), other.clone()))
+    let first = rest.remove(first_index);
+    let second = *rest.get(random_index(rest.len(), rng)?)?;
+    Some((first.clone(), second.clone()))
 }

@@ -100,10 +100,9 @@ impl RunStats {
         self.indeterminate += other.indeterminate;
         self.unsent += other.unsent;
         self.consumed += other.consumed;
-        other
-            .errors
-            .iter()
-            .for_each(|(error, count)| *self.errors.entry(error.to_string()).or_default() += count);
+        for (error, count) in &other.errors {
+            *self.errors.entry(error.to_string()).or_default() += count;
+        }
     }
 
     /// Returns the delays of a run that ended at `end`, in chronological order.
@@ -182,8 +181,10 @@ impl RunStats {
     fn on_stopped(&mut self, plan: &Plan, event: &TraceEvent, kind: &StopKind) {
         let Some(host) = event.host else { return };
         // A shutdown that outlasts its fault delays the restart.
-        if let Some(index) = self.shutdowns.remove(&host) {
-            self.faults[index].healed_at_us.iter_mut().for_each(|at| *at = event.at.0);
+        if let Some(index) = self.shutdowns.remove(&host)
+            && let Some(at) = &mut self.faults[index].healed_at_us
+        {
+            *at = event.at.0;
         }
         let name = plan.host_name(host).to_owned();
         match kind {
@@ -294,10 +295,11 @@ impl RunStats {
     /// A node whose metadata conflicts with its new leader's cannot continue, so a failed assertion is not a
     /// bug in the node. Kafka's fault handler also terminates such a process.
     pub fn on_metadata_lost(&mut self, event: u64) {
-        let (ended, panics): (Vec<Panic>, Vec<Panic>) =
-            std::mem::take(&mut self.panics).into_iter().partition(|one| one.asserted && one.event > event);
+        let (ended, panics): (Vec<Panic>, Vec<Panic>) = std::mem::take(&mut self.panics)
+            .into_iter()
+            .partition(|panic| panic.asserted && panic.event > event);
         self.panics = panics;
-        self.halts.extend(ended.into_iter().map(|one| (one.node, Instant(one.t_us), one.message)));
+        self.halts.extend(ended.into_iter().map(|panic| (panic.node, Instant(panic.t_us), panic.message)));
     }
 
     /// Finalises the statistics: records still in flight get an unknown outcome and are looked up in the

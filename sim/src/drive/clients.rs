@@ -137,15 +137,22 @@ fn adapt_plan(cluster: &TargetCluster) -> Plan {
             is_verifier: true,
         });
     }
-    let mut names: Vec<&mut String> = plan.producers.iter_mut().map(|one| &mut one.topic).collect();
-    names.extend(plan.consumers.iter_mut().map(|one| &mut one.topic));
+    let mut names: Vec<&mut String> = plan.producers.iter_mut().map(|producer| &mut producer.topic).collect();
+    names.extend(plan.consumers.iter_mut().map(|consumer| &mut consumer.topic));
     for member in &mut plan.members {
         member.pattern =
             member.pattern.take().map(|pattern| format!("(?:{})", pattern.trim_start_matches('^')));
         names.extend(member.topics.iter_mut().chain([&mut member.group]).chain(&mut member.pattern));
-        names.extend(member.transform.iter_mut().flat_map(|one| [&mut one.to, &mut one.transactional_id]));
+        names.extend(
+            member
+                .transform
+                .iter_mut()
+                .flat_map(|transform| [&mut transform.to, &mut transform.transactional_id]),
+        );
     }
-    names.into_iter().for_each(|name| *name = cluster.prefixed(name));
+    for name in names {
+        *name = cluster.prefixed(name);
+    }
     plan
 }
 
@@ -227,7 +234,10 @@ impl Client {
     }
 
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.machine.as_ref().filter(|_| !self.is_paused)?.next_deadline()
+        if self.is_paused {
+            return None;
+        }
+        self.machine.as_ref()?.next_deadline()
     }
 
     /// Processes due timers and queued inputs, and returns the resulting events. `number` is the
@@ -270,7 +280,9 @@ impl Client {
                 }
                 _ => true,
             };
-            if let Some(machine) = self.machine.as_mut().filter(|_| is_awaited) {
+            if let Some(machine) = self.machine.as_mut()
+                && is_awaited
+            {
                 machine.step(now, input, &mut disk, &mut out);
                 self.apply_effects(number, &mut out, context);
             }

@@ -90,12 +90,17 @@ impl<'a> Recorder<'a> {
         let process_name = client.process();
         let process = self.processes.entry(process_name.clone()).or_default();
         let prefix = &self.cluster.prefix;
-        let planned = |one: &TopicPartition| {
-            TopicPartition::new(one.topic.strip_prefix(prefix).unwrap_or(&one.topic), one.partition)
+        let planned = |partition: &TopicPartition| {
+            TopicPartition::new(
+                partition.topic.strip_prefix(prefix).unwrap_or(&partition.topic),
+                partition.partition,
+            )
         };
         match event {
             HistoryEvent::Sent { partition, values } => {
-                values.iter().for_each(|value| self.sent(&process_name, planned(&partition), value))
+                for value in values.iter() {
+                    self.sent(&process_name, planned(&partition), value);
+                }
             }
             HistoryEvent::Acked { partition, base_offset, values, .. } => {
                 let partition = planned(&partition);
@@ -109,9 +114,9 @@ impl<'a> Recorder<'a> {
             }
             HistoryEvent::Failed { partition, is_definite, error, values, .. } => {
                 let line = json!({"ty": if is_definite { "fail" } else { "info" }, "err": error.to_string()});
-                values.into_iter().for_each(|value| {
-                    self.on_send_result(&process_name, &planned(&partition), None, value, line.clone())
-                });
+                for value in values {
+                    self.on_send_result(&process_name, &planned(&partition), None, value, line.clone());
+                }
             }
             HistoryEvent::TransactionBegun => {
                 process.transaction = Some(BTreeMap::new());
@@ -142,7 +147,7 @@ impl<'a> Recorder<'a> {
             }
             HistoryEvent::OffsetsCommitted { offsets, .. } => {
                 let offsets: BTreeMap<_, _> =
-                    offsets.iter().map(|(one, offset)| (key(&planned(one)), offset)).collect();
+                    offsets.iter().map(|(partition, offset)| (key(&planned(partition)), offset)).collect();
                 self.record_consumer_op(client, json!({"f": "commit", "offsets": offsets}));
             }
             HistoryEvent::GroupAssigned { generation, .. } => process.generation = Some(generation),
@@ -191,7 +196,9 @@ impl<'a> Recorder<'a> {
             return;
         };
         if is_committed == Some(true) {
-            sends.values().for_each(|(partition, offset)| self.progress.on_written(partition, *offset));
+            for (partition, offset) in sends.values() {
+                self.progress.on_written(partition, *offset);
+            }
         }
         let ty = is_committed.map_or("info", |committed| if committed { "ok" } else { "fail" });
         let mops: Vec<_> =

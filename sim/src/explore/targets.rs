@@ -52,8 +52,10 @@ impl TargetPicker<'_> {
         let sites = self.run_state.plan.sites.as_ref()?;
         let targets =
             Vec::from_iter(sites.mirrors.iter().filter(|mirror| mirror.from == 0).map(|mirror| mirror.to));
-        (!targets.is_empty())
-            .then(|| [0, self.rng.pick(&targets)].map(|cluster| sites.all[cluster].name.clone()))
+        if targets.is_empty() {
+            return None;
+        }
+        Some([0, self.rng.pick(&targets)].map(|cluster| sites.all[cluster].name.clone()))
     }
 
     /// Chooses a failover that can be simulated.
@@ -61,14 +63,20 @@ impl TargetPicker<'_> {
         let (plan, [_, to]) = (self.run_state.plan, self.flow()?);
         let (target, failover) =
             (plan.clusters().nth(plan.sites.as_ref()?.index_of(&to))?, Failover::to(&to));
-        plan.can_fail_over_to(target).then_some(failover)
+        if !plan.can_fail_over_to(target) {
+            return None;
+        }
+        Some(failover)
     }
 
     /// Chooses a node of MirrorMaker.
     pub fn mirror_node(&mut self) -> Option<Target> {
         let plan = self.run_state.plan;
         let nodes = Vec::from_iter(plan.sites.as_ref()?.mirrors.iter().flat_map(|mirror| &mirror.nodes));
-        host_target(plan, (!nodes.is_empty()).then(|| *self.rng.pick(&nodes))?)
+        if nodes.is_empty() {
+            return None;
+        }
+        host_target(plan, *self.rng.pick(&nodes))
     }
 
     /// Samples a host with this role. Returns `None` if there is none now.
@@ -78,7 +86,7 @@ impl TargetPicker<'_> {
 
     /// Returns the partition that the run focuses on.
     pub fn partition(&self) -> Option<PartitionRef> {
-        self.partition.map(|one| PartitionRef::new(&one.topic, one.partition as u32))
+        self.partition.map(|partition| PartitionRef::new(&partition.topic, partition.partition as u32))
     }
 
     /// Samples a network delay that is shorter than the broker session timeout.
@@ -89,7 +97,7 @@ impl TargetPicker<'_> {
     /// Returns the generator of a disk loss, or of a power loss if some broker is also a controller.
     pub fn worst_crash(&self) -> HostFault {
         let plan = self.run_state.plan;
-        let may_wipe = brokers(plan).iter().all(|one| may_lose_disk(plan, *one));
+        let may_wipe = brokers(plan).iter().all(|broker| may_lose_disk(plan, *broker));
         if may_wipe { faults::disk_loss } else { faults::power_loss }
     }
 
@@ -113,18 +121,20 @@ impl TargetPicker<'_> {
         let hosts =
             |nodes: &[NodeId]| nodes.iter().filter_map(|node| view.host_of(*node)).collect::<Vec<_>>();
         let except =
-            |all: Vec<HostId>, not: Vec<HostId>| all.into_iter().filter(|one| !not.contains(one)).collect();
+            |all: Vec<HostId>, not: Vec<HostId>| all.into_iter().filter(|host| !not.contains(host)).collect();
         let state = self.partition.and_then(|partition| view.partition(partition));
         match role {
             Role::Broker => brokers(plan),
-            Role::Follower => {
-                state.map_or(Vec::new(), |one| except(hosts(&one.replicas), hosts(one.leader.as_slice())))
-            }
+            Role::Follower => state.map_or(Vec::new(), |partition| {
+                except(hosts(&partition.replicas), hosts(partition.leader.as_slice()))
+            }),
             Role::Controller => [plan.quorum_hosts(), plan.migration_controllers()].concat(),
             Role::Voter => hosts(view.voters()),
             Role::Observer => except(plan.controllers(), hosts(view.voters())),
             Role::Client => applications(plan),
-            Role::Consumer => except(applications(plan), plan.producers.iter().map(|one| one.host).collect()),
+            Role::Consumer => {
+                except(applications(plan), plan.producers.iter().map(|producer| producer.host).collect())
+            }
             Role::Member => {
                 let is_member =
                     |host: &HostId| plan.group_of(*host).is_some_and(|id| Some(id.as_str()) == self.group);
@@ -173,7 +183,7 @@ impl TargetPicker<'_> {
     /// Returns a filter for a request that a member of the group sends, or for its response.
     pub fn member_message(&mut self) -> Option<MessageFilter> {
         let (plan, host) = (self.run_state.plan, self.choose_host(&self.hosts(Role::Member))?);
-        let member = plan.members.iter().find(|one| one.host == host);
+        let member = plan.members.iter().find(|member| member.host == host);
         let api = self.rng.pick(&member.map_or(SHARE_REQUESTS.to_vec(), requests));
         let (message, member) = (self.message_of(api), Some(host_target(plan, host)?));
         let (from, to) = if message.is_response { (None, member) } else { (member, None) };
@@ -183,7 +193,10 @@ impl TargetPicker<'_> {
 
 /// Returns a random element, or `None` if the slice is empty.
 pub(super) fn any<T: Clone>(all: &[T], rng: &mut SimRng) -> Option<T> {
-    (!all.is_empty()).then(|| rng.pick(all))
+    if all.is_empty() {
+        return None;
+    }
+    Some(rng.pick(all))
 }
 
 /// Returns the time unit of steps, a "tick": a tenth of the broker session timeout.
@@ -198,9 +211,14 @@ pub(super) fn micros(duration: Duration) -> Micros {
 
 /// Returns the target that names a host; `None` for a client that the scenario does not declare.
 pub(super) fn host_target(plan: &Plan, host: HostId) -> Option<Target> {
-    let client =
-        || applications(plan).contains(&host).then(|| Target::Client(plan.host_name(host).to_owned()));
-    let index = |all: Vec<HostId>| Some(all.iter().position(|one| *one == host)? as u32);
+    let client = || {
+        if applications(plan).contains(&host) {
+            Some(Target::Client(plan.host_name(host).to_owned()))
+        } else {
+            None
+        }
+    };
+    let index = |all: Vec<HostId>| Some(all.iter().position(|candidate| *candidate == host)? as u32);
     let controller = || index(plan.controllers()).map(Target::Controller);
     let zookeeper = || index(plan.zookeepers()).map(Target::Zookeeper);
     plan.broker_id(host).map(Target::Broker).or_else(controller).or_else(zookeeper).or_else(client)
@@ -213,7 +231,8 @@ pub(super) fn brokers(plan: &Plan) -> Vec<HostId> {
 
 /// Returns the clients that the scenario declares, excluding verifying consumers.
 pub(super) fn applications(plan: &Plan) -> Vec<HostId> {
-    let is_verifier = |host: &HostId| plan.consumers.iter().any(|one| one.host == *host && one.is_verifier);
+    let is_verifier =
+        |host: &HostId| plan.consumers.iter().any(|consumer| consumer.host == *host && consumer.is_verifier);
     plan.clients().into_iter().filter(|host| !is_verifier(host)).collect()
 }
 
@@ -231,11 +250,15 @@ fn client_messages(plan: &Plan) -> Vec<Message> {
         name if name.contains("Group") || name.contains("Offset") => !plan.members.is_empty(),
         name => name.contains("Produce"),
     };
-    let of_shares =
-        SHARE_REQUESTS.into_iter().chain([ApiKey::ReadShareGroupState, ApiKey::WriteShareGroupState]);
-    let of_shares = of_shares.filter(|_| !plan.share_groups.is_empty());
-    let of_shares = of_shares.flat_map(|api| [request(api), Message { is_response: true, ..request(api) }]);
-    messages().into_iter().filter(is_sent).chain(of_shares).collect()
+    let mut sent: Vec<Message> = messages().into_iter().filter(is_sent).collect();
+    if !plan.share_groups.is_empty() {
+        for api in
+            SHARE_REQUESTS.into_iter().chain([ApiKey::ReadShareGroupState, ApiKey::WriteShareGroupState])
+        {
+            sent.extend([request(api), Message { is_response: true, ..request(api) }]);
+        }
+    }
+    sent
 }
 
 /// The APIs by which a member of a share group gets its assignment and its records, and acknowledges them.

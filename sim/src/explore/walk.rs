@@ -191,8 +191,11 @@ impl Walk {
         };
         self.awaited =
             (role_changes, now + MIN_DELAY..now + self.tick * (ROLE_CHANGE_WAIT - MIN_GAP_AFTER_ROLE_CHANGE));
-        self.next =
-            (self.script.len() + 1 < self.branching.steps).then(|| now + MIN_DELAY + self.tick * ticks);
+        self.next = if self.script.len() + 1 < self.branching.steps {
+            Some(now + MIN_DELAY + self.tick * ticks)
+        } else {
+            None
+        };
     }
 }
 
@@ -204,7 +207,7 @@ impl SearchStrategy for Walk {
             self.next =
                 Some(run_state.now + Duration::from_millis(rng.between(500, latest_ms as u32).into()));
             let partitions =
-                run_state.plan.topics.iter().flat_map(|one| run_state.view.partitions_of(&one.name));
+                run_state.plan.topics.iter().flat_map(|topic| run_state.view.partitions_of(&topic.name));
             self.partition = any(&partitions.collect::<Vec<_>>(), &mut rng);
             let groups = run_state.plan.members.iter().map(|member| &member.group);
             self.group =

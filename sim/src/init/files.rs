@@ -153,7 +153,9 @@ fn detect(text: &str, values: Option<&Value>) -> Result<Content, FileError> {
         return Ok(Content::Variables(variables));
     }
     let is_flat = properties::is_flat(text);
-    if let Some(settings) = mirror_maker::parse(text).filter(|_| is_flat) {
+    if let Some(settings) = mirror_maker::parse(text)
+        && is_flat
+    {
         return Ok(Content::MirrorMaker(settings));
     }
     let documents = properties::documents(text);
@@ -222,7 +224,9 @@ fn application(
     let profile = |name: &str| application_of(name).1.map(str::to_owned);
     let given = Vec::from_iter(files.iter().filter_map(|(name, _)| profile(name)));
     let profiles = if profiles.is_empty() && given.len() == 1 { &given } else { profiles };
-    sort_by_key(&mut files, |(name, _)| profile(name).map(|own| profiles.iter().position(|one| *one == own)));
+    sort_by_key(&mut files, |(name, _)| {
+        profile(name).map(|own| profiles.iter().position(|active| *active == own))
+    });
     let mut all = Vec::new();
     for (name, documents) in files {
         for mut document in documents {

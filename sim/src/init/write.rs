@@ -21,7 +21,8 @@ pub fn scenario(description: &ClusterDescription, name: &str) -> String {
     out += "allow = [\"partition_shorter_than_lag\"]\n";
     let headers =
         description.cluster_names().into_iter().map(|name| format!("[[cluster]]\nname = \"{name}\""));
-    for header in headers.chain(description.flows.is_empty().then(|| "[cluster]".to_owned())) {
+    let single_header = if description.flows.is_empty() { Some("[cluster]".to_owned()) } else { None };
+    for header in headers.chain(single_header) {
         out += &cluster(&header, description, &ids);
     }
     for Flow { from, to, values, .. } in &description.flows {
@@ -74,7 +75,9 @@ fn cluster(header: &str, description: &ClusterDescription, ids: &[i32]) -> Strin
     out += &format!("mode = \"{mode}\"\n");
     let mut racks: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     for (number, broker) in brokers() {
-        broker.rack.iter().for_each(|rack| racks.entry(sanitize(rack)).or_default().push(number));
+        if let Some(rack) = &broker.rack {
+            racks.entry(sanitize(rack)).or_default().push(number);
+        }
     }
     out.extend(racks.iter().map(|(rack, numbers)| format!("racks.{rack} = {numbers:?}\n")));
     for (rack, numbers) in &description.controller_racks {
@@ -85,8 +88,9 @@ fn cluster(header: &str, description: &ClusterDescription, ids: &[i32]) -> Strin
 
 fn node_configs(description: &ClusterDescription, ids: &[i32]) -> String {
     let brokers = || ids.iter().map(|id| &description.brokers[id]).enumerate();
-    let is_common =
-        |(name, value): &(&String, &String)| brokers().all(|(_, one)| one.config.get(*name) == Some(*value));
+    let is_common = |(name, value): &(&String, &String)| {
+        brokers().all(|(_, broker)| broker.config.get(*name) == Some(*value))
+    };
     let mut out =
         table("broker.config", brokers().take(1).flat_map(|(_, first)| &first.config).filter(is_common));
     for (number, broker) in brokers() {
@@ -95,12 +99,15 @@ fn node_configs(description: &ClusterDescription, ids: &[i32]) -> String {
             out += &format!("\n[[broker.override]]\nbrokers = [{number}]{own}");
         }
     }
-    out + &table("controller.config", description.controller.iter().filter(|_| !description.is_combined()))
+    if !description.is_combined() {
+        out += &table("controller.config", &description.controller);
+    }
+    out
 }
 
 fn topics(description: &ClusterDescription, ids: &[i32]) -> String {
     let numbers = |replicas: &Vec<i32>| {
-        Vec::from_iter(replicas.iter().filter_map(|id| ids.iter().position(|one| one == id)))
+        Vec::from_iter(replicas.iter().filter_map(|id| ids.iter().position(|known| known == id)))
     };
     let mut out = String::new();
     for topic in &description.topics {

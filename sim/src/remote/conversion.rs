@@ -32,22 +32,23 @@ impl VersionConverter {
     pub fn down_convert(&self, request: &mut Request, version: i16) -> StrBytes {
         match request {
             Request::Produce(produce) if version < TOPIC_IDS_SINCE => {
-                produce
-                    .topic_data
-                    .iter_mut()
-                    .for_each(|topic| self.resolve_topic(&mut topic.name, &mut topic.topic_id));
+                for topic in &mut produce.topic_data {
+                    self.resolve_topic(&mut topic.name, &mut topic.topic_id);
+                }
             }
             Request::Fetch(fetch) if version < TOPIC_IDS_SINCE => {
-                fetch
-                    .topics
-                    .iter_mut()
-                    .for_each(|topic| self.resolve_topic(&mut topic.topic, &mut topic.topic_id));
-                fetch
-                    .forgotten_topics_data
-                    .iter_mut()
-                    .for_each(|topic| self.resolve_topic(&mut topic.topic, &mut topic.topic_id));
+                for topic in &mut fetch.topics {
+                    self.resolve_topic(&mut topic.topic, &mut topic.topic_id);
+                }
+                for topic in &mut fetch.forgotten_topics_data {
+                    self.resolve_topic(&mut topic.topic, &mut topic.topic_id);
+                }
                 let partitions = fetch.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
-                partitions.filter(|_| version < 12).for_each(|partition| partition.last_fetched_epoch = -1);
+                if version < 12 {
+                    for partition in partitions {
+                        partition.last_fetched_epoch = -1;
+                    }
+                }
             }
             Request::DeleteTopics(delete) if version < 6 => {
                 delete.topic_names = delete.topics.drain(..).filter_map(|topic| topic.name).collect();
@@ -61,9 +62,9 @@ impl VersionConverter {
                 let old = |name, partitions| {
                     OffsetFetchRequestTopic::default().with_name(name).with_partition_indexes(partitions)
                 };
-                fetch.topics = group
-                    .topics
-                    .map(|all| all.into_iter().map(|one| old(one.name, one.partition_indexes)).collect());
+                fetch.topics = group.topics.map(|all| {
+                    all.into_iter().map(|topic| old(topic.name, topic.partition_indexes)).collect()
+                });
                 fetch.group_id = group.group_id;
                 return fetch.group_id.0.clone();
             }
@@ -76,16 +77,14 @@ impl VersionConverter {
     pub fn up_convert(&self, response: &mut Response, version: i16, subject: StrBytes) {
         match response {
             Response::Produce(produce) => {
-                produce
-                    .responses
-                    .iter_mut()
-                    .for_each(|topic| self.resolve_topic(&mut topic.name, &mut topic.topic_id));
+                for topic in &mut produce.responses {
+                    self.resolve_topic(&mut topic.name, &mut topic.topic_id);
+                }
             }
             Response::Fetch(fetch) => {
-                fetch
-                    .responses
-                    .iter_mut()
-                    .for_each(|topic| self.resolve_topic(&mut topic.topic, &mut topic.topic_id));
+                for topic in &mut fetch.responses {
+                    self.resolve_topic(&mut topic.topic, &mut topic.topic_id);
+                }
             }
             Response::Metadata(metadata) => {
                 for topic in metadata.topics.iter_mut().filter(|topic| topic.topic_id.is_nil()) {
@@ -95,8 +94,8 @@ impl VersionConverter {
             }
             Response::FindCoordinator(found) if version < COORDINATOR_BATCHES_SINCE => {
                 let FindCoordinatorResponse { error_code, node_id, host, port, .. } = take(&mut **found);
-                let one = Coordinator::default().with_key(subject).with_error_code(error_code);
-                found.coordinators = vec![one.with_node_id(node_id).with_host(host).with_port(port)];
+                let coordinator = Coordinator::default().with_key(subject).with_error_code(error_code);
+                found.coordinators = vec![coordinator.with_node_id(node_id).with_host(host).with_port(port)];
             }
             Response::OffsetFetch(fetched) if version < OFFSET_BATCHES_SINCE => {
                 fetched.groups = vec![as_group(take(fetched)).with_group_id(GroupId(subject))];

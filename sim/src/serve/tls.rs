@@ -85,7 +85,7 @@ pub(super) fn subject(certificate: &[u8]) -> Option<String> {
     let names = sequence(signed.get(5)?)?.into_iter().rev().map(|set| {
         let attributes =
             yasna::parse_der(&set, |reader| reader.collect_set_of(|item| item.read_der())).ok()?;
-        Some(attributes.iter().map(|one| attribute(one)).collect::<Option<Vec<_>>>()?.join("+"))
+        Some(attributes.iter().map(|text| attribute(text)).collect::<Option<Vec<_>>>()?.join("+"))
     });
     Some(names.collect::<Option<Vec<_>>>()?.join(","))
 }
@@ -115,7 +115,8 @@ fn attribute(der: &[u8]) -> Option<String> {
 fn escape(text: &str) -> String {
     let inner = text.len() - text.trim_start_matches(' ').len()..text.trim_end_matches(' ').len();
     let escaped = text.char_indices().flat_map(|(at, c)| {
-        (",=+<>#;\"\\".contains(c) || !inner.contains(&at)).then_some('\\').into_iter().chain([c])
+        let needs_escape = ",=+<>#;\"\\".contains(c) || !inner.contains(&at);
+        if needs_escape { vec!['\\', c] } else { vec![c] }
     });
     escaped.collect()
 }

@@ -108,7 +108,9 @@ impl Generator<'_> {
             (self.projection(&input, &filter), true)
         };
         let is_table = is_grouped || input.is_table;
-        self.partitioned.extend(input.relations.iter().filter(|_| input.is_table).cloned());
+        if input.is_table {
+            self.partitioned.extend(input.relations.iter().cloned());
+        }
         if is_table && !select.ends_with("EMIT FINAL") {
             let condition = self.rng.pick(&["", " WHERE k = 'k1'", " WHERE n > 2"]);
             self.pull_queries += &format!("SELECT * FROM {name}{condition};\n");
@@ -122,7 +124,7 @@ impl Generator<'_> {
     /// Chooses a stream or a table that is not `taken`, preferably the latest result.
     fn relation(&mut self, is_table: bool, taken: &[String]) -> String {
         let all = if is_table { &self.tables } else { &self.streams };
-        let free = Vec::from_iter(all.iter().filter(|one| !taken.contains(one)).cloned());
+        let free = Vec::from_iter(all.iter().filter(|candidate| !taken.contains(candidate)).cloned());
         let name = if self.rng.one_in(2) { free[0].clone() } else { self.rng.pick(&free) };
         self.read.push(name.clone());
         name

@@ -135,9 +135,9 @@ impl Detector for Sequences {
         let Observed { event, step, model } = observed;
         if let (Some(branch), Some(log), Some(fork)) = (branch, step.log, &step.fork) {
             let batches = model.log(log).discarded_batches(fork).filter(|batch| batch.producer_id >= 0);
-            batches.for_each(|batch| {
-                _ = self.lost.insert((log, batch.producer_id), (batch.producer_epoch, branch))
-            });
+            for batch in batches {
+                _ = self.lost.insert((log, batch.producer_id), (batch.producer_epoch, branch));
+            }
         }
         let Some(host) = event.host else { return };
         match (&event.data, step.log) {
@@ -202,9 +202,10 @@ impl Sequences {
             (observed.model, (batch.producer_id, batch.producer_epoch, batch.base_sequence));
         let recent = self.recent.entry((log, batch.producer_id)).or_default();
         let owners = self.owners.entry(batch.producer_id).or_default();
-        let is_in_log = |one: &&Appended| {
-            let epoch = model.log(log).replica(host).and_then(|replica| replica.chain.epoch_at(one.offset));
-            one.offset < batch.base_offset && epoch == Some(one.epoch)
+        let is_in_log = |appended: &&Appended| {
+            let epoch =
+                model.log(log).replica(host).and_then(|replica| replica.chain.epoch_at(appended.offset));
+            appended.offset < batch.base_offset && epoch == Some(appended.epoch)
         };
         if batch.base_sequence > 0 && !recent.iter().rev().any(|earlier| is_in_log(&earlier)) {
             on_first_batch_overtaken(log, host, owners, observed, taints);
@@ -274,7 +275,11 @@ impl Sequences {
         } else if self.has_expired(log, identity, model.host_of(by)?, model) {
             Some(producer_expired(model))
         } else {
-            self.is_evicted(log, identity).then_some(Cause::SequenceReset(ResetTrigger::TooManyInFlight))
+            if self.is_evicted(log, identity) {
+                Some(Cause::SequenceReset(ResetTrigger::TooManyInFlight))
+            } else {
+                None
+            }
         }
     }
 
@@ -309,9 +314,9 @@ impl Sequences {
         if logs().any(|log| !log.is_deleted && log.id.topic_id != topic_id) {
             self.stale_metadata.push((host, topic.to_owned()));
             let cause = reset_after(&Cause::TopicReplaced(ReplacedTopic(topic.into(), Carryover::Offset)));
-            logs().for_each(|log| {
-                taint_in_flight(cause.clone(), (host, &log.id.partition), None, observed, taints)
-            });
+            for log in logs() {
+                taint_in_flight(cause.clone(), (host, &log.id.partition), None, observed, taints);
+            }
         }
     }
 }

@@ -26,7 +26,9 @@ fn written(recent_records: i64, interval_ms: u64) -> TraceBuilder {
         let (base, records) =
             (batch.base_offset, values(batch.base_offset as u64..batch.last_offset as u64 + 1));
         trace.write(0, &[1, 2], batch).commit(0, 0, base, base + 2);
-        [1, 2].into_iter().for_each(|host| _ = trace.high_watermark(host, base, base + 2, base + 2, None));
+        for host in [1, 2] {
+            trace.high_watermark(host, base, base + 2, base + 2, None);
+        }
         trace.ack(base, records.clone()).poll(base, records).wait(interval_ms);
     }
     trace
@@ -35,7 +37,7 @@ fn written(recent_records: i64, interval_ms: u64) -> TraceBuilder {
 #[test]
 fn only_recent_batches_are_kept() {
     let trace = long();
-    let (_, log) = trace.model().logs().find(|(_, one)| one.id == log()).unwrap();
+    let (_, log) = trace.model().logs().find(|(_, state)| state.id == log()).unwrap();
     let chains = log.replicas.values().map(|replica| &replica.chain).chain([&log.committed]);
     let kept = chains.map(|chain| chain.batch_count()).chain([log.appends_by_epoch[&0].batches.len()]).max();
     assert!(kept < Some(16), "{kept:?}");
@@ -46,7 +48,7 @@ fn only_recent_batches_are_kept() {
 fn a_quiet_log_is_summarised_after_hours_and_a_duplicate_is_still_found() {
     for (minutes, summarised) in [(0, 0..1), (2, 700..730)] {
         let mut trace = written(10_000, minutes * 60_000);
-        let end = trace.model().logs().find(|(_, one)| one.id == log()).unwrap().1.summary.end;
+        let end = trace.model().logs().find(|(_, state)| state.id == log()).unwrap().1.summary.end;
         assert!(summarised.contains(&end), "{end}");
         trace.poll(2 * BATCHES, values(5..6));
         assert_eq!(trace.outcome("no-duplicates"), CheckResult::Violated);
@@ -91,7 +93,9 @@ fn an_old_batch_that_is_fetched_again_with_other_content_is_found() {
         let (mut trace, mut batches) = (long(), batches());
         batches[3].crc = crc;
         trace.crash(1, CrashMode::Wipe).open(1, 1, &[]);
-        batches.into_iter().for_each(|batch| _ = trace.append(1, AppendRole::Follower, batch));
+        for batch in batches {
+            trace.append(1, AppendRole::Follower, batch);
+        }
         assert_eq!(trace.outcome("log-matching"), expected);
     }
 }

@@ -63,9 +63,13 @@ impl Redeliveries {
                 }
             }
             HistoryEvent::GroupRevoked { is_lost: true, .. } => {
-                let own =
-                    self.partitions.values_mut().filter(|one| one.reader.is_some_and(|(own, _)| own == host));
-                own.for_each(|one| one.is_reader_evicted = true)
+                let own = self
+                    .partitions
+                    .values_mut()
+                    .filter(|partition| partition.reader.is_some_and(|(own, _)| own == host));
+                for partition in own {
+                    partition.is_reader_evicted = true;
+                }
             }
             HistoryEvent::OffsetsFetched { offsets, .. } => {
                 for (partition, offset) in offsets {
@@ -143,7 +147,11 @@ fn list_offsets(offsets: &VecMap<TopicPartition, RangeSet>) -> String {
     let listed = offsets.iter().take(MAX_LISTED).filter_map(|(partition, offsets)| {
         Some(format!("{partition} offsets {}..{}", offsets.ranges().next()?.start, offsets.end() - 1))
     });
-    let more = (offsets.len() > MAX_LISTED).then(|| format!("and {} more", offsets.len() - MAX_LISTED));
+    let more = if offsets.len() > MAX_LISTED {
+        Some(format!("and {} more", offsets.len() - MAX_LISTED))
+    } else {
+        None
+    };
     listed.chain(more).collect::<Vec<_>>().join(", ")
 }
 
@@ -157,7 +165,9 @@ impl Partition {
         model: &Model,
     ) -> Option<Reason> {
         let (host, started) = self.reader?;
-        if let Some(at) = self.committed_at.filter(|_| self.has_no_offset) {
+        if let Some(at) = self.committed_at
+            && self.has_no_offset
+        {
             return Some((
                 Some(WaitReason::OffsetsGone),
                 missing_offsets(model.now() - at, model.config().broker().offsets_retention),
@@ -191,7 +201,11 @@ impl Partition {
 
 /// Returns whether a member writes in transactions.
 fn is_transactional(host: HostId, model: &Model) -> bool {
-    model.config().producers.iter().any(|one| one.host == host && one.transactional_id.is_some())
+    model
+        .config()
+        .producers
+        .iter()
+        .any(|producer| producer.host == host && producer.transactional_id.is_some())
 }
 
 /// Returns why the session of a running member has expired: its coordinator may have moved one session

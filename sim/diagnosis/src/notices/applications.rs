@@ -63,22 +63,28 @@ impl NoticeMeter {
             }
             (EventData::Client(HistoryEvent::Blocked { time }), Some(host)) => {
                 let is_known = self.found.iter().any(|notice| notice.kind == NoticeKind::BlockedCommit);
-                self.found.extend(blocked_commit(host, *time, model).filter(|_| !is_known));
+                if !is_known {
+                    self.found.extend(blocked_commit(host, *time, model));
+                }
             }
             // A timeout is not fatal, and the outage behind it is reported.
             (EventData::Client(HistoryEvent::ProducerReplaced { error }), Some(host))
                 if *error != ClientError::Timeout =>
             {
-                let expiry = model
-                    .transactional_id_expired(host)
-                    .filter(|_| *error == ErrorCode::InvalidProducerIdMapping);
+                let expiry = if *error == ErrorCode::InvalidProducerIdMapping {
+                    model.transactional_id_expired(host)
+                } else {
+                    None
+                };
                 *self.replacements.entry((host, error.to_string(), expiry)).or_default() += 1;
             }
             (EventData::Node(Observation::TransactionTimedOut { transactional_id }), _) => {
                 let producers = model.config().producers.iter();
-                let mut owners =
-                    producers.filter(|one| one.transactional_id.as_deref() == Some(transactional_id));
-                if let Some(owner) = owners.find(|one| model.cluster().state(one.host) != HostState::Down) {
+                let mut owners = producers
+                    .filter(|producer| producer.transactional_id.as_deref() == Some(transactional_id));
+                if let Some(owner) =
+                    owners.find(|producer| model.cluster().state(producer.host) != HostState::Down)
+                {
                     self.expired.insert(transactional_id.clone(), owner.host);
                 }
             }
@@ -128,14 +134,25 @@ impl NoticeMeter {
 
 /// Returns the notice for a transactional `[[producer]]` of Java that was blocked for clearly longer than `send` can be.
 fn blocked_commit(host: HostId, time: Duration, model: &Model) -> Option<Notice> {
-    let limits =
-        &model.config().producers.iter().find(|one| one.host == host && one.transactions.is_some())?.limits;
+    let limits = &model
+        .config()
+        .producers
+        .iter()
+        .find(|producer| producer.host == host && producer.transactions.is_some())?
+        .limits;
     let has_waited =
         limits.library.is_java() && time > limits.max_block.saturating_add(Duration::from_secs(1));
-    has_waited.then(|| Notice {
+    if !has_waited {
+        return None;
+    }
+    Some(Notice {
         kind: NoticeKind::BlockedCommit,
         duration_us: None,
-        description: format!("{} waited {} for a transaction to end", model.name(host), seconds(micros(time))),
+        description: format!(
+            "{} waited {} for a transaction to end",
+            model.name(host),
+            seconds(micros(time))
+        ),
         detail: format!(
             "commitTransaction() throws a TimeoutException after max.block.ms={}; the simulated application calls it \
              again, and yours must too, because it can no longer abort",
@@ -173,7 +190,10 @@ fn idle_instance(host: HostId, idle: Duration, model: &Model) -> Option<Notice> 
     let (config, name) = (model.config(), model.config().group_of(host)?);
     let (interval, group) = (config.streams[name].probing_interval, &config.groups[name]);
     let has_waited = group.has_classic_members && (interval..interval + interval / 4).contains(&idle);
-    has_waited.then(|| Notice {
+    if !has_waited {
+        return None;
+    }
+    Some(Notice {
         kind: NoticeKind::IdleInstance,
         duration_us: Some(micros(idle)),
         description: format!("{} had no active task for {}", model.name(host), seconds(micros(idle))),
@@ -185,21 +205,24 @@ fn idle_instance(host: HostId, idle: Duration, model: &Model) -> Option<Notice> 
 /// that their partition counts are equal.
 fn misaligned_join(name: &str, spec: &StreamSpec, model: &Model) -> Option<Notice> {
     let hash = |topic: &Topic| {
-        let mut producers = model.config().producers.iter().filter(|one| one.topic == *topic.name);
-        producers.find_map(|one| one.key_hash).or(topic.is_written.then_some(KeyHash::Murmur2))
+        let mut producers = model.config().producers.iter().filter(|producer| producer.topic == *topic.name);
+        producers.find_map(|producer| producer.key_hash).or(topic.is_written.then_some(KeyHash::Murmur2))
     };
     spec.topology.copartitioned.iter().find_map(|pair| {
-        let [one, other] = pair.map(|topic| &spec.topology.topics[topic]);
-        let (own, others) = hash(one).zip(hash(other)).filter(|(own, others)| own != others)?;
-        (model.partition_count(&one.name) > 1).then(|| Notice {
+        let [left, right] = pair.map(|topic| &spec.topology.topics[topic]);
+        let (own, others) = hash(left).zip(hash(right)).filter(|(own, others)| own != others)?;
+        if model.partition_count(&left.name) <= 1 {
+            return None;
+        }
+        Some(Notice {
             kind: NoticeKind::MisalignedJoin,
             duration_us: None,
             description: format!("the join in {name} cannot match most keys"),
             detail: format!(
                 "{} is partitioned by {} and {} by {}",
-                one.name,
+                left.name,
                 own.name(),
-                other.name,
+                right.name,
                 others.name()
             ),
         })
@@ -211,16 +234,27 @@ fn misaligned_join(name: &str, spec: &StreamSpec, model: &Model) -> Option<Notic
 fn unmatched_records(name: &str, spec: &StreamSpec, end: &EndOfRun, model: &Model) -> Option<Notice> {
     let script = &spec.topology.script;
     let count = |topic| {
-        partitions(spec, topic, end).map(|one| committed_records(name, one, end, model).count()).sum()
+        partitions(spec, topic, end)
+            .map(|partition| committed_records(name, partition, end, model).count())
+            .sum()
     };
     let reads_all = model.config().groups[name].skipping_reset_policy.is_none()
         && model.offset_moves().iter().all(|moved| *moved.request.group != *name);
-    script.queries.iter().filter(|_| end.settled && reads_all).find_map(|query| {
+    if !end.settled || !reads_all {
+        return None;
+    }
+    script.queries.iter().find_map(|query| {
         let join = query.joins.first().filter(|join| query.joins.len() == 1 && !join.is_outer[0] && script.relations[join.with].is_table)?;
         let is_plain = query.filter.is_none() && query.explode.is_empty() && query.grouping.is_none() && !script.relations[query.from].is_table;
-        let [input, output]: [usize; 2] = is_plain.then(|| [query.from, query.into].map(count))?;
+        if !is_plain {
+            return None;
+        }
+        let [input, output]: [usize; 2] = [query.from, query.into].map(count);
         let [stream, table] = [query.from, join.with].map(|topic| &spec.topology.topics[topic].name);
-        (input.saturating_sub(output) * 10 > input).then(|| Notice {
+        if input.saturating_sub(output) * 10 <= input {
+            return None;
+        }
+        Some(Notice {
             kind: NoticeKind::UnmatchedRecords,
             duration_us: None,
             description: format!("the join in {name} has no result for {} of {input} records of {stream}", input - output),
@@ -236,7 +270,8 @@ fn cached_results(name: &str, spec: &StreamSpec, model: &Model) -> Option<Notice
     let interval = Some(streams.commit_interval)
         .filter(|interval| streams.cache_bytes > 0 && interval.as_secs() >= 5)?;
     let queries = spec.topology.script.queries.iter();
-    let aggregations = queries.filter(|query| query.grouping.as_ref().is_some_and(|one| !one.is_final));
+    let aggregations =
+        queries.filter(|query| query.grouping.as_ref().is_some_and(|grouping| !grouping.is_final));
     let topic = aggregations.map(|query| &spec.topology.topics[query.into].name).find(|topic| {
         config.has_consumer_of(topic)
             || config.groups.iter().any(|(id, group)| id != name && group.subscribes_to(topic))
@@ -251,7 +286,7 @@ fn cached_results(name: &str, spec: &StreamSpec, model: &Model) -> Option<Notice
 
 /// Returns the notice for a running producer of which `count` transactions have timed out.
 fn timed_out(host: HostId, count: u64, model: &Model) -> Option<Notice> {
-    let producer = model.config().producers.iter().find(|one| one.host == host)?;
+    let producer = model.config().producers.iter().find(|producer| producer.host == host)?;
     let timeout = format!("transaction.timeout.ms={}", producer.transaction_timeout.as_millis());
     let interval = model.config().commit_interval(producer).unwrap_or_default();
     let (kind, reason) = match interval >= producer.transaction_timeout {

@@ -69,16 +69,16 @@ impl Stalls {
 
     /// Returns the number of other times at which a log waited at least half as long for the same reason.
     fn recurrences(&self, period: &Period) -> u32 {
-        let is_similar = |one: &&Period| {
-            one.reason == period.reason
-                && (one.to - one.from) * 2 >= period.to - period.from
-                && (one.to <= period.from || one.from >= period.to)
+        let is_similar = |wait: &&Period| {
+            wait.reason == period.reason
+                && (wait.to - wait.from) * 2 >= period.to - period.from
+                && (wait.to <= period.from || wait.from >= period.to)
         };
         // The waits are in the order of their ends.
         let (mut count, mut end) = (0, Instant::ZERO);
-        for one in self.long_waits.iter().filter(is_similar) {
-            if one.from >= end {
-                (count, end) = (count + 1, one.to);
+        for wait in self.long_waits.iter().filter(is_similar) {
+            if wait.from >= end {
+                (count, end) = (count + 1, wait.to);
             }
         }
         count
@@ -94,10 +94,16 @@ impl Stalls {
                 })
         });
         let with_others = |(stall, period): &(Stall, Period)| {
-            let others = self.long_waits.iter().filter(|_| stall.kind == StallKind::Processing);
-            let logs: VecSet<usize> =
-                others.filter(|one| period.is_shared_by(one)).map(|one| one.log).collect();
-            let recurrences = if stall.kind == StallKind::Processing { self.recurrences(period) } else { 0 };
+            if stall.kind != StallKind::Processing {
+                return Stall { other_partitions: 0, recurrences: 0, ..stall.clone() };
+            }
+            let logs: VecSet<usize> = self
+                .long_waits
+                .iter()
+                .filter(|wait| period.is_shared_by(wait))
+                .map(|wait| wait.log)
+                .collect();
+            let recurrences = self.recurrences(period);
             Stall { other_partitions: logs.len() as u32, recurrences, ..stall.clone() }
         };
         shown.map(|(_, kept)| with_others(kept)).collect()
@@ -128,9 +134,14 @@ impl Reader {
             (_, [.., (last, _)]) => (Vec::from_iter(parts.iter().copied().map(with_time)).join("; "), *last),
             (None, []) => return None,
         };
-        let rebalances = self.is_prolonged_by_rebalances(wait).then(|| {
-            format!(", and {} rebalances revoked the partition before its turn came", wait.reassignments)
-        });
+        let rebalances = if self.is_prolonged_by_rebalances(wait) {
+            Some(format!(
+                ", and {} rebalances revoked the partition before its turn came",
+                wait.reassignments
+            ))
+        } else {
+            None
+        };
         Some(text + &rebalances.or_else(|| self.awaited_session(last, wait, model)).unwrap_or_default())
     }
 

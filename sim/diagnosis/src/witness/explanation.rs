@@ -240,17 +240,18 @@ impl<'a> Selector<'a> {
 
     /// Selects an event of a share-partition if it concerns the finding's first record, or all records.
     fn share(&mut self, at: usize, event: &ShareEvent) {
-        let Some((offset, _)) = self.query.offsets.filter(|_| self.wants(EvidenceKind::Share)) else {
+        let Some((offset, _)) = self.query.offsets else { return };
+        if !self.wants(EvidenceKind::Share) {
             return;
-        };
+        }
         let has = |first, last| (first..=last).contains(&offset);
         let is_relevant = match &event.change {
             ShareChange::Loaded { .. } | ShareChange::Written { error: Some(_), .. } => true,
             ShareChange::Acquired { records, .. } => {
-                records.iter().any(|one| has(one.first_offset, one.last_offset))
+                records.iter().any(|batch| has(batch.first_offset, batch.last_offset))
             }
             ShareChange::Changed { records, .. } => {
-                records.iter().any(|(_, one)| has(one.first_offset, one.last_offset))
+                records.iter().any(|(_, batch)| has(batch.first_offset, batch.last_offset))
             }
             ShareChange::DeadLettered { offsets: (first, last), .. } => has(*first, *last),
             _ => false,

@@ -60,7 +60,7 @@ pub fn read(
             count(service["deploy"]["replicas"].as_str().or(service["scale"].as_str()), "replicas")?;
         nodes.extend(std::iter::repeat_n((service, settings), replicas.unwrap_or(1)));
     }
-    if quorums.iter().any(|one| quorums.iter().any(|other| one.is_disjoint(other))) {
+    if quorums.iter().any(|quorum| quorums.iter().any(|other| quorum.is_disjoint(other))) {
         return Err(FileError::SeveralClusters);
     }
     if nodes.is_empty() {
@@ -110,8 +110,16 @@ fn normalized(service: &Value, variables: &ConfigMap) -> Value {
 fn interpolate(value: &mut Value, variables: &ConfigMap) {
     match value {
         Value::String(text) => *text = environment::interpolate(text, variables),
-        Value::Array(items) => items.iter_mut().for_each(|item| interpolate(item, variables)),
-        Value::Object(map) => map.values_mut().for_each(|item| interpolate(item, variables)),
+        Value::Array(items) => {
+            for item in items.iter_mut() {
+                interpolate(item, variables);
+            }
+        }
+        Value::Object(map) => {
+            for item in map.values_mut() {
+                interpolate(item, variables);
+            }
+        }
         _ => {}
     }
 }
@@ -184,10 +192,12 @@ fn settings(
 fn has_logs_in_tmpfs(service: &Value, settings: &ConfigMap) -> bool {
     const DEFAULTS: &str = "/var/lib/kafka/data,/bitnami/kafka/data,/tmp/kraft-combined-logs,/tmp/kafka-logs";
     let dirs = settings.get("log.dirs").or(settings.get("log.dir")).map_or(DEFAULTS, String::as_str);
-    let volumes =
-        items(&service["volumes"]).iter().filter(|one| one["type"] == "tmpfs").map(|one| &one["target"]);
+    let volumes = items(&service["volumes"])
+        .iter()
+        .filter(|volume| volume["type"] == "tmpfs")
+        .map(|volume| &volume["target"]);
     let mut mounts =
-        items(&service["tmpfs"]).iter().chain(volumes).filter_map(|one| one.as_str()?.split(':').next());
+        items(&service["tmpfs"]).iter().chain(volumes).filter_map(|mount| mount.as_str()?.split(':').next());
     mounts
         .any(|mount| broker::config::split_list(dirs).any(|dir| std::path::Path::new(dir).starts_with(mount)))
 }
@@ -201,8 +211,10 @@ fn mounted_properties(volume: &Value) -> Option<String> {
     if ["server.properties", "kafka.properties"].iter().any(|name| target.contains(name)) {
         return Some(source.to_owned());
     }
-    (target.starts_with("/mnt/shared/config") && source.contains('/'))
-        .then(|| format!("{source}/server.properties"))
+    if !target.starts_with("/mnt/shared/config") || !source.contains('/') {
+        return None;
+    }
+    Some(format!("{source}/server.properties"))
 }
 
 /// Adds the topics of `kafka-topics --create` commands and of `KAFKA_CREATE_TOPICS`.

@@ -115,8 +115,8 @@ pub fn read(description: &mut ClusterDescription, file: &str, settings: ConfigMa
     }
     // One file may configure both kinds of client.
     for (own, other) in [(Section::Producer, Section::Consumer), (Section::Consumer, Section::Producer)] {
-        let is_only = |one, not, name: &str| {
-            LANGUAGE.configs.find(one, name).is_some() && LANGUAGE.configs.find(not, name).is_none()
+        let is_only = |section, not, name: &str| {
+            LANGUAGE.configs.find(section, name).is_some() && LANGUAGE.configs.find(not, name).is_none()
         };
         if own == section || settings.keys().any(|name| is_only(own, other, name)) {
             let mut settings = settings.clone();
@@ -150,8 +150,10 @@ fn from_librdkafka(settings: &ConfigMap) -> Option<ConfigMap> {
             librdkafka::java_value(name, value).unwrap_or_else(|_| value.clone()),
         )
     };
-    (settings.keys().any(is_own) && !settings.keys().any(is_of_broker))
-        .then(|| settings.iter().map(translate).collect())
+    if !settings.keys().any(is_own) || settings.keys().any(is_of_broker) {
+        return None;
+    }
+    Some(settings.iter().map(translate).collect())
 }
 
 /// Classifies a file by the section that knows most of its config names, or by its file name on a tie.

@@ -209,7 +209,11 @@ impl Exits {
 /// Returns the feature of a member's group protocol, if it is off and the member got UNSUPPORTED_VERSION.
 fn missing_feature(host: HostId, error: Option<ClientError>, model: &Model) -> Option<&'static str> {
     let feature = model.config().groups[model.config().group_of(host)?].feature?;
-    (error? == ErrorCode::UnsupportedVersion && model.may_be_feature_off(feature)).then_some(feature)
+    if error? == ErrorCode::UnsupportedVersion && model.may_be_feature_off(feature) {
+        Some(feature)
+    } else {
+        None
+    }
 }
 
 fn exited(error: impl ToString, cause: ExitCause) -> Cause {
@@ -218,7 +222,8 @@ fn exited(error: impl ToString, cause: ExitCause) -> Cause {
 
 /// Returns the leader epoch of a transactional producer's partition of `__transaction_state`.
 fn coordinator_epoch(host: HostId, model: &Model) -> Option<LeaderEpoch> {
-    let id = model.config().producers.iter().find(|one| one.host == host)?.transactional_id.as_ref()?;
+    let id =
+        model.config().producers.iter().find(|producer| producer.host == host)?.transactional_id.as_ref()?;
     Some(model.log(model.transaction_log(id)?).partition.as_ref()?.leader_epoch)
 }
 
@@ -226,8 +231,8 @@ impl Incarnation {
     fn observe(&mut self, host: HostId, data: &HistoryEvent, failure: Option<Cause>, model: &Model) {
         if !matches!(data, HistoryEvent::Failed { .. }) {
             let is_abort = matches!(data, HistoryEvent::TransactionEnded { is_committed: Some(false) });
-            (self.aborted_in, self.was_bumped) =
-                (is_abort.then(|| coordinator_epoch(host, model)).flatten(), false);
+            self.aborted_in = if is_abort { coordinator_epoch(host, model) } else { None };
+            self.was_bumped = false;
         }
         match data {
             HistoryEvent::Failed { error, .. } => {
@@ -253,7 +258,8 @@ impl Incarnation {
         let Some(began) = self.transaction_began.take() else { return };
         let lasted = model.elapsed_for_transactions(host, began);
         let mut producers = model.config().producers.iter();
-        self.has_timed_out |= producers.any(|one| one.host == host && lasted >= one.transaction_timeout);
+        self.has_timed_out |=
+            producers.any(|producer| producer.host == host && lasted >= producer.transaction_timeout);
     }
 
     /// Returns the earliest arrival of a response that the client reads now. Only a pause delays reading, and the
@@ -329,8 +335,10 @@ impl Incarnation {
             return expired_id(host, model);
         }
         let exits = group.is_none_or(|name| config.groups[name].transform.exits_when_fenced);
-        (self.has_timed_out && exits && follows_abort(error, producer, model))
-            .then(|| exited(reason, ExitCause::TransactionTimeout))
+        if !self.has_timed_out || !exits || !follows_abort(error, producer, model) {
+            return None;
+        }
+        Some(exited(reason, ExitCause::TransactionTimeout))
     }
 
     /// Returns whether the producer's epoch was bumped after an abort, and its coordinator has changed since.

@@ -87,12 +87,17 @@ impl Shares {
             model,
             taints,
         ));
-        let missing = logs
-            .contains(&None)
-            .then(|| permanent::missing_internal_topic(reads(key).whole(), model))
-            .flatten();
+        let missing = if logs.contains(&None) {
+            permanent::missing_internal_topic(reads(key).whole(), model)
+        } else {
+            None
+        };
         let is_off = model.cluster().has_metadata() && !model.cluster().is_feature_enabled(SHARE_VERSION);
-        let off = is_off.then(|| Taint::new(BlockReason::FeatureOff(SHARE_VERSION), reads(key).whole(), 0));
+        let off = if is_off {
+            Some(Taint::new(BlockReason::FeatureOff(SHARE_VERSION), reads(key).whole(), 0))
+        } else {
+            None
+        };
         let all = needed.map(|block| &block.taint).chain(lost).cloned().chain(missing).chain(off);
         all.map(Blocking::temporary).collect()
     }
@@ -110,15 +115,17 @@ fn of_members(
         let of_host = known.iter().find(|block| block.taint.scope.subject == Subject::Client(host));
         exit_of(host).map(Blocking::permanent).or(of_host.cloned())
     };
-    let subscribers =
-        || members.iter().filter(|one| one.topics.iter().any(|own| own == topic)).map(|one| one.host);
+    let subscribers = || {
+        members.iter().filter(|member| member.topics.iter().any(|own| own == topic)).map(|member| member.host)
+    };
     if subscribers().any(|host| model.is_running(host) && block_of(host).is_none()) {
         return None;
     }
     subscribers().filter_map(block_of).max_by_key(|block| block.taint.opened).or_else(|| {
         let reason = BlockReason::NoSubscriber { group: id.to_string(), topic: topic.to_owned() };
-        subscribers()
-            .all(|host| model.is_retired(host))
-            .then(|| Blocking::temporary(Taint::new(Cause::Blocked(reason), reads(key).whole(), 0)))
+        if !subscribers().all(|host| model.is_retired(host)) {
+            return None;
+        }
+        Some(Blocking::temporary(Taint::new(Cause::Blocked(reason), reads(key).whole(), 0)))
     })
 }

@@ -74,9 +74,9 @@ impl StoredState {
                 let reused =
                     branch.derive_as(Consequence::ReusedOffsets, reads(key).over(from..partition.max_start));
                 let completed = partition.completed.overlaps(from, Offset::MAX);
-                completed
-                    .into_iter()
-                    .for_each(|(from, to)| _ = taints.add(reused.derive(reads(key).over(from..to))));
+                for (from, to) in completed {
+                    taints.add(reused.derive(reads(key).over(from..to)));
+                }
                 for host in partition.loads.keys() {
                     let earlier = writes.stale_loads.get(host).map_or(from, |(earlier, _)| *earlier);
                     writes.stale_loads.insert(*host, (from.min(earlier), reused.clone()));
@@ -84,7 +84,8 @@ impl StoredState {
                 taints.add(reused);
             } else if model.share_state_log(key) == Some(log) {
                 let lost = writes.all.iter().filter(|(_, offset)| *offset >= from).map(|(began, _)| *began);
-                if let Some(first) = lost.chain(partition.pending.values().map(|one| one.event)).min() {
+                if let Some(first) = lost.chain(partition.pending.values().map(|pending| pending.event)).min()
+                {
                     let scope = subject(key).over(events(first..event.event));
                     taints.add(branch.derive_as(Consequence::ShareState, scope));
                 }
@@ -133,9 +134,9 @@ impl StoredState {
             }
             ShareChange::Acquired { records, .. } => {
                 let epoch = partition.loads.get(&broker).map(|load| load.leader_epoch);
-                let known = records
-                    .iter()
-                    .flat_map(|one| partition.acknowledgements_of(one.first_offset..one.last_offset + 1));
+                let known = records.iter().flat_map(|batch| {
+                    partition.acknowledgements_of(batch.first_offset..batch.last_offset + 1)
+                });
                 for (later, _) in known.filter(|(other, _)| Some(other.leader_epoch) > epoch) {
                     let (cause, scope) =
                         (Cause::ShareGroup(ShareCause::StaleLeader), subject(key).at(later.event as i64));
@@ -144,8 +145,9 @@ impl StoredState {
             }
             ShareChange::Changed { records, .. } => {
                 let Some((from, reused)) = writes.stale_loads.get(&broker) else { return };
-                let completed =
-                    records.iter().filter(|(_, one)| one.state > broker::wire::share::RecordState::Acquired);
+                let completed = records
+                    .iter()
+                    .filter(|(_, batch)| batch.state > broker::wire::share::RecordState::Acquired);
                 for offsets in completed.map(|(_, batch)| batch_offsets(batch)) {
                     taints.add(reused.derive(reads(key).over(offsets.start.max(*from)..offsets.end)));
                 }
@@ -204,9 +206,14 @@ impl Writes {
         let Some((earlier_epoch, _)) = self.initialized.replace((state_epoch, now)) else { return };
         let scope = subject(key).over(events(0..now));
         let lost_group = lost_record.map(|lost| lost.derive_as(Consequence::ShareState, scope.clone()));
-        let repeated = (earlier_epoch == state_epoch)
-            .then(|| Taint::caused_by(ShareCause::Reinitialized, scope, step(observed)));
-        lost_group.or(repeated).into_iter().for_each(|taint| _ = taints.add(taint));
+        let repeated = if earlier_epoch == state_epoch {
+            Some(Taint::caused_by(ShareCause::Reinitialized, scope, step(observed)))
+        } else {
+            None
+        };
+        if let Some(taint) = lost_group.or(repeated) {
+            taints.add(taint);
+        }
     }
 
     /// Records what `share.auto.offset.reset` skips, if no start offset was stored or all that were are lost.
@@ -226,8 +233,11 @@ impl Writes {
             None => {
                 let (is_first, from) = (self.reset_to.is_none(), self.reset_to.unwrap_or(0));
                 self.reset_to = Some(from.max(start));
-                (from < start)
-                    .then(|| Taint::caused_by(reset(is_first), reads(key).over(from..start), step(observed)))
+                if from < start {
+                    Some(Taint::caused_by(reset(is_first), reads(key).over(from..start), step(observed)))
+                } else {
+                    None
+                }
             }
             Some(began) => taints.at(&subject(key), began as i64).map(|lost| {
                 let cause = match lost.cause {
@@ -237,6 +247,8 @@ impl Writes {
                 Taint { cause, ..lost.derive(reads(key).over(0..start)) }
             }),
         };
-        taint.into_iter().for_each(|taint| _ = taints.add(taint));
+        if let Some(taint) = taint {
+            taints.add(taint);
+        }
     }
 }

@@ -194,9 +194,10 @@ impl CandidatesKept {
         for (node, omission, violation) in self.pending_violations.drain(..) {
             let is_justified = match omission {
                 Omission::NotUsed => self.stopped.contains(&node),
-                Omission::NotEligible { topic } => {
-                    self.cleared.iter().any(|one| one.as_deref().is_none_or(|one| *one == *topic))
-                }
+                Omission::NotEligible { topic } => self
+                    .cleared
+                    .iter()
+                    .any(|cleared| cleared.as_deref().is_none_or(|cleared| *cleared == *topic)),
             };
             if !is_justified && !self.registered.contains(&node) {
                 findings.violation(violation);
@@ -241,10 +242,11 @@ impl Check for CandidatesKept {
             MetadataEvent::ConfigChanged { resource, name, .. } if name == "min.insync.replicas" => {
                 self.cleared.push(resource.topic().map(str::to_owned))
             }
-            _ => step
-                .partition
-                .iter()
-                .for_each(|change| self.on_partition_changed(event, change, model, findings)),
+            _ => {
+                if let Some(change) = &step.partition {
+                    self.on_partition_changed(event, change, model, findings);
+                }
+            }
         }
     }
 

@@ -71,7 +71,7 @@ impl IsrShrinks {
         // since.
         let known_end = |member: NodeId| {
             let replica = model.host_of(member).and_then(replica)?;
-            let lost = replica.lost.as_ref().filter(|_| !model.is_serving(member));
+            let lost = if model.is_serving(member) { None } else { replica.lost.as_ref() };
             Some(replica.chain.end().max(lost.map_or(0, |lost| lost.to)))
         };
         for member in &state.isr {
@@ -241,7 +241,7 @@ impl IsrStable {
         let removed =
             before.isr.iter().filter(|member| !now.isr.contains(member) && now.replicas.contains(member));
         let is_shutting_down =
-            |member: NodeId| model.cluster().broker(member).is_some_and(|one| one.is_shutting_down);
+            |member: NodeId| model.cluster().broker(member).is_some_and(|broker| broker.is_shutting_down);
         let mut flapping = None;
         for member in removed.filter(|member| !is_shutting_down(**member)) {
             findings.evaluations += 1;

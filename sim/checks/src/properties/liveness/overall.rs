@@ -26,8 +26,8 @@ pub struct Liveness {
 /// input is reported, so their uncommitted output is not counted again.
 fn has_only_stuck_writers(topic: &str, model: &Model) -> bool {
     let config = model.config();
-    config.producers.iter().filter(|one| one.topic == topic).all(|one| {
-        config.group_of(one.host).is_some_and(|name| {
+    config.producers.iter().filter(|producer| producer.topic == topic).all(|producer| {
+        config.group_of(producer.host).is_some_and(|name| {
             let group = &config.groups[name];
             group.transform.output_topic.is_some()
                 && (model.blocking_setting(name).is_some() || model.repeated_slow_poll(group).is_some())
@@ -94,10 +94,10 @@ impl Liveness {
 fn must_settle_without_quorum(model: &Model) -> bool {
     let config = model.config();
     let members = config.groups.values().flat_map(|group| group.members.iter().copied());
-    let mut readers = config.consumers.iter().map(|one| one.host).chain(members);
-    let mut writers = config.producers.iter().filter(|one| one.transactional_id.is_some());
+    let mut readers = config.consumers.iter().map(|consumer| consumer.host).chain(members);
+    let mut writers = config.producers.iter().filter(|producer| producer.transactional_id.is_some());
     readers.any(|host| !model.needs_controller(host))
-        && !writers.any(|one| model.needs_controller(one.host))
+        && !writers.any(|producer| model.needs_controller(producer.host))
         && config.deleted_topics().next().is_none()
         && !config.has_streams()
 }
@@ -153,7 +153,10 @@ impl Check for Liveness {
             let topic = &wanted.name;
             let exist = model.logs_of(topic).filter(|log| !log.is_deleted && log.partition.is_some()).count();
             let defaults = model.config().nodes().map(|node| node.num_partitions as u32);
-            let wanted = defaults.min().filter(|_| model.is_auto_created(topic)).unwrap_or(wanted.partitions);
+            let wanted = match defaults.min() {
+                Some(default) if model.is_auto_created(topic) => default,
+                _ => wanted.partitions,
+            };
             if exist < wanted as usize {
                 report(format!("only {exist} of {wanted} partitions of {topic} exist"));
             }

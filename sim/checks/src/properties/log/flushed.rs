@@ -58,7 +58,7 @@ impl FlushedBeforeAck {
         let is_certain = self.tails.get(&replica)?.role == AppendRole::Leader(*epoch)
             && epochs.next().is_none()
             && !model.was_deleted(partition);
-        is_certain.then_some(replica)
+        if is_certain { Some(replica) } else { None }
     }
 
     /// Checks a replica that has acknowledged the offsets below `end`.
@@ -98,7 +98,10 @@ fn in_sync_hosts(
 ) -> impl Iterator<Item = HostId> {
     view.isr.iter().filter_map(move |node| model.host_of(*node)).filter(move |host| {
         *host == leader
-            || model.log(log).replica(*host).is_some_and(|one| one.fetch_epoch == Some(view.leader_epoch))
+            || model
+                .log(log)
+                .replica(*host)
+                .is_some_and(|replica| replica.fetch_epoch == Some(view.leader_epoch))
     })
 }
 

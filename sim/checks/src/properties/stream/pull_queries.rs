@@ -60,7 +60,9 @@ impl PullQueryResults {
     fn on_closed(&mut self, name: &str, thread: HostId, is_clean: bool, is_closed: impl Fn(TaskId) -> bool) {
         self.active.retain(|(own, task), _| {
             let is_gone = *own == thread && is_closed(*task);
-            self.diverged.extend((is_gone && !is_clean).then(|| (name.to_owned(), *task)));
+            if is_gone && !is_clean {
+                self.diverged.insert((name.to_owned(), *task));
+            }
             !is_gone
         });
     }
@@ -75,8 +77,9 @@ impl PullQueryResults {
     ) {
         let Some(served @ ServedQuery { task, changelog, offset, .. }) = served_by(event) else { return };
         let due = self.active.get(&(thread, *task)).and_then(|ends| ends.get(changelog));
-        if let Some((due, log)) =
-            due.filter(|_| served.role == StoreRole::Active).zip(model.log_of(changelog))
+        if let Some(due) = due
+            && served.role == StoreRole::Active
+            && let Some(log) = model.log_of(changelog)
         {
             findings.count_comparison(1);
             if offset < due {
@@ -125,7 +128,7 @@ fn compare(
     let history = StoreHistory::new(records.map(|(offset, _, record)| (offset, record)));
     let mut results = BTreeMap::new();
     for (event, ServedQuery { query, offset, rows, .. }) in
-        events.iter().filter_map(|one| Some((one, served_by(one)?)))
+        events.iter().filter_map(|event| Some((event, served_by(event)?)))
     {
         if !known.contains(offset) {
             findings.skip(1, super::UNKNOWN_CHANGELOG);
@@ -165,7 +168,7 @@ impl Check for PullQueryResults {
             EventData::Client(HistoryEvent::Stream(stream_event)) => match *stream_event {
                 StreamEvent::Opened { task } => self.on_opened(name, thread, task, model),
                 StreamEvent::Closed { task, is_clean } => {
-                    self.on_closed(name, thread, is_clean, |one| one == task)
+                    self.on_closed(name, thread, is_clean, |closed| closed == task)
                 }
                 _ => self.on_served(name, thread, event, model, findings),
             },
@@ -174,10 +177,12 @@ impl Check for PullQueryResults {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        self.stale.iter().for_each(|store| store.report(model, findings));
-        self.responses
-            .iter()
-            .for_each(|(changelog, events)| compare(changelog, events, end, model, findings));
+        for store in &self.stale {
+            store.report(model, findings);
+        }
+        for (changelog, events) in &self.responses {
+            compare(changelog, events, end, model, findings);
+        }
     }
 }
 
@@ -209,11 +214,14 @@ impl Check for PullQueryAvailability {
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (name, measured) in self.0.finish(model) {
             findings.count_comparison(measured.sent);
-            let outage = measured.longest_outage().map(|one| {
-                let (length, since) = (seconds(one.duration_us), seconds(one.t_us));
+            let outage = measured.longest_outage().map(|outage| {
+                let (length, since) = (seconds(outage.duration_us), seconds(outage.t_us));
                 (
-                    one.duration_us,
-                    format!("`{}` failed for {length} from {since} on, because {}", one.query, one.reason),
+                    outage.duration_us,
+                    format!(
+                        "`{}` failed for {length} from {since} on, because {}",
+                        outage.query, outage.reason
+                    ),
                 )
             });
             let staleness = (

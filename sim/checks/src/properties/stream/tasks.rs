@@ -37,9 +37,9 @@ impl Instances {
             (*tasks, *threads) = (*tasks + thread.tasks.len(), *threads + 1);
         }
         loads.len() > 1
-            && loads
-                .values()
-                .all(|one| loads.values().all(|other| one.0.saturating_sub(1) * other.1 <= other.0 * one.1))
+            && loads.values().all(|load| {
+                loads.values().all(|other| load.0.saturating_sub(1) * other.1 <= other.0 * load.1)
+            })
     }
 
     /// Updates the state with an event. Returns the instance if it joined a generation or opened a task.
@@ -112,16 +112,18 @@ impl Check for TaskOwnedOnce {
         {
             self.reported.entry((group.to_string(), *generation)).or_default().push(event.event);
         }
-        emptied_group(event).into_iter().for_each(|group| self.forget_generations(group));
+        if let Some(group) = emptied_group(event) {
+            self.forget_generations(group);
+        }
         let Some(Instance { generation, tasks, .. }) = self.instances.observe(event) else { return };
         let Some(((name, _), host)) = model.config().stream_of(event).zip(event.host) else { return };
         for task in tasks {
             findings.count_comparison(1);
             let other = self.owners.insert((name.clone(), *generation, *task), host);
             if let Some(other) = other.filter(|other| *other != host) {
-                let (one, other, task) = (model.name(other), model.name(host), task_name(*task));
+                let (previous_owner, owner, task) = (model.name(other), model.name(host), task_name(*task));
                 let summary = format!(
-                    "{one} and {other} both own task {task} in generation {generation}, expected one \
+                    "{previous_owner} and {owner} both own task {task} in generation {generation}, expected one \
                      owner"
                 );
                 // A coordinator that has lost a generation reuses its number.
@@ -168,23 +170,26 @@ impl Check for TasksBalanced {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
+        if !end.settled {
+            return;
+        }
         let config = model.config();
-        for (name, spec) in config.streams.iter().filter(|_| end.settled) {
+        for (name, spec) in &config.streams {
             let instances =
                 || config.groups[name].members.iter().filter_map(|member| self.instances.0.get(member));
             let grace_period = spec.probing_interval + model.clock_loss() + Duration::from_secs(1);
             let waits = instances()
-                .any(|one| one.warming_since.is_some_and(|since| end.at < since + grace_period))
+                .any(|instance| instance.warming_since.is_some_and(|since| end.at < since + grace_period))
                 || self
                     .in_handover
                     .iter()
                     .any(|((of, _), since)| of == name && end.at < *since + MAX_HANDOVER);
-            let counts: VecSet<usize> = instances().map(|one| one.tasks.len()).collect();
-            let is_agreed = instances().map(|one| one.generation).collect::<VecSet<_>>().len() == 1;
-            let Some((least, most)) = counts.first().zip(counts.last()).filter(|_| is_agreed && !waits)
-            else {
+            let counts: VecSet<usize> = instances().map(|instance| instance.tasks.len()).collect();
+            let is_agreed = instances().map(|instance| instance.generation).collect::<VecSet<_>>().len() == 1;
+            let Some((least, most)) = counts.first().zip(counts.last()) else { continue };
+            if !is_agreed || waits {
                 continue;
-            };
+            }
             findings.count_comparison(instances().count() as u64);
             // `StickyTaskAssignor` breaks ties between processes without regard to their threads.
             let is_by_process = !config.groups[name].has_classic_members;
@@ -227,9 +232,9 @@ mod tests {
         let mut trace = TraceBuilder::started(config);
         for (host, (generation, partitions)) in [PRODUCER, CONSUMER].into_iter().zip(assignments) {
             trace.client(host, HistoryEvent::Stream(StreamEvent::Joined { generation, is_warming }));
-            partitions.iter().for_each(|n| {
-                _ = trace.client(host, HistoryEvent::Stream(StreamEvent::Opened { task: (0, *n) }))
-            });
+            for n in partitions.iter() {
+                _ = trace.client(host, HistoryEvent::Stream(StreamEvent::Opened { task: (0, *n) }));
+            }
         }
         trace
     }

@@ -61,15 +61,17 @@ pub struct ExactlyOnce {
 
 impl ExactlyOnce {
     fn source(&mut self, group: &str, log: usize) -> usize {
-        self.sources.iter().position(|one| one.log == log && one.group == group).unwrap_or_else(|| {
-            self.sources.push(InputLog {
-                group: group.to_owned(),
-                log,
-                copied: RangeSet::default(),
-                last_delivered: -1,
-            });
-            self.sources.len() - 1
-        })
+        self.sources.iter().position(|source| source.log == log && source.group == group).unwrap_or_else(
+            || {
+                self.sources.push(InputLog {
+                    group: group.to_owned(),
+                    log,
+                    copied: RangeSet::default(),
+                    last_delivered: -1,
+                });
+                self.sources.len() - 1
+            },
+        )
     }
 
     fn record_output(&mut self, host: HostId, value: Value, (source, offset): (usize, Offset), event: u64) {
@@ -91,7 +93,10 @@ impl ExactlyOnce {
     /// from.
     fn input_of(&self, value: Value) -> Option<(OutputRun, Offset)> {
         let (start, run) = self.runs.range(..=value).next_back()?;
-        (value.0 - start.0 < run.len).then(|| (*run, run.offset + (value.0 - start.0) as Offset))
+        if value.0 - start.0 >= run.len {
+            return None;
+        }
+        Some((*run, run.offset + (value.0 - start.0) as Offset))
     }
 
     fn on_ack(&mut self, log: usize, copies: impl Iterator<Item = (Offset, Value)>) {
@@ -105,7 +110,11 @@ impl ExactlyOnce {
     fn on_transaction_ended(&mut self, host: HostId, is_committed: Option<bool>) {
         let Some((first, last)) = self.open.remove(&host) else { return };
         match is_committed {
-            Some(true) => self.pending.range_mut(first..=last).for_each(|(_, copy)| copy.is_committed = true),
+            Some(true) => {
+                for (_, copy) in self.pending.range_mut(first..=last) {
+                    copy.is_committed = true;
+                }
+            }
             Some(false) => self.pending.extract_if(first..=last, |_, _| true).for_each(drop),
             None => {}
         }
@@ -293,11 +302,15 @@ impl ExactlyOnce {
 
 /// Returns a client that reads everything that a group writes, and only what is committed.
 fn reader_of(group: &GroupSpec, model: &Model) -> Option<HostId> {
-    let whole =
-        model.config().consumers.iter().filter(|one| one.partitions.is_none() && !one.resets_to_latest);
-    let mut readers = whole
-        .filter(|one| one.is_read_committed && Some(&one.topic) == group.transform.output_topic.as_ref());
-    readers.next_back().map(|one| one.host)
+    let whole = model
+        .config()
+        .consumers
+        .iter()
+        .filter(|consumer| consumer.partitions.is_none() && !consumer.resets_to_latest);
+    let mut readers = whole.filter(|consumer| {
+        consumer.is_read_committed && Some(&consumer.topic) == group.transform.output_topic.as_ref()
+    });
+    readers.next_back().map(|consumer| consumer.host)
 }
 
 impl Check for ExactlyOnce {
@@ -310,7 +323,10 @@ impl Check for ExactlyOnce {
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
-        let Some(host) = event.host.filter(|_| model.config().has_transactions()) else { return };
+        let Some(host) = event.host else { return };
+        if !model.config().has_transactions() {
+            return;
+        }
         let deleted =
             |partition| model.deleted_logs(partition).last().and_then(|log| model.index_of(&log.id));
         match &event.data {
@@ -326,10 +342,9 @@ impl Check for ExactlyOnce {
                 self.on_transaction_ended(host, *is_committed)
             }
             EventData::Client(HistoryEvent::Acked { partition, base_offset: Some(base), values, .. }) => {
-                model
-                    .log_of(partition)
-                    .into_iter()
-                    .for_each(|log| self.on_ack(log, (*base..).zip(values.iter().copied())));
+                if let Some(log) = model.log_of(partition) {
+                    self.on_ack(log, (*base..).zip(values.iter().copied()));
+                }
             }
             EventData::Client(HistoryEvent::Failed { error, .. })
                 if *error != ClientError::AckedByDeletedTopic => {}
@@ -338,14 +353,16 @@ impl Check for ExactlyOnce {
                 HistoryEvent::Acked { partition, values, .. }
                 | HistoryEvent::Failed { partition, values, .. },
             ) => {
-                deleted(partition)
-                    .into_iter()
-                    .for_each(|log| self.on_ack(log, values.iter().map(|value| (0, *value))));
+                if let Some(log) = deleted(partition) {
+                    self.on_ack(log, values.iter().map(|value| (0, *value)));
+                }
             }
             EventData::Client(HistoryEvent::Polled { partition, records, .. })
                 if model.config().reads_transactions(host, &partition.topic) =>
             {
-                records.iter().for_each(|record| self.read(partition, *record, model, findings));
+                for record in records.iter() {
+                    self.read(partition, *record, model, findings);
+                }
             }
             _ => {}
         }
@@ -401,7 +418,9 @@ mod tests {
     fn copied(config: CheckerConfig) -> TraceBuilder {
         let mut trace = TraceBuilder::started(config);
         trace.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
-        (0..3).for_each(|offset| derive(&mut trace, offset as u64 + 1, offset));
+        for offset in 0..3 {
+            derive(&mut trace, offset as u64 + 1, offset);
+        }
         trace
     }
 
@@ -460,7 +479,9 @@ mod tests {
     fn cause_that_blocks_reading_permits_no_duplicate() {
         let mut config = transform_config();
         let blocking_setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
-        config.groups.values_mut().for_each(|group| group.blocking_setting = blocking_setting.clone());
+        for group in config.groups.values_mut() {
+            group.blocking_setting = blocking_setting.clone();
+        }
         let mut trace = copied(config);
         derive(&mut trace, 9, 1);
         trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
@@ -472,7 +493,9 @@ mod tests {
         for (delivered, expected) in [(1..3, CheckResult::PermittedLoss), (2..4, CheckResult::Violated)] {
             let mut config = transform_config();
             let setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
-            config.groups.values_mut().for_each(|group| group.blocking_setting = setting.clone());
+            for group in config.groups.values_mut() {
+                group.blocking_setting = setting.clone();
+            }
             let mut trace = copied(config);
             trace.poll_output(0, values(delivered.clone()));
             assert_eq!(trace.outcome(NAME), expected, "{delivered:?}");
@@ -611,9 +634,9 @@ mod tests {
             (false, 1, CheckResult::Violated),
         ] {
             let mut config = transform_config();
-            config.groups.values_mut().for_each(|group| {
-                group.feature = is_assigned_by_broker.then_some(broker::metadata::GROUP_VERSION)
-            });
+            for group in config.groups.values_mut() {
+                group.feature = is_assigned_by_broker.then_some(broker::metadata::GROUP_VERSION);
+            }
             let mut trace = copied(config);
             let assigned = |generation| {
                 let (group, partitions) = ("copy".into(), vec![partition()]);
@@ -633,7 +656,9 @@ mod tests {
                 records: vec![(1, values(0..1)[0])],
             };
             trace.client(PRODUCER, replaced).client(PRODUCER, assigned(generation)).client(PRODUCER, given);
-            (8..10).for_each(|n| derive(&mut trace, n, 1));
+            for n in 8..10 {
+                derive(&mut trace, n, 1);
+            }
             trace.poll_output(3, values(8..10));
             let result = trace.verdict(NAME);
             assert_eq!(result.result, wanted, "{is_assigned_by_broker} {generation}");
@@ -719,7 +744,7 @@ mod tests {
             (2 << 30, ExitReason::ControlledShutdown, (CheckResult::Violated, 0)),
         ] {
             let mut trace =
-                copied(transform_config().with_producer(|one| one.limits.batch_size = batch_size));
+                copied(transform_config().with_producer(|producer| producer.limits.batch_size = batch_size));
             trace
                 .poll_output(0, values(1..2))
                 .fail(ERROR.into(), values(2..4))
@@ -733,7 +758,9 @@ mod tests {
     fn only_a_read_uncommitted_application_copies_aborted_records() {
         for (is_read_committed, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
             let mut config = transform_config();
-            config.groups.values_mut().for_each(|group| group.is_read_committed = is_read_committed);
+            for group in config.groups.values_mut() {
+                group.is_read_committed = is_read_committed;
+            }
             let mut trace = copied(config);
             trace.transaction(3, true).commit(0, 0, 3, 5).poll_output(0, values(1..4));
             let mut end = trace.end();

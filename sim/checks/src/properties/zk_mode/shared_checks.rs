@@ -214,8 +214,10 @@ fn the_checks_stop_only_where_a_follower_differs_in_rewritten_offsets() {
             false => trace.append(2, broker::trace::AppendRole::Follower, batch(2, 2, 1, 9)),
         };
         let results = trace.finish();
-        let violated =
-            results.findings.iter().any(|one| one.check == "log-matching" && one.result == Violated);
+        let violated = results
+            .findings
+            .iter()
+            .any(|finding| finding.check == "log-matching" && finding.result == Violated);
         assert_eq!((results.stopped_at.is_some(), violated), (is_rewritten, !is_rewritten));
     }
 }
@@ -366,7 +368,9 @@ fn a_resent_write_explains_only_the_previous_state_in_the_caches_of_its_controll
     for (case, expected) in [("resent", Held), ("no lost connection", Violated), ("new controller", Violated)]
     {
         let mut trace = started();
-        (0..3).for_each(|host| _ = trace.update_metadata(host, 1, true));
+        for host in 0..3 {
+            trace.update_metadata(host, 1, true);
+        }
         for host in 1..3 {
             trace.node(
                 host,

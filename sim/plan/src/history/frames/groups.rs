@@ -63,12 +63,14 @@ impl Groups {
             }
             (Request::EndTxn(request), Response::EndTxn(response)) if response.error_code == 0 => {
                 let commits = self.0.remove(request.transactional_id.as_str());
-                return commits.filter(|_| request.committed).unwrap_or_default();
+                return if request.committed { commits.unwrap_or_default() } else { Vec::new() };
             }
             (Request::InitProducerId(request), Response::InitProducerId(response))
                 if response.error_code == 0 =>
             {
-                request.transactional_id.iter().for_each(|id| _ = self.0.remove(id.as_str()));
+                if let Some(id) = &request.transactional_id {
+                    self.0.remove(id.as_str());
+                }
             }
             _ => {}
         }
@@ -83,7 +85,10 @@ fn commit(
     is_member: bool,
 ) -> Option<ExternalEvent> {
     let (client, group) = (client.clone(), group.into());
-    (!offsets.is_empty()).then_some(ExternalEvent::Committed { client, group, offsets, is_member })
+    if offsets.is_empty() {
+        return None;
+    }
+    Some(ExternalEvent::Committed { client, group, offsets, is_member })
 }
 
 fn committed(
@@ -92,13 +97,16 @@ fn committed(
     topics: &TopicNames,
 ) -> Vec<(TopicPartition, Offset)> {
     let accepted = response.topics.iter().flat_map(|topic| {
-        let accepted = topic.partitions.iter().filter(|one| one.error_code == 0);
-        accepted.filter_map(|one| topics.partition(&topic.name, topic.topic_id, one.partition_index))
+        let accepted = topic.partitions.iter().filter(|answer| answer.error_code == 0);
+        accepted.filter_map(|answer| topics.partition(&topic.name, topic.topic_id, answer.partition_index))
     });
     let accepted: VecSet<TopicPartition> = accepted.collect();
     let requested = request.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().filter_map(|one| {
-            Some((topics.partition(&topic.name, topic.topic_id, one.partition_index)?, one.committed_offset))
+        topic.partitions.iter().filter_map(|committed| {
+            Some((
+                topics.partition(&topic.name, topic.topic_id, committed.partition_index)?,
+                committed.committed_offset,
+            ))
         })
     });
     requested.filter(|(partition, _)| accepted.contains(partition)).collect()
@@ -110,13 +118,16 @@ fn committed_in_transaction(
     topics: &TopicNames,
 ) -> Vec<(TopicPartition, Offset)> {
     let accepted = response.topics.iter().flat_map(|topic| {
-        let accepted = topic.partitions.iter().filter(|one| one.error_code == 0);
-        accepted.filter_map(|one| topics.partition(&topic.name, TopicId::nil(), one.partition_index))
+        let accepted = topic.partitions.iter().filter(|answer| answer.error_code == 0);
+        accepted.filter_map(|answer| topics.partition(&topic.name, TopicId::nil(), answer.partition_index))
     });
     let accepted: VecSet<TopicPartition> = accepted.collect();
     let requested = request.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().filter_map(|one| {
-            Some((topics.partition(&topic.name, TopicId::nil(), one.partition_index)?, one.committed_offset))
+        topic.partitions.iter().filter_map(|committed| {
+            Some((
+                topics.partition(&topic.name, TopicId::nil(), committed.partition_index)?,
+                committed.committed_offset,
+            ))
         })
     });
     requested.filter(|(partition, _)| accepted.contains(partition)).collect()
@@ -131,16 +142,16 @@ fn fetched(
 ) -> Vec<ExternalEvent> {
     let known = |offset: Offset| (offset >= 0).then_some(offset);
     let single = response.topics.iter().filter(|_| response.error_code == 0).flat_map(|topic| {
-        topic.partitions.iter().filter(|one| one.error_code == 0).filter_map(|one| {
-            let partition = topics.partition(&topic.name, TopicId::nil(), one.partition_index)?;
-            Some((partition, known(one.committed_offset)))
+        topic.partitions.iter().filter(|answer| answer.error_code == 0).filter_map(|answer| {
+            let partition = topics.partition(&topic.name, TopicId::nil(), answer.partition_index)?;
+            Some((partition, known(answer.committed_offset)))
         })
     });
     let several = response.groups.iter().filter(|group| group.error_code == 0).map(|group| {
         let offsets = group.topics.iter().flat_map(|topic| {
-            topic.partitions.iter().filter(|one| one.error_code == 0).filter_map(|one| {
-                let partition = topics.partition(&topic.name, topic.topic_id, one.partition_index)?;
-                Some((partition, known(one.committed_offset)))
+            topic.partitions.iter().filter(|answer| answer.error_code == 0).filter_map(|answer| {
+                let partition = topics.partition(&topic.name, topic.topic_id, answer.partition_index)?;
+                Some((partition, known(answer.committed_offset)))
             })
         });
         (group.group_id.as_str(), Vec::from_iter(offsets))

@@ -128,7 +128,7 @@ impl FrameDecoder {
             Request::ElectLeaders(_) => admin_request.map(Awaited::Election),
             Request::Produce(request) => {
                 let sent = self.producers.on_request(&client, connection.number, &request, &self.topics);
-                events.extend(sent.iter().map(|one| ExternalEvent::Sent(one.sent.clone())));
+                events.extend(sent.iter().map(|batch| ExternalEvent::Sent(batch.sent.clone())));
                 connection.has_unacknowledged_writes |= request.acks == 0;
                 (request.acks != 0).then_some(Awaited::Produce(sent))
             }
@@ -141,8 +141,11 @@ impl FrameDecoder {
             }
             other => {
                 events.extend(groups::joining(&client, &other));
-                (groups::concerns_offsets(&other) || members::concerns_membership(&other))
-                    .then_some(Awaited::Group(other))
+                if groups::concerns_offsets(&other) || members::concerns_membership(&other) {
+                    Some(Awaited::Group(other))
+                } else {
+                    None
+                }
             }
         };
         let (correlation_id, api) = (head.correlation_id, (head.api_key, head.api_version));
@@ -158,7 +161,8 @@ impl FrameDecoder {
     /// Returns the events of a response that a client on `host` receives.
     pub fn on_response(&mut self, host: HostId, id: ConnectionId, frame: &Bytes) -> Vec<ExternalEvent> {
         let Some(connection) = self.connections.get_mut(&(host, id)) else { return Vec::new() };
-        let is_answered = |one: &PendingRequest| frame.get(4..8) == Some(&one.correlation_id.to_be_bytes());
+        let is_answered =
+            |request: &PendingRequest| frame.get(4..8) == Some(&request.correlation_id.to_be_bytes());
         let position = connection.pending.iter().position(is_answered);
         let Some(PendingRequest { api, client, awaited, .. }) =
             position.and_then(|position| connection.pending.remove(position))
@@ -182,7 +186,9 @@ impl FrameDecoder {
                     wire::rename_response_topics(&mut response, &mut |field| self.topics.name_in(field));
                 }
                 let mut events = self.groups.on_response(&client, &request, &response, &self.topics);
-                events.iter().for_each(|event| self.positions.forget_if_assigned(event));
+                for event in events.iter() {
+                    self.positions.forget_if_assigned(event);
+                }
                 if let Some(group) = self.members.on_response(connection.number, &request, &response) {
                     events.push(ExternalEvent::Evicted { client, group });
                 }
@@ -207,7 +213,9 @@ impl FrameDecoder {
             }
         }
         let disconnected = ExternalEvent::Disconnected { connection: connection.number };
-        events.extend(connection.has_unacknowledged_writes.then_some(disconnected));
+        if connection.has_unacknowledged_writes {
+            events.push(disconnected);
+        }
         events
     }
 
