@@ -14,27 +14,27 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`console`] | standard output and standard error |
-//! | [`yaml`] | loads YAML files |
-//! | [`http`] | what the HTTP servers have in common |
+//! | `yaml` | loads YAML files |
+//! | `http` | what the HTTP servers have in common |
 //! | [`language`] | the scenario language, with the names that the simulator implements |
 //! | [`promises`] | the guarantees of a configuration, derived without running it |
-//! | [`remedies`] | tests the remedies that a run prints |
+//! | `remedies` | tests the remedies that a run prints |
 //! | [`soak`] | generates random plans and records their notable results |
 //! | [`explore`] | branches runs to inject short fault sequences during state transitions |
 //! | [`report`] | builds a report from an outcome |
 //! | [`metrics`] | Kafka's metrics as Prometheus series |
-//! | [`alerts`] | evaluates Prometheus alert rules on them, with promtool |
+//! | `alerts` | evaluates Prometheus alert rules on them, with promtool |
 //! | [`triage`] | shrinks, explains, compares and saves failing runs |
-//! | [`page`] | builds the data of a run's HTML page from its trace |
-//! | [`suite`] | runs suites across machines and commits: shards, journal, merge |
-//! | [`sweep`] | compares configurations on the same seeds |
+//! | `page` | builds the data of a run's HTML page from its trace |
+//! | `suite` | runs suites across machines and commits: shards, journal, merge |
+//! | `sweep` | compares configurations on the same seeds |
 //! | [`serve`] | runs a cluster in real time for external clients |
 //! | `harness` | runs a user's command against a cluster, on a clock that skips idle time |
-//! | [`remote`] | talks to a real cluster over TCP |
-//! | [`init`] | generates a scenario from a real cluster |
-//! | [`drive`] | runs a scenario's clients against a real cluster |
-//! | [`confirm`] | runs a scenario on Apache Kafka, and compares that with the simulation |
-//! | [`ui`] | serves the page on which a scenario is changed and run |
+//! | `remote` | talks to a real cluster over TCP |
+//! | `init` | generates a scenario from a real cluster |
+//! | `drive` | runs a scenario's clients against a real cluster |
+//! | `confirm` | runs a scenario on Apache Kafka, and compares that with the simulation |
+//! | `ui` | serves the page on which a scenario is changed and run |
 //! | [`cli`] | the command line |
 //!
 //! # Example
@@ -78,27 +78,27 @@ pub use plan::{self, config, history, seed, trace};
 pub use run;
 pub use state;
 
-pub mod alerts;
+mod alerts;
 pub mod cli;
-pub mod confirm;
+mod confirm;
 pub mod console;
-pub mod drive;
+mod drive;
 pub mod explore;
 #[cfg(target_os = "linux")]
 pub mod harness;
-pub mod http;
-pub mod init;
+mod http;
+mod init;
 pub mod language;
 pub mod metrics;
-pub mod page;
+mod page;
 pub mod promises;
-pub mod remedies;
-pub mod remote;
+mod remedies;
+mod remote;
 pub mod report;
 pub mod serve;
 pub mod soak;
-pub mod suite;
-pub mod sweep;
+mod suite;
+mod sweep;
 pub mod triage;
-pub mod ui;
-pub mod yaml;
+mod ui;
+mod yaml;

@@ -19,7 +19,7 @@ mod tls;
 mod transport;
 
 pub use cluster::{ClusterClient, Resource, address_of, check_error_code, in_scenario_order, name_of, text};
-pub use connection::{AddressError, BrokerConnection, RemoteError, parse_address, read_frame};
+pub use connection::{BrokerConnection, RemoteError, parse_address, read_frame};
 pub use conversion::VersionConverter;
 pub use security::{ClientConfigError, ClientSecurity};
 pub use transport::Transport;
