@@ -129,3 +129,21 @@ pub(super) fn import(files: Vec<Document>) -> Result<(Document, Vec<String>), St
         Document { name: "my-cluster.toml".to_owned(), text: scenario(&description, "my-cluster") };
     Ok((document, description.remarks()))
 }
+
+#[cfg(all(test, unix))]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::{PermissionsExt, symlink};
+
+    #[test]
+    fn saving_keeps_a_link_and_the_permissions() {
+        let dir = tempfile::tempdir().unwrap();
+        let (file, link) = (dir.path().join("a.toml"), dir.path().join("link.toml"));
+        fs::write(&file, "# old").unwrap();
+        fs::set_permissions(&file, PermissionsExt::from_mode(0o640)).unwrap();
+        symlink(&file, &link).unwrap();
+        super::save(&link, "# old", "# new").unwrap();
+        assert!(link.is_symlink() && fs::read_to_string(&file).unwrap() == "# new");
+        assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o640);
+    }
+}

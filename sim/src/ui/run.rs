@@ -171,6 +171,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn an_invalid_text_has_diagnostics_and_the_form_of_the_last_valid_one() {
+        let text = |brokers| format!("format = 1\nname = 'a'\n[cluster]\nbrokers = {brokers}\n");
+        let document = Document { name: "a.toml".to_owned(), text: text("'many'") };
+        let events = std::sync::Mutex::new(Vec::new());
+        run(&Request { document, last_valid: Some(text("3")) }, &AtomicBool::new(false), &|event| {
+            events.lock().unwrap().push(serde_json::to_value(event).unwrap());
+        });
+        let [checked] = &events.into_inner().unwrap()[..] else { panic!("expected no run") };
+        assert!(checked["is_valid"] == false && checked["diagnostics"][0]["line"] == 4, "{checked}");
+        assert_eq!(checked["form"]["tables"][0]["fields"][1]["value"], "many");
+    }
+
+    #[test]
     fn a_cancelled_run_ends_without_a_result() {
         let text = "format = 1
             name = 'endless'

@@ -215,3 +215,33 @@ impl Drop for Lines {
         self.cancelled.store(true, Ordering::Relaxed);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
+    use std::net::TcpStream;
+
+    use super::*;
+
+    #[test]
+    fn only_requests_with_the_token_and_from_no_other_site_are_admitted() {
+        let server = Server::start(0, Start::default()).unwrap();
+        let (address, query) = server.url.trim_start_matches("http://").split_once('/').unwrap();
+        assert!(address.starts_with("127.0.0.1:"));
+        let host = format!("Host: {address}");
+        for (request, headers, status) in [
+            (format!("GET /{query}"), host.clone(), "200"),
+            (format!("GET /{query}"), format!("{host}\r\nOrigin: http://{address}"), "200"),
+            ("GET /".to_owned(), host.clone(), "401"),
+            ("POST /save?token=0".to_owned(), host.clone(), "401"),
+            (format!("GET /{query}"), "Host: example.com".to_owned(), "403"),
+            (format!("POST /run{query}"), format!("{host}\r\nOrigin: http://127.0.0.1:1"), "403"),
+            (format!("GET /Cargo.toml{query}"), host.clone(), "404"),
+        ] {
+            let (mut stream, mut response) = (TcpStream::connect(address).unwrap(), String::new());
+            write!(stream, "{request} HTTP/1.1\r\n{headers}\r\nConnection: close\r\n\r\n").unwrap();
+            stream.read_to_string(&mut response).unwrap();
+            assert_eq!(response.split(' ').nth(1), Some(status), "{request} {headers}");
+        }
+    }
+}

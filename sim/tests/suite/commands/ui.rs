@@ -1,7 +1,6 @@
 //! The server of `kafkasim ui`. `sim/interop/run ui` tests its page in a browser.
 
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Stdio};
 
@@ -97,15 +96,6 @@ fn a_loss_is_provoked_and_remedied_and_run_gives_the_same_fingerprint() {
 }
 
 #[test]
-fn an_invalid_text_has_diagnostics_and_no_run() {
-    let ui = Ui::start(directory(&[]).path(), &[]);
-    let events = ui.run(&json!("format = 1\nname = 'a'\n[cluster]\nbrokres = 3\n"));
-    let diagnostic = &events["checked"]["diagnostics"][0];
-    assert!(diagnostic["line"] == 4 && diagnostic["is_error"] == true, "{events}");
-    assert_eq!([&events["checked"]["form"], &events["result"]], [&Value::Null; 2]);
-}
-
-#[test]
 fn examples_and_imported_configs_are_valid_and_expect_nothing() {
     let dir = directory(&[]);
     let ui = Ui::start(dir.path(), &[]);
@@ -135,40 +125,4 @@ fn a_file_is_saved_unless_it_has_changed() {
     let built_in = Ui::start(dir.path(), &["quickstart"]);
     assert_has(&save(&built_in, "", "").unwrap_err().to_string(), &["no file was named"]);
     assert_has(&ends(dir.path(), "ui missing.toml", 74).err, &["failed to read missing.toml"]);
-}
-
-#[test]
-#[cfg(unix)]
-fn saving_keeps_a_link_and_the_permissions() {
-    use std::os::unix::fs::{PermissionsExt, symlink};
-    let dir = directory(&[("a.toml", "# one")]);
-    let (file, link) = (dir.path().join("a.toml"), dir.path().join("link.toml"));
-    std::fs::set_permissions(&file, PermissionsExt::from_mode(0o640)).unwrap();
-    symlink(&file, &link).unwrap();
-    let ui = Ui::start(dir.path(), &["link.toml"]);
-    ui.send("/save", Some(json!({ "previous": "# one", "text": "# two" }))).unwrap();
-    assert!(link.is_symlink() && read(dir.path(), "a.toml") == "# two");
-    assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o640);
-}
-
-#[test]
-fn only_requests_with_the_token_and_from_no_other_site_are_admitted() {
-    let dir = directory(&[("a.toml", "")]);
-    let ui = Ui::start(dir.path(), &[]);
-    assert!(ui.address.starts_with("127.0.0.1:"));
-    let (query, host) = (&ui.query, format!("Host: {}", ui.address));
-    for (request, headers, status) in [
-        (format!("GET /{query}"), host.clone(), "200"),
-        (format!("GET /{query}"), format!("{host}\r\nOrigin: http://{}", ui.address), "200"),
-        ("GET /".to_owned(), host.clone(), "401"),
-        ("POST /save?token=0".to_owned(), host.clone(), "401"),
-        (format!("GET /{query}"), "Host: example.com".to_owned(), "403"),
-        (format!("POST /run{query}"), format!("{host}\r\nOrigin: http://127.0.0.1:1"), "403"),
-        (format!("GET /a.toml{query}"), host.clone(), "404"),
-    ] {
-        let (mut stream, mut response) = (TcpStream::connect(&ui.address).unwrap(), String::new());
-        write!(stream, "{request} HTTP/1.1\r\n{headers}\r\nConnection: close\r\n\r\n").unwrap();
-        stream.read_to_string(&mut response).unwrap();
-        assert_eq!(response.split(' ').nth(1), Some(status), "{request} {headers}");
-    }
 }
