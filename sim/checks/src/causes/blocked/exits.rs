@@ -220,11 +220,12 @@ fn exited(error: impl ToString, cause: ExitCause) -> Cause {
     Cause::Blocked(BlockReason::Exited { error: error.to_string(), cause })
 }
 
-/// Returns the leader epoch of a transactional producer's partition of `__transaction_state`.
+/// Returns the newest epoch that a leader of a transactional producer's partition of `__transaction_state` has begun. The
+/// coordinator loads its state then, which can be long after the controller has committed the epoch.
 fn coordinator_epoch(host: HostId, model: &Model) -> Option<LeaderEpoch> {
     let id =
         model.config().producers.iter().find(|producer| producer.host == host)?.transactional_id.as_ref()?;
-    Some(model.log(model.transaction_log(id)?).partition.as_ref()?.leader_epoch)
+    Some(model.log(model.transaction_log(id)?).takeover.started_epoch)
 }
 
 impl Incarnation {
