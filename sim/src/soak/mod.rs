@@ -73,4 +73,5 @@ pub fn file_named(name: &str) -> Option<String> {
 pub const ALLOWED: &str = "[\"acks_all_min_isr_1\", \"config_without_reader\", \"crash_shorter_than_session\", \
                        \"elr_lowers_min_isr\", \"ignored_by_release\", \
                        \"internal_topic_rf_above_brokers\", \"min_isr_above_rf\", \"min_isr_in_brokers_files\", \
-                       \"partition_shorter_than_lag\", \"refused_by_brokers\", \"when_before_lag\"]";
+                       \"partition_shorter_than_lag\", \"recreated_by_clients\", \"refused_by_brokers\", \
+                       \"when_before_lag\"]";

@@ -40,7 +40,7 @@ fn a_result_worse_than_the_expected_certificate_exits_with_1() {
     let lost = certificate.results[0].anomalies[&Anomaly::Lost];
     assert!(certificate.results[0].files[0].ends_with("power-loss-of-all-machines-lost.toml"));
     let shown = kafkasim(dir.path(), &["run", &certificate.results[0].files[0]]);
-    assert!(shown.out.starts_with(&format!("PERMITTED: {lost} record")), "{lost}: {shown:?}");
+    assert!(shown.out.starts_with(&format!("PERMITTED  topic t: {lost} record")), "{lost}: {shown:?}");
 
     let own = format!("kafkasim-out/certify/{}/certificate.json", certificate.scenario);
     assert_eq!(certify("of all", &["--expect", &own]).code, Some(64), "it would be overwritten");

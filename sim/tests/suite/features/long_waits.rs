@@ -1,7 +1,7 @@
 //! The long waits that the summaries of random plans report: they agree with the trace, and they have reasons. This
 //! covers combinations of faults that no other test names.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
 use kafkasim::language::LANGUAGE;
@@ -63,9 +63,16 @@ fn false_stalls(run: &Outcome) -> Vec<String> {
                 .any(|member| member.group == *id && run.plan.host_name(member.host) == name)
         };
         for stall in group.stalls.iter().filter(|stall| stall.kind == StallKind::Processing) {
-            let mut highest = 0;
+            // What an evicted member finishes is no progress of the group.
+            let (mut highest, mut evicted) = (0, BTreeSet::new());
             let progress = history(run).find(|(at, name, data)| {
+                match data {
+                    HistoryEvent::GroupRevoked { is_lost: true, .. } => _ = evicted.insert(*name),
+                    HistoryEvent::GroupAssigned { .. } => _ = evicted.remove(name),
+                    _ => {}
+                }
                 let (partition, end) = match data {
+                    _ if evicted.contains(name) => return false,
                     HistoryEvent::Processed { partition, offsets } => (partition, offsets.1),
                     HistoryEvent::RecordProcessed { partition, offset } => (partition, offset + 1),
                     _ => return false,

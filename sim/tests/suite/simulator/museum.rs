@@ -283,6 +283,7 @@ const NEED_NO_FAULT: &[&str] = &[
     "regressions/274-automatic-commit-passes-a-retry@planted-bug",
     "regressions/289-session-outlives-its-timeout@planted-bug",
     "regressions/295-metadata-lacks-partitions-after-failover@planted-bug",
+    "regressions/348-offset-is-translated-after-the-failover@bug-c05",
 ];
 
 #[test]
