@@ -10,7 +10,7 @@ use broker::transaction::TRANSACTION_STATE_TOPIC;
 use broker::wire::ErrorCode;
 use plan::history::HistoryEvent;
 use plan::trace::{CrashMode, WorldEvent};
-use reports::model::CauseKind::CommittedSuffixLost;
+use reports::model::CauseKind::{Blocked, CommittedSuffixLost};
 use state::CheckerConfig;
 
 use super::{assert_explained, assert_violated};
@@ -48,7 +48,11 @@ impl Coordinator {
     }
 
     fn elect(&mut self, leader: u32, election: Election) {
-        self.leader = leader;
+        self.commit_leader(leader, election).lead(leader);
+    }
+
+    /// Makes the controller commit a new leader, which does not know that yet.
+    fn commit_leader(&mut self, leader: u32, election: Election) -> &mut Coordinator {
         let (log, epoch) = (self.log.clone(), leader as LeaderEpoch);
         let state = PartitionSnapshot {
             leader: Some(NodeId(epoch)),
@@ -58,7 +62,13 @@ impl Coordinator {
             min_isr: 1,
             ..self.trace.registration()
         };
-        self.trace.commit_metadata(MetadataEvent::PartitionChanged { log: log.clone(), election, state });
+        self.trace.commit_metadata(MetadataEvent::PartitionChanged { log, election, state });
+        self
+    }
+
+    fn lead(&mut self, leader: u32) -> &mut Coordinator {
+        self.leader = leader;
+        let (log, epoch) = (self.log.clone(), leader as LeaderEpoch);
         let epoch_start = self.ends[leader as usize];
         self.report(Observation::BecameLeader {
             log,
@@ -66,7 +76,7 @@ impl Coordinator {
             partition_epoch: epoch,
             epoch_start,
         });
-        self.advance_high_watermark();
+        self.advance_high_watermark()
     }
 
     fn isolate(&mut self) -> &mut Coordinator {
@@ -237,6 +247,38 @@ fn lost_transaction_state_explains_nothing_after_two_more_commits() {
     assert_explained(&duplicate_after_lost_state(1, 5), CommittedSuffixLost);
     assert_explained(&duplicate_after_lost_state(3, 5), CommittedSuffixLost);
     assert_violated(&duplicate_after_lost_state(3, 6));
+}
+
+#[test]
+fn a_retried_epoch_bump_is_fenced_only_by_a_coordinator_that_has_loaded_since_the_abort() {
+    fn elect(coordinator: &mut Coordinator) -> &mut Coordinator {
+        coordinator.commit_leader(1, Election::Clean)
+    }
+    fn abort(coordinator: &mut Coordinator) -> &mut Coordinator {
+        coordinator.trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed: Some(false) });
+        coordinator
+    }
+    fn bump(coordinator: &mut Coordinator) -> &mut Coordinator {
+        coordinator.report(Observation::TransactionChanged {
+            transactional_id: "copy".into(),
+            producer_id: 9,
+            producer_epoch: 1,
+            state: TransactionState::Empty,
+            coordinator_epoch: coordinator.leader as i32,
+            partitions: Vec::new(),
+        })
+    }
+    let fenced = |steps: fn(&mut Coordinator) -> &mut Coordinator| {
+        let config = config().with_producer(|producer| producer.transactional_id = Some("copy".to_owned()));
+        let mut coordinator = Coordinator::new(config, TRANSACTION_STATE_TOPIC);
+        steps(&mut coordinator).trace.halt(PRODUCER, ErrorCode::ProducerFenced);
+        coordinator.trace.verdict("no-fatal-errors")
+    };
+    assert_explained(&fenced(|trace| elect(bump(abort(trace))).lead(1)), Blocked);
+    assert_explained(&fenced(|trace| bump(abort(elect(trace))).lead(1)), Blocked);
+    assert_violated(&fenced(|trace| bump(abort(elect(trace).lead(1)))));
+    assert_violated(&fenced(|trace| elect(bump(abort(trace)))));
+    assert_violated(&fenced(|trace| abort(elect(trace)).lead(1)));
 }
 
 #[test]
