@@ -257,7 +257,7 @@ impl ControlPlane for KRaftPlane {
         }
     }
 
-    /// Differs from Kafka: `last-applied-record-lag-ms` counts from when the broker applied the last record, not from
+    /// Differs from Kafka (affects results): `last-applied-record-lag-ms` counts from when the broker applied the last record, not from
     /// that record's timestamp.
     fn scrape(&self, _: Option<&BrokerRole>, now: Instant, scrape: &mut Scrape) {
         if let Some(controller) = &self.controller {
