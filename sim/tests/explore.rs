@@ -397,9 +397,10 @@ fn one_crash_loses_acks_1_writes() {
 fn a_scenario_that_is_written_out_means_the_same() {
     let shipped = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
     let plan = |parsed: &scenarios::Parsed| {
-        let plan =
+        let mut plan =
             Plan::build(parsed, Seed(1)).unwrap_or_else(|error| panic!("{}: {error}", parsed.file_name));
-        Plan { source_digest: String::new(), variant: None, ..plan }
+        (plan.source.digest, plan.source.variant) = (String::new(), None);
+        plan
     };
     for file in scenarios::shipped::files(&shipped).unwrap() {
         let own = LANGUAGE.load(&file.path).unwrap_or_else(|error| panic!("{error}"));

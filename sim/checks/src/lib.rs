@@ -93,7 +93,7 @@ mod tests {
     #[test]
     fn a_check_that_is_off_is_not_applicable() {
         let mut config = fixture::config();
-        config.plan.checks.insert("log-bounds".to_owned(), Level::Off);
+        config.plan.checks.levels.insert("log-bounds".to_owned(), Level::Off);
         let mut trace = fixture::TraceBuilder::started(config);
         trace.high_watermark(0, 0, 3, 2, None);
         assert_eq!(trace.outcome("log-bounds"), CheckResult::NotApplicable);

@@ -133,7 +133,7 @@ fn keeps_one_segment(plan: &Plan, topic: &PlannedTopic) -> bool {
 fn keeps_idle_producers(plan: &Plan) -> bool {
     let is_short = |ms: &String| ms.parse().is_ok_and(|ms| Duration::from_millis(ms) < INTERVALS[0] * 2);
     let limits = ["connections.max.idle.ms", "producer.id.expiration.ms"];
-    plan.network.idle.is_none()
+    plan.infrastructure.network.idle.is_none()
         && !plan
             .hosts
             .iter()
@@ -176,12 +176,15 @@ fn loses_unsynced_data(action: &FaultAction) -> bool {
 /// Returns the time of a round trip on the slowest link, in microseconds. The rare outliers of a log-normal latency
 /// do not add up over several.
 fn round_trip_us(plan: &Plan) -> u64 {
-    let own = plan.network.links.iter().filter_map(|link| link.latency.as_ref());
+    let own = plan.infrastructure.network.links.iter().filter_map(|link| link.latency.as_ref());
     let highest = |latency: &Distribution| match latency {
         Distribution::LogNormal { p99, .. } => p99.0,
         _ => usual_range(latency).1,
     };
-    own.chain([&plan.network.latency]).map(highest).fold(0, u64::max).saturating_mul(MESSAGES_PER_ROUND)
+    own.chain([&plan.infrastructure.network.latency])
+        .map(highest)
+        .fold(0, u64::max)
+        .saturating_mul(MESSAGES_PER_ROUND)
 }
 
 /// Returns whether the records of an interval are written, fetched and processed in time, even if one member gets all.

@@ -20,9 +20,9 @@ use super::sample::{below, sample_value};
 use super::stream::{StreamPlanner, commits_us};
 use super::transform::transforms;
 use super::{
-    FaultScope, HostId, HostKind, Plan, PlanError, PlannedConsumer, PlannedDisk, PlannedFault, PlannedHost,
-    PlannedLink, PlannedMember, PlannedNetwork, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger,
-    chaos,
+    FaultScope, HostId, HostKind, Infrastructure, MultiCluster, Plan, PlanError, PlanSource, PlannedChecks,
+    PlannedConsumer, PlannedDisk, PlannedFault, PlannedHost, PlannedLink, PlannedMember, PlannedNetwork,
+    PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger, chaos,
 };
 use crate::config::{Configs, FromConfigMap, ProducerConfig};
 use crate::seed::{ChaCha8Rng, Seed};
@@ -68,10 +68,10 @@ impl Plan {
     pub fn build(parsed: &Parsed, seed: Seed) -> Result<Plan, PlanError> {
         let mut plan = Plan::from_scenario(&parsed.scenario, &parsed.source_digest, seed)?;
         if plan.uses_librdkafka() {
-            plan.java_names = crate::client_names::java_names(parsed);
+            plan.source.java_names = crate::client_names::java_names(parsed);
         }
         let every = parsed.language.checks.iter();
-        plan.checks =
+        plan.checks.levels =
             btree_map(every.map(|check| (check.id.to_owned(), parsed.scenario.checks.level(check.id))));
         Ok(plan)
     }
@@ -140,32 +140,19 @@ impl Plan {
             clients_lag_us(scenario, &producers, &consumers, &members).saturating_add(commits_us(&members));
         let mut plan = Plan {
             seed,
-            scenario: scenario.name.clone(),
-            variant: scenario.variant.clone(),
-            java_names: Vec::new(),
-            source_digest: source_digest.to_owned(),
+            source: PlanSource {
+                scenario: scenario.name.clone(),
+                variant: scenario.variant.clone(),
+                java_names: Vec::new(),
+                digest: source_digest.to_owned(),
+            },
             defects: defects(scenario)?,
             hosts,
-            hosts_before,
-            hosts_after: 0,
-            moved_clients: Vec::new(),
-            copies: Vec::new(),
-            transactional_copies: Vec::new(),
+            multi_cluster: MultiCluster { hosts_before, ..MultiCluster::default() },
             sites: None,
             racks: BTreeMap::new(),
             topics,
-            machine: scenario.cluster.machine,
-            network: PlannedNetwork {
-                latency: scenario.network.latency.clone(),
-                loss_ppm: scenario.network.loss.0,
-                links: Vec::new(),
-                idle: scenario.network.idle_timeout.map(|timeout| super::model::PlannedIdleTimeout {
-                    timeout_us: timeout.0,
-                    keepalive_us: scenario.network.tcp_keepalive_time.0,
-                }),
-            },
-            disk: PlannedDisk { write: scenario.disk.write.clone(), fsync: scenario.disk.fsync.clone() },
-            tiered_storage: scenario.tiered_storage.clone(),
+            infrastructure: infrastructure(scenario),
             data: scenario.data.clone(),
             setup,
             operator: None,
@@ -193,9 +180,11 @@ impl Plan {
             faults: scenario.faults.iter().map(|fault| scripted(fault, seed)).collect(),
             restart_policies: scenario.restart_policies.clone(),
             limits,
-            checks: levels(scenario),
-            named_checks: named_checks(scenario),
-            bounds: bounds(scenario),
+            checks: PlannedChecks {
+                levels: levels(scenario),
+                named: named_checks(scenario),
+                bounds: bounds(scenario),
+            },
             expect: scenario.expect.clone(),
             time_limit_us: scenario.time_limit.0.saturating_add(clients_lag_us),
             simulates_steady_state: !scenario.skip_steady_state,
@@ -239,7 +228,7 @@ impl Plan {
         if plan.is_zookeeper_mode() {
             plan.complete_zookeeper_mode(scenario);
         }
-        plan.network.links = links(scenario, &plan);
+        plan.infrastructure.network.links = links(scenario, &plan);
         let random_faults = chaos::random_faults(scenario, &plan, horizon_us(scenario));
         plan.faults.extend(random_faults);
         Ok(plan)
@@ -600,6 +589,24 @@ fn defects(scenario: &Scenario) -> Result<Vec<String>, PlanError> {
     sort(&mut found);
     found.dedup();
     Ok(found.into_iter().map(|defect| defect.name().to_owned()).collect())
+}
+
+/// Returns the infrastructure without the overrides for links, whose ends are known only when all hosts are.
+fn infrastructure(scenario: &Scenario) -> Infrastructure {
+    Infrastructure {
+        machine: scenario.cluster.machine,
+        network: PlannedNetwork {
+            latency: scenario.network.latency.clone(),
+            loss_ppm: scenario.network.loss.0,
+            links: Vec::new(),
+            idle: scenario.network.idle_timeout.map(|timeout| super::model::PlannedIdleTimeout {
+                timeout_us: timeout.0,
+                keepalive_us: scenario.network.tcp_keepalive_time.0,
+            }),
+        },
+        disk: PlannedDisk { write: scenario.disk.write.clone(), fsync: scenario.disk.fsync.clone() },
+        tiered_storage: scenario.tiered_storage.clone(),
+    }
 }
 
 fn links(scenario: &Scenario, plan: &Plan) -> Vec<PlannedLink> {

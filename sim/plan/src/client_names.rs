@@ -47,7 +47,7 @@ impl ClientNames {
         let has_java = [writers.map(|client| !client.is_librdkafka()).max(), readers.max()];
         ClientNames {
             is_librdkafka: has_java.map(|has_java| has_java == Some(false)),
-            is_set: UNUSUAL.map(|(java, _)| plan.java_names.iter().any(|name| name == java)),
+            is_set: UNUSUAL.map(|(java, _)| plan.source.java_names.iter().any(|name| name == java)),
             has_only_retries: plan
                 .producers
                 .iter()
@@ -110,7 +110,7 @@ impl Plan {
     }
 }
 
-/// Returns [`Plan::java_names`]. A parsed scenario has only Java's names, so this takes them from its source.
+/// Returns [`crate::PlanSource::java_names`]. A parsed scenario has only Java's names, so this takes them from its source.
 pub(crate) fn java_names(parsed: &Parsed) -> Vec<String> {
     let is_set = |name: &String| {
         let lines = parsed.text.lines().filter(|line| !line.trim_start().starts_with('#'));

@@ -77,7 +77,8 @@ impl Plan {
         let mut transforms = self.members.iter().filter_map(|member| member.transform.as_ref());
         let transform = transforms.find(|transform| transform.number == id.load());
         let origin = producer.map(|producer| &producer.topic).or(transform.map(|transform| &transform.to));
-        origin.is_some_and(|origin| origin != topic) && !self.copies.iter().any(|copy| copy == topic)
+        origin.is_some_and(|origin| origin != topic)
+            && !self.multi_cluster.copies.iter().any(|copy| copy == topic)
     }
 
     /// Appends a fault to the plan of a served cluster.

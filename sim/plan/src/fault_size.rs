@@ -85,11 +85,12 @@ impl Plan {
     }
 
     fn max_loss_ppm(&self) -> u64 {
-        self.network
+        self.infrastructure
+            .network
             .links
             .iter()
             .filter_map(|link| link.loss_ppm)
-            .fold(self.network.loss_ppm, u32::max)
+            .fold(self.infrastructure.network.loss_ppm, u32::max)
             .into()
     }
 
@@ -125,8 +126,9 @@ impl Plan {
 
     /// Returns the highest usual latency of any link, without faults.
     pub fn max_latency(&self) -> Duration {
-        let own = self.network.links.iter().filter_map(|link| link.latency.as_ref());
-        let slowest = own.chain([&self.network.latency]).map(|latency| usual_range(latency).1).max();
+        let own = self.infrastructure.network.links.iter().filter_map(|link| link.latency.as_ref());
+        let slowest =
+            own.chain([&self.infrastructure.network.latency]).map(|latency| usual_range(latency).1).max();
         Duration::from_micros(slowest.unwrap_or(0))
     }
 }

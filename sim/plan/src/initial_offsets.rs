@@ -24,7 +24,7 @@ impl Plan {
     /// Returns offset 0 for each partition that a group subscribes to, except in MirrorMaker's copies.
     pub fn first_offsets(&self, group: &str) -> Vec<(TopicPartition, Offset)> {
         let mut offsets = Vec::new();
-        for topic in self.topics.iter().filter(|topic| !self.copies.contains(&topic.name)) {
+        for topic in self.topics.iter().filter(|topic| !self.multi_cluster.copies.contains(&topic.name)) {
             if self.members.iter().any(|member| member.group == group && member.topics.contains(&topic.name))
             {
                 for index in 0..topic.partitions {

@@ -102,15 +102,16 @@ pub use fault::{FaultScope, PlannedFault, PlannedPoint, PlannedTrigger};
 pub use hosts::{HostId, HostKind, MetadataQuorum, NodeMode};
 pub use misconfiguration::{Fix, Misconfiguration};
 pub use model::{
-    ChaosLimits, Plan, PlannedConsumer, PlannedDisk, PlannedHost, PlannedLink, PlannedMember, PlannedNetwork,
-    PlannedPhase, PlannedProducer, PlannedTopic, PlannedTransform, SlowPoll,
+    ChaosLimits, Infrastructure, Plan, PlanSource, PlannedChecks, PlannedConsumer, PlannedDisk, PlannedHost,
+    PlannedLink, PlannedMember, PlannedNetwork, PlannedPhase, PlannedProducer, PlannedTopic,
+    PlannedTransform, SlowPoll,
 };
 pub use own_code::PlannedApplication;
 pub use release::initial_release;
 pub use replication_keys::ReplicationKeys;
 pub use sample::{below, pareto_quantiles, sample, usual_range};
 pub use share::{PlannedShareGroup, PlannedShareMember, ShareWork};
-pub use sites::{PlannedMirror, Site, Sites};
+pub use sites::{MultiCluster, PlannedMirror, Site, Sites};
 pub use stream::{
     PlannedGlobalTables, PlannedPullClient, PlannedStream, PlannedStreamProcessing, random_json_value,
     topic_configs,

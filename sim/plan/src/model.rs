@@ -18,56 +18,35 @@ use crate::config::{Configs, ConsumerConfig, MemberConfig, ProducerConfig};
 use crate::seed::Seed;
 
 /// The complete description of a run. Equal plans give identical runs.
+///
+/// The [digest](Plan::digest) covers the JSON, so it depends on the names and the order of the keys.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(remote = "Self")]
 pub struct Plan {
     /// The seed of every random stream.
     pub seed: Seed,
-    /// The scenario's name.
-    pub scenario: String,
-    /// The name of the scenario variant (a named set of overrides) that was applied, if any.
-    pub variant: Option<String>,
-    /// The configs that a scenario with librdkafka clients sets under Java's names. Reports then use those.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub java_names: Vec<String>,
-    /// Digest of the scenario's source text.
-    pub source_digest: String,
+    /// The scenario from which the plan was built.
+    #[serde(flatten)]
+    pub source: PlanSource,
     /// Names of the injected defects, sorted.
     pub defects: Vec<String>,
     /// All machines, indexed by [`HostId`]: brokers first, then ZooKeeper servers, then dedicated
     /// controllers, then clients.
     pub hosts: Vec<PlannedHost>,
-    /// The number of hosts, at the start of `hosts`, that belong to other clusters.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub hosts_before: u32,
-    /// The number of such hosts at the end.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub hosts_after: u32,
-    /// The clients that stay down until a failover moves their originals to this cluster.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub moved_clients: Vec<HostId>,
-    /// The topics to which MirrorMaker copies the records of applications.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub copies: Vec<String>,
-    /// Those of `copies` that MirrorMaker writes in transactions (KIP-618).
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub transactional_copies: Vec<String>,
+    /// What the other clusters of the run add to this one.
+    #[serde(flatten)]
+    pub multi_cluster: super::MultiCluster,
     /// The other clusters, in the plan of the first of several.
+    // Not in `MultiCluster`: serde cannot read the integer keys of `threads` below a flattened field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sites: Option<Box<super::Sites>>,
     /// Rack name to the hosts in it.
     pub racks: BTreeMap<String, Vec<HostId>>,
     /// The topics, created in this order before the clients start.
     pub topics: Vec<PlannedTopic>,
-    /// The timing profile of the machines, such as boot and shutdown times.
-    pub machine: MachineProfile,
-    /// Network latency and loss.
-    pub network: PlannedNetwork,
-    /// Disk latencies.
-    pub disk: PlannedDisk,
-    /// The object store of tiered storage.
-    #[serde(default, skip_serializing_if = "TieredStorage::is_default")]
-    pub tiered_storage: TieredStorage,
+    /// The machines, network and storage on which the cluster runs.
+    #[serde(flatten)]
+    pub infrastructure: Infrastructure,
     /// The data that exists before the run.
     #[serde(default, skip_serializing_if = "Data::is_default")]
     pub data: Data,
@@ -128,13 +107,9 @@ pub struct Plan {
     pub restart_policies: Vec<scenarios::model::RestartPolicy>,
     /// The limits that random faults must respect.
     pub limits: ChaosLimits,
-    /// How strictly each correctness check is enforced, by check id.
-    pub checks: BTreeMap<String, Level>,
-    /// The ids of the checks that the scenario lists or expects to fail. The run must give each something to
-    /// check.
-    pub named_checks: Vec<String>,
-    /// The thresholds that the scenario sets for checks, by check id and threshold name.
-    pub bounds: BTreeMap<String, BTreeMap<String, Bound>>,
+    /// The levels and thresholds of the checks.
+    #[serde(flatten)]
+    pub checks: PlannedChecks,
     /// The verdict that the scenario expects, and the goals that the run must reach.
     pub expect: Expect,
     /// Simulated time after which the run ends, in microseconds.
@@ -148,8 +123,47 @@ pub struct Plan {
     pub settle_within_us: u64,
 }
 
-fn is_zero(count: &u32) -> bool {
-    *count == 0
+/// The scenario from which a plan was built: its name, and how it is written.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct PlanSource {
+    /// The scenario's name.
+    pub scenario: String,
+    /// The name of the scenario variant (a named set of overrides) that was applied, if any.
+    pub variant: Option<String>,
+    /// The configs that a scenario with librdkafka clients sets under Java's names. Reports then use those.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub java_names: Vec<String>,
+    /// Digest of the scenario's source text.
+    #[serde(rename = "source_digest")]
+    pub digest: String,
+}
+
+/// The machines, network and storage on which a cluster runs.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Infrastructure {
+    /// The timing profile of the machines, such as boot and shutdown times.
+    pub machine: MachineProfile,
+    /// Network latency and loss.
+    pub network: PlannedNetwork,
+    /// Disk latencies.
+    pub disk: PlannedDisk,
+    /// The object store of tiered storage.
+    #[serde(default, skip_serializing_if = "TieredStorage::is_default")]
+    pub tiered_storage: TieredStorage,
+}
+
+/// The checks of a run, as the scenario sets them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedChecks {
+    /// How strictly each correctness check is enforced, by check id.
+    #[serde(rename = "checks")]
+    pub levels: BTreeMap<String, Level>,
+    /// The ids of the checks that the scenario lists or expects to fail. The run must give each something to
+    /// check.
+    #[serde(rename = "named_checks")]
+    pub named: Vec<String>,
+    /// The thresholds that the scenario sets for checks, by check id and threshold name.
+    pub bounds: BTreeMap<String, BTreeMap<String, Bound>>,
 }
 
 /// One machine of a plan.
@@ -654,7 +668,7 @@ impl Plan {
 
     /// Returns how strictly the correctness check with this id is enforced.
     pub fn level(&self, check: &str) -> Level {
-        self.checks.get(check).copied().unwrap_or_default()
+        self.checks.levels.get(check).copied().unwrap_or_default()
     }
 
     /// Returns the plan as JSON with keys in a fixed order.

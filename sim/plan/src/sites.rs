@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::build::{parse_configs, push_client};
 use super::sample::sample_value;
-use super::{HostId, Plan, PlanError, PlannedLink, ProducerExit};
+use super::{HostId, Plan, PlanError, PlannedChecks, PlannedLink, ProducerExit};
 use crate::config::{Configs, MirrorConfig};
 use crate::seed::Seed;
 
@@ -21,6 +21,30 @@ use crate::seed::Seed;
 const LONGEST_CLIENT_WAIT: Duration = Duration::from_secs(300);
 /// The time allowed for the requests and rebalances that follow a long wait. Source: ours.
 const RECOVERY_TIME: Duration = Duration::from_secs(180);
+
+/// What the other clusters of a run add to the plan of one. It is empty if the run has only one cluster.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct MultiCluster {
+    /// The number of hosts, at the start of the plan's `hosts`, that belong to other clusters.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub hosts_before: u32,
+    /// The number of such hosts at the end.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub hosts_after: u32,
+    /// The clients that stay down until a failover moves their originals to this cluster.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub moved_clients: Vec<HostId>,
+    /// The topics to which MirrorMaker copies the records of applications.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<String>,
+    /// Those of `copies` that MirrorMaker writes in transactions (KIP-618).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub transactional_copies: Vec<String>,
+}
+
+fn is_zero(count: &u32) -> bool {
+    *count == 0
+}
 
 /// The clusters of a run, and what connects them. Clusters are given by index.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -99,7 +123,7 @@ impl Plan {
     /// Returns the plan of a cluster of this run, with the check levels, expectations, defects and time limit of this one.
     pub fn with_run_settings(&self, cluster: &Plan) -> Plan {
         Plan {
-            checks: self.checks.clone(),
+            checks: PlannedChecks { levels: self.checks.levels.clone(), ..cluster.checks.clone() },
             expect: self.expect.clone(),
             defects: self.defects.clone(),
             time_limit_us: self.time_limit_us,
@@ -109,19 +133,20 @@ impl Plan {
 
     /// Returns whether a host belongs to another cluster.
     pub fn is_foreign(&self, host: HostId) -> bool {
-        host.0 < self.hosts_before
-            || self.hosts_after > 0 && (host.0 + self.hosts_after) as usize >= self.hosts.len()
+        host.0 < self.multi_cluster.hosts_before
+            || self.multi_cluster.hosts_after > 0
+                && (host.0 + self.multi_cluster.hosts_after) as usize >= self.hosts.len()
     }
 
     /// Returns whether the run has other clusters than this one.
     pub fn has_other_clusters(&self) -> bool {
-        self.hosts_before + self.hosts_after > 0
+        self.multi_cluster.hosts_before + self.multi_cluster.hosts_after > 0
     }
 
     /// Returns whether MirrorMaker writes to this topic: it is a copy, or one of MirrorMaker's own.
     pub fn is_written_by_mirror(&self, topic: &str) -> bool {
         let is_own = topic.starts_with("__") || self.topics.iter().any(|own| own.name == topic);
-        self.has_other_clusters() && (!is_own || self.copies.iter().any(|copy| copy == topic))
+        self.has_other_clusters() && (!is_own || self.multi_cluster.copies.iter().any(|copy| copy == topic))
     }
 
     /// Adds the scenario's further clusters, flows and moved clients to the plan of its first cluster.
@@ -141,8 +166,9 @@ impl Plan {
         failover::add_moved_clients(self, &mut plans, &sites, scenario)?;
         for (other, site) in scenario.sites.others.iter().zip(&sites.all[1..]) {
             let seed = Seed(self.seed.derive(&format!("cluster/{}", site.name)));
-            let plan = Plan::of_one_cluster(other, "", seed, &plans)?.named(&site.name);
-            plans.push(Plan { variant: None, ..plan }); // The first plan names the source.
+            let mut plan = Plan::of_one_cluster(other, "", seed, &plans)?.named(&site.name);
+            plan.source.variant = None; // The first plan names the source.
+            plans.push(plan);
             failover::add_moved_clients(self, &mut plans, &sites, scenario)?;
         }
         sites.add_copies(&mut plans);
@@ -158,9 +184,11 @@ impl Plan {
 
     /// Checks that clients read topics of their cluster or copies, and write only to its topics.
     pub(super) fn check_topics(&self) -> Result<(), PlanError> {
-        let reads = self.subscriptions().filter(|(_, topic)| !self.copies.contains(topic));
+        let reads = self.subscriptions().filter(|(_, topic)| !self.multi_cluster.copies.contains(topic));
         for (host, topic) in reads.chain(self.written_topics()) {
-            if self.topics.iter().all(|own| own.name != *topic) && !self.moved_clients.contains(&host) {
+            if self.topics.iter().all(|own| own.name != *topic)
+                && !self.multi_cluster.moved_clients.contains(&host)
+            {
                 return Err(PlanError::UnknownTopic {
                     client: self.host_name(host).into(),
                     topic: topic.clone(),
@@ -201,7 +229,7 @@ impl Plan {
 
     /// Appends the cluster's name to the names that every cluster has, as in `broker-0.backup`.
     fn named(mut self, cluster: &str) -> Plan {
-        for index in self.hosts_before as usize..self.hosts.len() {
+        for index in self.multi_cluster.hosts_before as usize..self.hosts.len() {
             if self.hosts[index].kind.is_server() || self.is_internal(HostId(index as u32)) {
                 self.hosts[index].name += &format!(".{cluster}");
             }
@@ -225,15 +253,15 @@ impl Plan {
 // The steps that join the plans of the clusters, which are given by index.
 impl Sites {
     fn copies_by(&self, mirror: &PlannedMirror, source: &Plan) -> Vec<String> {
-        let topics = source.topics.iter().map(|topic| &topic.name).chain(&source.copies);
+        let topics = source.topics.iter().map(|topic| &topic.name).chain(&source.multi_cluster.copies);
         topics.filter_map(|topic| self.copy_of(mirror, topic)).collect()
     }
 
-    /// Sets [`Plan::copies`]. Each round follows the copies through one more flow.
+    /// Sets [`MultiCluster::copies`]. Each round follows the copies through one more flow.
     fn add_copies(&self, plans: &mut [Plan]) {
         for mirror in self.all.iter().flat_map(|_| &self.mirrors) {
             for copy in self.copies_by(mirror, &plans[mirror.from]) {
-                let Plan { copies, transactional_copies, .. } = &mut plans[mirror.to];
+                let MultiCluster { copies, transactional_copies, .. } = &mut plans[mirror.to].multi_cluster;
                 if mirror.config.typed().is_exactly_once && !transactional_copies.contains(&copy) {
                     transactional_copies.push(copy.clone());
                 }
@@ -251,8 +279,10 @@ impl Sites {
                 self.mirrors.iter().filter(|mirror| mirror.to == cluster).map(|mirror| mirror.config.typed());
             let aborts =
                 flows.filter(|flow| flow.is_exactly_once).map(|flow| flow.producer.transaction_timeout);
-            let reads_copy =
-                |host| plan.subscriptions().any(|(own, topic)| own == host && plan.copies.contains(topic));
+            let reads_copy = |host| {
+                plan.subscriptions()
+                    .any(|(own, topic)| own == host && plan.multi_cluster.copies.contains(topic))
+            };
             let readers = plan.consumer_configs().filter(|(host, _)| reads_copy(*host));
             let wait =
                 readers.map(|(_, config)| config.metadata_max_age).chain(aborts).max().unwrap_or_default();
@@ -267,12 +297,12 @@ impl Sites {
     fn connect(&mut self, plans: &mut [Plan], scenario: &Scenario) {
         let all = plans[plans.len() - 1].hosts.clone();
         for (plan, site) in plans.iter_mut().zip(&mut self.all) {
-            let own = (plan.hosts_before..plan.hosts.len() as u32).map(HostId);
+            let own = (plan.multi_cluster.hosts_before..plan.hosts.len() as u32).map(HostId);
             site.hosts
                 .extend(own.filter(|host| self.mirrors.iter().all(|mirror| !mirror.nodes.contains(host))));
             for host in &all[plan.hosts.len()..] {
                 push_client(&mut plan.hosts, host.name.clone());
-                plan.hosts_after += 1;
+                plan.multi_cluster.hosts_after += 1;
             }
         }
         // The first cluster keeps the time.
@@ -284,7 +314,7 @@ impl Sites {
         for link in &scenario.sites.links {
             let [left, right] =
                 link.between.each_ref().map(|name| self.all[self.index_of(name)].hosts.clone());
-            plans[0].network.links.push(PlannedLink {
+            plans[0].infrastructure.network.links.push(PlannedLink {
                 one: left,
                 other: right,
                 latency: link.latency.clone(),
@@ -327,7 +357,8 @@ impl Sites {
         }
         let (source, target) = (plan(mirror.from), plan(mirror.to));
         let copies = self.copies_by(mirror, source);
-        let written = target.written_topics().filter(|(host, _)| !target.moved_clients.contains(host));
+        let written =
+            target.written_topics().filter(|(host, _)| !target.multi_cluster.moved_clients.contains(host));
         let dead_letters = target.share_groups.values().filter_map(|group| group.dead_letter_topic());
         let mut written = written.map(|(_, topic)| topic.as_str()).chain(dead_letters);
         match written.find(|topic| copies.iter().any(|copy| copy == topic)) {

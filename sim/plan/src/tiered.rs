@@ -60,7 +60,7 @@ impl Plan {
 
     /// Returns the defects of Kafka 4.4.0 that the scenario corrects.
     pub fn corrected_defects(&self) -> impl Iterator<Item = TieringDefect> {
-        self.tiered_storage.corrected.iter().map(|correction| match correction {
+        self.infrastructure.tiered_storage.corrected.iter().map(|correction| match correction {
             Correction::TieringReenabled => TieringDefect::Reenabled,
             Correction::DivergentRemoteRead => TieringDefect::DivergentRead,
             Correction::StaleUploadOffset => TieringDefect::StaleUploadOffset,
@@ -96,7 +96,7 @@ impl Plan {
                     ReplicationKeys::of(REMOTE_METADATA_TOPIC).factor
                 ),
             ),
-            true if self.tiered_storage.errors.0 > Ppm::ONE.0 / 2 => refuse(
+            true if self.infrastructure.tiered_storage.errors.0 > Ppm::ONE.0 / 2 => refuse(
                 None,
                 "`errors` in [tiered_storage] is above 0.5: use an object_store fault for an outage"
                     .to_owned(),

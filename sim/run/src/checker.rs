@@ -132,7 +132,7 @@ pub(super) fn checker_config(plan: &Plan) -> CheckerConfig {
         consumers: consumers.collect(),
         groups: groups(plan),
         streams: streams(plan),
-        tiered_storage: plan.has_tiered_storage().then(|| plan.tiered_storage.clone()),
+        tiered_storage: plan.has_tiered_storage().then(|| plan.infrastructure.tiered_storage.clone()),
         // External clients can join any group of a served cluster.
         share_groups: if plan.served.is_none() {
             btree_map(plan.share_groups.iter().map(|(id, group)| (id.as_str().into(), group.clone())))
@@ -258,8 +258,11 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         let work = member.max_processing_us();
         group.processing.max_time = Duration::from_micros(work).max(group.processing.max_time);
     }
-    for group in groups.values_mut().filter(|group| !plan.moved_clients.contains(&group.members[0])) {
-        let originals = group.subscriptions.iter().filter(|(host, _)| !plan.moved_clients.contains(host));
+    for group in
+        groups.values_mut().filter(|group| !plan.multi_cluster.moved_clients.contains(&group.members[0]))
+    {
+        let originals =
+            group.subscriptions.iter().filter(|(host, _)| !plan.multi_cluster.moved_clients.contains(host));
         (group.topics, group.failback_topics) = group
             .topics
             .iter()
@@ -300,7 +303,7 @@ fn bounds(plan: &Plan) -> BTreeMap<String, BTreeMap<String, u64>> {
     let of_one = |bounds: &BTreeMap<String, Bound>| {
         btree_map(bounds.iter().map(|(name, bound)| (name.clone(), number(bound))))
     };
-    let mut all = btree_map(plan.bounds.iter().map(|(check, bounds)| (check.clone(), of_one(bounds))));
+    let mut all = btree_map(plan.checks.bounds.iter().map(|(check, bounds)| (check.clone(), of_one(bounds))));
     for (name, limit) in plan.expect.limits() {
         all.entry(WITHIN_LIMITS.to_owned()).or_default().insert(name.to_owned(), number(&limit));
     }

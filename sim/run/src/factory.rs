@@ -330,7 +330,10 @@ fn pull_client(plan: &Plan, client: &PlannedPullClient) -> Result<PullClientConf
         members.find_map(|member| member.stream.as_ref()).ok_or(RunError::NotANode(client.host.0))?;
     let (topology, partitions) = stream.deploy(&client.application, &plan.topics)?;
     let mut instances = plan.static_members(&Target::Members(client.application.clone()));
-    instances.retain(|host| plan.moved_clients.contains(host) == plan.moved_clients.contains(&client.host));
+    instances.retain(|host| {
+        plan.multi_cluster.moved_clients.contains(host)
+            == plan.multi_cluster.moved_clients.contains(&client.host)
+    });
     Ok(PullClientConfig {
         instances: instances.iter().copied().zip(addresses(plan, instances.clone())).collect(),
         partitions: PullClientConfig::partitions_of(&topology, &partitions),

@@ -29,7 +29,7 @@ const READ_BYTES: usize = 256 * 1024;
 pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -> FinalData {
     let mut digests = VecMap::<_, Vec<_>>::new();
     let (mut held, mut contents) = (Vec::new(), StreamContents::new());
-    for (host, mut disk) in (plan.hosts_before..).map(HostId).zip(disks) {
+    for (host, mut disk) in (plan.multi_cluster.hosts_before..).map(HostId).zip(disks) {
         for (log, location) in find_logs(&*disk) {
             let partition = log.partition.clone();
             let leader = view.partition(&partition).and_then(|state| state.leader);

@@ -147,5 +147,9 @@ impl Outcome {
 
 /// Returns the key of a plan's run: `scenario[@variant]/seed-N`.
 pub fn run_key(plan: &Plan) -> String {
-    format!("{}/seed-{}", reports::model::scenario_key(&plan.scenario, plan.variant.as_deref()), plan.seed)
+    format!(
+        "{}/seed-{}",
+        reports::model::scenario_key(&plan.source.scenario, plan.source.variant.as_deref()),
+        plan.seed
+    )
 }

@@ -131,7 +131,7 @@ pub fn node_program(
             features: plan.features.clone().into_iter().chain(static_quorum).collect(),
             broker,
             security,
-            delays: Timing::of(plan.machine).node,
+            delays: Timing::of(plan.infrastructure.machine).node,
             data,
             defects: plan.defect_set(),
             wall_clock_lag: Default::default(),

@@ -423,7 +423,7 @@ fn decide(outcome: &Outcome, is_internal_error: bool) -> Conclusion {
     let results = &outcome.check_results;
     check_run(&Evidence {
         expect: &outcome.plan.expect,
-        named_checks: &outcome.plan.named_checks,
+        named_checks: &outcome.plan.checks.named,
         findings: &results.findings,
         unfired: &outcome.unfired,
         cut_short: &outcome.operations.cut_short,

@@ -31,8 +31,11 @@ pub(super) fn world_spec(
         seed: plan.seed,
         hosts,
         net: net(plan),
-        timing: Timing::of(plan.machine),
-        disk: DiskSpec { write: LatencyDist::of(&plan.disk.write), fsync: LatencyDist::of(&plan.disk.fsync) },
+        timing: Timing::of(plan.infrastructure.machine),
+        disk: DiskSpec {
+            write: LatencyDist::of(&plan.infrastructure.disk.write),
+            fsync: LatencyDist::of(&plan.infrastructure.disk.fsync),
+        },
         event_budget: plan.event_budget,
         wall_watchdog,
         sampled_clusters: None,
@@ -45,7 +48,10 @@ fn host_specs(plan: &Plan, factory: &dyn ProgramFactory) -> Result<Vec<HostSpec>
     let provisioned_later = plan.migration_controllers();
     let mut applications = factory.application_programs(plan);
     let store = if plan.has_tiered_storage() {
-        Some(SharedStore::new(&LatencyDist::of(&plan.tiered_storage.latency), plan.tiered_storage.errors.0))
+        Some(SharedStore::new(
+            &LatencyDist::of(&plan.infrastructure.tiered_storage.latency),
+            plan.infrastructure.tiered_storage.errors.0,
+        ))
     } else {
         None
     };
@@ -68,7 +74,7 @@ fn host_specs(plan: &Plan, factory: &dyn ProgramFactory) -> Result<Vec<HostSpec>
 }
 
 fn net(plan: &Plan) -> NetSpec {
-    let network = &plan.network;
+    let network = &plan.infrastructure.network;
     let mut links = Vec::new();
     for link in &network.links {
         for (from, to) in [(&link.one, &link.other), (&link.other, &link.one)] {
@@ -89,13 +95,14 @@ fn net(plan: &Plan) -> NetSpec {
 
 /// Returns warnings about latency distributions that the simulator only approximates.
 pub(super) fn approximation_warnings(plan: &Plan) -> Vec<String> {
-    let disk = [("disk.write", &plan.disk.write), ("disk.fsync", &plan.disk.fsync)];
-    let links = plan.network.links.iter().filter_map(|link| link.latency.as_ref());
+    let disk =
+        [("disk.write", &plan.infrastructure.disk.write), ("disk.fsync", &plan.infrastructure.disk.fsync)];
+    let links = plan.infrastructure.network.links.iter().filter_map(|link| link.latency.as_ref());
     let all = disk
         .into_iter()
         .chain([
-            ("network.latency", &plan.network.latency),
-            ("tiered_storage.latency", &plan.tiered_storage.latency),
+            ("network.latency", &plan.infrastructure.network.latency),
+            ("tiered_storage.latency", &plan.infrastructure.tiered_storage.latency),
         ])
         .chain(links.map(|latency| ("network.link.latency", latency)));
     let is_known = |distribution: &Distribution| {

@@ -118,7 +118,7 @@ fn require_support(plan: &Plan, has_namespaces: bool) -> Result<(), Failure> {
     }
     Err(Failure::new(
         Exit::ScenarioInvalid,
-        format!("{} cannot run on Kafka:\n  {}", plan.scenario, parts.join("\n  ")),
+        format!("{} cannot run on Kafka:\n  {}", plan.source.scenario, parts.join("\n  ")),
     ))
 }
 

@@ -275,7 +275,7 @@ mod tests {
         let arguments = ["kafkasim", "serve", scenario, "--speed-limit", speed_limit];
         let Command::Serve(args) = Cli::parse_from(arguments).command else { panic!("expected `serve`") };
         let plan = plan(&args, &origin(&args).unwrap().0, 1).unwrap();
-        [plan.network.latency, plan.disk.write, plan.disk.fsync]
+        [plan.infrastructure.network.latency, plan.infrastructure.disk.write, plan.infrastructure.disk.fsync]
     }
 
     #[test]

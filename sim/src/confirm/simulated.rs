@@ -27,14 +27,14 @@ use crate::trace::{Blocked, TraceEvent};
 /// Removes the expected results and the limits from a plan, so that its verdict tells what has happened and not whether that was expected.
 pub fn without_expectations(mut plan: Plan) -> Plan {
     plan.expect = Expect { accepts_unfired: plan.expect.accepts_unfired, ..Expect::default() };
-    plan.named_checks.clear();
-    plan.bounds.clear();
+    plan.checks.named.clear();
+    plan.checks.bounds.clear();
     plan
 }
 
 /// Returns `SCENARIO[@VARIANT]:SEED`.
 pub(super) fn run_name(plan: &Plan) -> String {
-    format!("{}:{}", scenario_key(&plan.scenario, plan.variant.as_deref()), plan.seed)
+    format!("{}:{}", scenario_key(&plan.source.scenario, plan.source.variant.as_deref()), plan.seed)
 }
 
 /// Returns the digest of the values in a scenario that can change a run on Kafka.

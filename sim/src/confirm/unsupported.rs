@@ -15,7 +15,7 @@ const OBSERVABLE: &str =
 
 /// Describes each part of a plan that cannot run on Kafka, with or without network namespaces.
 pub fn unsupported(plan: &Plan, has_namespaces: bool) -> Vec<String> {
-    let (network, disk) = (&plan.network, Disk::default());
+    let (network, disk) = (&plan.infrastructure.network, Disk::default());
     let parts = [
         (plan.is_zookeeper_mode(), "ZooKeeper mode"),
         (plan.has_other_clusters(), "a second [[cluster]]"),
@@ -24,7 +24,7 @@ pub fn unsupported(plan: &Plan, has_namespaces: bool) -> Vec<String> {
         (!plan.share_groups.is_empty(), "a [[share_group]]"),
         (!plan.applications.is_empty(), "an [[application]]"),
         (!plan.data.is_default(), "[data]"),
-        (plan.machine != MachineProfile::Jvm, "machine = \"instant\""),
+        (plan.infrastructure.machine != MachineProfile::Jvm, "machine = \"instant\""),
         (
             network.latency != Network::default().latency
                 || network.loss_ppm > 0
@@ -32,7 +32,10 @@ pub fn unsupported(plan: &Plan, has_namespaces: bool) -> Vec<String> {
                 || network.idle.is_some(),
             "[network]",
         ),
-        ((&plan.disk.write, &plan.disk.fsync) != (&disk.write, &disk.fsync), "[disk]"),
+        (
+            (&plan.infrastructure.disk.write, &plan.infrastructure.disk.fsync) != (&disk.write, &disk.fsync),
+            "[disk]",
+        ),
         (
             plan.topics
                 .iter()

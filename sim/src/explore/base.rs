@@ -167,7 +167,8 @@ impl BaseScenario {
         scenario.skip_steady_state = length.is_some_and(|length| !is_long(length));
         let mut plan = Plan::from_scenario(&scenario, &self.digest, seed)?;
         let every = LANGUAGE.checks.iter();
-        plan.checks = every.map(|check| (check.id.to_owned(), scenario.checks.level(check.id))).collect();
+        plan.checks.levels =
+            every.map(|check| (check.id.to_owned(), scenario.checks.level(check.id))).collect();
         Ok(plan)
     }
 }

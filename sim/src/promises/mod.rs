@@ -66,8 +66,8 @@ pub fn promises(plan: &Plan) -> Vec<Guarantee> {
     }
     // The clients that a failback starts have the settings of their originals.
     let mut first = plan.clone();
-    first.producers.retain(|producer| !plan.moved_clients.contains(&producer.host));
-    first.members.retain(|member| !plan.moved_clients.contains(&member.host));
+    first.producers.retain(|producer| !plan.multi_cluster.moved_clients.contains(&producer.host));
+    first.members.retain(|member| !plan.multi_cluster.moved_clients.contains(&member.host));
     let mut all = [mirrors::promises(plan), of_cluster(&first)].concat();
     for (other, site) in plan.sites.iter().flat_map(|sites| sites.others.iter().zip(&sites.all[1..])) {
         for mut promise in of_cluster(other) {

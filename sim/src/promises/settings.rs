@@ -55,7 +55,7 @@ impl Writer {
                 resends: producer.resends,
                 is_producer: true,
                 exits_without_flush: producer.exit == Some(plan::ProducerExit::WithoutFlush),
-                sets_java_key: plan.java_names.iter().any(|name| name == "delivery.timeout.ms"),
+                sets_java_key: plan.source.java_names.iter().any(|name| name == "delivery.timeout.ms"),
                 shared_transactional_id: plan.shared_transactional_id(producer).map(str::to_owned),
                 transaction_length: producer.transactions.map(|planned| {
                     Duration::from_micros(planned.longest_open_us().unwrap_or(planned.commit_interval_us))

@@ -47,7 +47,7 @@ impl Tiered {
             defects: plan.defect_set(),
             has_unclean_elections: plan.topic_config(topic).unclean_leader_election,
             may_be_turned_off: configs().any(|config| config.deletes_on_disable),
-            latency: Duration::from_micros(plan.tiered_storage.typical_latency().0),
+            latency: Duration::from_micros(plan.infrastructure.tiered_storage.typical_latency().0),
             fetch_max_wait: plan.first_broker_config().remote_fetch_max_wait,
             disk_bytes,
         })

@@ -504,7 +504,9 @@ impl<'a> Editor<'a> {
         if !plan.defects.is_empty() {
             let text = format!("without the planted defect {}", plan.defects.join(", "));
             self.change.add("", &text, [Edit::Set("defects".to_owned(), "[]".to_owned())]);
-        } else if plan.has_tiered_storage() && plan.tiered_storage.corrected.len() < CORRECTIONS.len() {
+        } else if plan.has_tiered_storage()
+            && plan.infrastructure.tiered_storage.corrected.len() < CORRECTIONS.len()
+        {
             let edit = Edit::Set("tiered_storage.corrected".to_owned(), format!("{CORRECTIONS:?}"));
             self.change.add("", "without the defects of tiered storage in Kafka 4.4.0", [edit]);
         }

@@ -699,7 +699,7 @@ impl<'a> Table<'a> {
 
     /// Leaves a quarter of the idle timeout, because the Java client closes connections only when it polls.
     fn shorter_idle_time(&self) -> Options<'a> {
-        let Some(idle) = &self.run.plan.network.idle else { return Vec::new() };
+        let Some(idle) = &self.run.plan.infrastructure.network.idle else { return Vec::new() };
         let (name, value) = ("connections.max.idle.ms", AtMost(idle.timeout_us / 4_000 * 3));
         any([if self.group.is_some() || self.effect.kind == EffectKind::NoReads {
             Affected(name, value)

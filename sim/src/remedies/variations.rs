@@ -39,7 +39,7 @@ pub(super) fn of<'a>(plan: &'a Plan, check: &str) -> Options<'a> {
         let ms = current.as_millis() as u64;
         all.push(vec![Brokers(name, AtMost(ms / 2))]);
         // To detect an outage later would meet a bound on its length only nominally.
-        if !plan.bounds.contains_key(check) {
+        if !plan.checks.bounds.contains_key(check) {
             all.push(vec![Brokers(name, AtLeast(ms.saturating_mul(2)))]);
         }
     }

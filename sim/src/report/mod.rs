@@ -54,7 +54,7 @@ pub fn tool() -> Tool {
 
 /// Returns the plan with a verdict that does not depend on `[expect] alerts`. Without this, such a plan cannot pass.
 pub fn without_alerts(mut plan: Plan) -> Plan {
-    plan.named_checks.retain(|name| name != ExpectedAlert::CHECK);
+    plan.checks.named.retain(|name| name != ExpectedAlert::CHECK);
     plan
 }
 
@@ -66,7 +66,7 @@ pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
 /// Like [`report`], and also returns the edits behind each of its changes.
 pub fn report_with_candidates(outcome: &Outcome, origin: &ScenarioSource) -> (Report, Vec<Candidate>) {
     let mut report = measured_report(outcome, origin);
-    let limit = |name| outcome.plan.bounds.get(WITHIN_LIMITS)?.get(name);
+    let limit = |name| outcome.plan.checks.bounds.get(WITHIN_LIMITS)?.get(name);
     let limits = Limits {
         max_unavailable_us: limit("max_unavailable")
             .map(|(Bound::Duration(Micros(us)) | Bound::Count(us))| *us),

@@ -242,10 +242,11 @@ impl Cluster {
 pub fn remove_latency(plan: &mut Plan) {
     let at_once = Distribution::Constant { value: Micros(0) };
     if plan.has_tiered_storage() {
-        plan.tiered_storage.latency = at_once.clone();
+        plan.infrastructure.tiered_storage.latency = at_once.clone();
     }
-    (plan.disk.write, plan.disk.fsync, plan.network.latency) = (at_once.clone(), at_once.clone(), at_once);
-    for link in &mut plan.network.links {
+    (plan.infrastructure.disk.write, plan.infrastructure.disk.fsync, plan.infrastructure.network.latency) =
+        (at_once.clone(), at_once.clone(), at_once);
+    for link in &mut plan.infrastructure.network.links {
         link.latency = None;
     }
 }

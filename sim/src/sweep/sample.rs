@@ -35,7 +35,7 @@ impl Sample {
         let Expect { accepts_unfired, max_unavailable, max_lag, max_dropped, .. } = plan.expect;
         plan.expect =
             Expect { accept, accepts_unfired, max_unavailable, max_lag, max_dropped, ..Expect::default() };
-        plan.named_checks.retain(|name| name == ExpectedAlert::CHECK);
+        plan.checks.named.retain(|name| name == ExpectedAlert::CHECK);
         let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
         let report = report(&outcome, origin);
         let state = match report.verdict {

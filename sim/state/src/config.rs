@@ -611,7 +611,7 @@ impl CheckerConfig {
 
     /// Returns whether MirrorMaker copies records to this topic.
     pub fn is_copy(&self, topic: &str) -> bool {
-        self.plan.copies.iter().any(|copy| copy == topic)
+        self.plan.multi_cluster.copies.iter().any(|copy| copy == topic)
     }
 
     /// Returns whether any group subscribes to this topic.
@@ -717,7 +717,7 @@ impl CheckerConfig {
     }
 
     pub(crate) fn is_transactional(&self, topic: &str) -> bool {
-        self.plan.transactional_copies.iter().any(|copy| copy == topic)
+        self.plan.multi_cluster.transactional_copies.iter().any(|copy| copy == topic)
             || self.groups.values().any(|group| group.transform.output_topic.as_deref() == Some(topic))
             || self
                 .producers

@@ -80,10 +80,12 @@ fn write_interruptions(sites: &SiteModel, index: usize, to: usize) -> Vec<Option
         .find_map(|later| later.producers_started)
         .unwrap_or(Instant::NEVER);
     let times =
-        sites.plans[to].moved_clients.iter().filter_map(|host| sites.producers.get(host)).map(|producer| {
-            let first = producer.resumptions.iter().find(|at| (started..next).contains(at))?;
-            Some(first.0 - failover.interrupted_at.0)
-        });
+        sites.plans[to].multi_cluster.moved_clients.iter().filter_map(|host| sites.producers.get(host)).map(
+            |producer| {
+                let first = producer.resumptions.iter().find(|at| (started..next).contains(at))?;
+                Some(first.0 - failover.interrupted_at.0)
+            },
+        );
     times.collect()
 }
 

@@ -328,7 +328,7 @@ fn branches() -> Result<u64, BenchError> {
 fn check_overhead() -> Result<u64, BenchError> {
     let plan = workloads::REQUESTS.plan(1)?;
     let mut unchecked = plan.clone();
-    unchecked.checks = CHECKS.iter().map(|check| (check.name.to_owned(), Level::Off)).collect();
+    unchecked.checks.levels = CHECKS.iter().map(|check| (check.name.to_owned(), Level::Off)).collect();
     let without = {
         let clock = Stopwatch::start();
         // No check runs, so the verdict is inconclusive by design: do not warn about it.

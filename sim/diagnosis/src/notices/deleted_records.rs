@@ -68,7 +68,7 @@ impl DeletedRecords {
         let Some(group) = model.config().group_of(host) else { return };
         let spec = &model.config().groups[group];
         // `failover-reads-all` reports what a moved group misses.
-        let is_moved = model.config().plan.moved_clients.contains(&host);
+        let is_moved = model.config().plan.multi_cluster.moved_clients.contains(&host);
         if !self.started_groups.insert(group.to_owned()) || is_moved || spec.skipping_reset_policy.is_some() {
             return;
         }

@@ -77,7 +77,7 @@ impl ActiveFaults {
             .migration_controllers()
             .into_iter()
             .chain(foreign)
-            .chain(plan.moved_clients.clone())
+            .chain(plan.multi_cluster.moved_clients.clone())
             .collect();
         ActiveFaults { standby: plan.standby.clone(), absent, ..ActiveFaults::default() }
     }

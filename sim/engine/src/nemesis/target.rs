@@ -73,7 +73,7 @@ pub fn resolve(
         }
         fixed => {
             let mut hosts = plan.static_members(fixed);
-            hosts.retain(|host| !(plan.moved_clients.contains(host) && view.is_standby(*host)));
+            hosts.retain(|host| !(plan.multi_cluster.moved_clients.contains(host) && view.is_standby(*host)));
             hosts
         }
     };

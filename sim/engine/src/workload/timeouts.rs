@@ -44,7 +44,7 @@ pub fn quorum_misconfiguration(plan: &Plan) -> Option<Misconfiguration> {
     let timeout = plan.first_controller_config().quorum_request_timeout;
     let describe =
         |what: String| format!("controller.quorum.request.timeout.ms={} with {what}", timeout.as_millis());
-    let sync = Duration::from_micros(usual_range(&plan.disk.fsync).0);
+    let sync = Duration::from_micros(usual_range(&plan.infrastructure.disk.fsync).0);
     if timeout < farthest * TRIPS {
         let reason = describe(format!("a latency of {} ms between controllers", farthest.as_millis()));
         return Some(Misconfiguration::with_suggestion(
@@ -75,8 +75,15 @@ fn min_latency(plan: &Plan, from: HostId, to: &[HostId]) -> Duration {
             let joins = |left: &[HostId], right: &[HostId]| left.contains(&from) && right.contains(&to);
             joins(&link.one, &link.other) || joins(&link.other, &link.one)
         };
-        let own = plan.network.links.iter().rev().filter(is_between).find_map(|link| link.latency.as_ref());
-        usual_range(own.unwrap_or(&plan.network.latency)).0
+        let own = plan
+            .infrastructure
+            .network
+            .links
+            .iter()
+            .rev()
+            .filter(is_between)
+            .find_map(|link| link.latency.as_ref());
+        usual_range(own.unwrap_or(&plan.infrastructure.network.latency)).0
     };
     Duration::from_micros(to.iter().map(|to| latency(*to)).min().unwrap_or(0))
 }
@@ -122,7 +129,7 @@ mod tests {
         assert!(is_reported(501));
         let with_disks = |ms: u64| {
             let mut plan = plan(1);
-            plan.disk.fsync = Distribution::constant(Micros(ms * 1_000));
+            plan.infrastructure.disk.fsync = Distribution::constant(Micros(ms * 1_000));
             quorum_misconfiguration(&plan).map(|found| found.reason)
         };
         assert_eq!(with_disks(1_000), None);

@@ -68,16 +68,17 @@ impl Plan {
 
     /// Returns whether a failover can move all producers and groups of this cluster to another.
     pub fn can_fail_over_to(&self, target: &Plan) -> bool {
-        let mut members = self
-            .all_members()
-            .filter(|(_, host, _)| !self.standby.contains(host) && !self.moved_clients.contains(host));
+        let mut members = self.all_members().filter(|(_, host, _)| {
+            !self.standby.contains(host) && !self.multi_cluster.moved_clients.contains(host)
+        });
         self.applications.is_empty()
             && members.all(|(_, host, _)| target.moved_client(self.host_name(host)).is_some())
     }
 
     /// Returns the successor of the client with this name on this cluster.
     pub(crate) fn moved_client(&self, name: &str) -> Option<HostId> {
-        self.moved_clients
+        self.multi_cluster
+            .moved_clients
             .iter()
             .copied()
             .find(|host| self.host_name(*host).rsplit_once('.').is_some_and(|(original, _)| original == name))
@@ -251,7 +252,7 @@ impl NewCluster<'_> {
             self.plan.restart_policies.insert(0, RestartPolicy { target, ..policy.clone() });
         }
         let host = push_client(&mut self.plan.hosts, name);
-        self.plan.moved_clients.push(host);
+        self.plan.multi_cluster.moved_clients.push(host);
         host
     }
 

@@ -30,7 +30,8 @@ impl Kind {
                 .collect(),
         };
         hosts.retain(|host| {
-            plan.moved_clients.contains(host) == are_successors && plan.process_of(*host) == *host
+            plan.multi_cluster.moved_clients.contains(host) == are_successors
+                && plan.process_of(*host) == *host
         });
         hosts
     }

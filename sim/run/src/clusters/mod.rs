@@ -66,12 +66,12 @@ impl ClusterSet {
         let (mut clusters, mut cluster_of, mut configs) = (Vec::new(), Vec::new(), Vec::new());
         for mut recorder in std::iter::once(first).chain(others) {
             let own = &recorder.plan;
-            cluster_of.resize(own.hosts.len() - own.hosts_after as usize, clusters.len());
+            cluster_of.resize(own.hosts.len() - own.multi_cluster.hosts_after as usize, clusters.len());
             configs.push(super::checker::checker_config(own));
             let servers = own.hosts().map(|(host, _)| host).filter(|host| own.is_server(*host)).collect();
             let applications = own.applications.iter().map(|application| &application.group);
             let groups = own.all_members().map(|(group, ..)| group).chain(applications).cloned().collect();
-            for host in &own.moved_clients {
+            for host in &own.multi_cluster.moved_clients {
                 recorder.nemesis.retire(*host);
             }
             recorder.directed = Some(Vec::new());

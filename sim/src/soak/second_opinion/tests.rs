@@ -26,7 +26,7 @@ fn a_loss_that_the_simulator_reports_is_no_disagreement() {
 fn a_loss_that_the_simulator_misses_is_a_disagreement() {
     let mut plan = plan(LOSES_RECORDS);
     for check in ["acked-writes-durable", "offsets-consistent"] {
-        plan.checks.insert(check.to_owned(), Level::Off);
+        plan.checks.levels.insert(check.to_owned(), Level::Off);
     }
     let find = run(&plan).1.expect("a disagreement");
     assert_eq!(find.check, CHECK);
@@ -242,7 +242,7 @@ fn a_partition_with_unread_records_does_not_explain_the_loss_of_others() {
 fn a_record_may_be_delivered_again_at_its_offset_only_if_its_loss_is_reported() {
     let mut plan = placed_plan(713_194, ["[[3, 2, 1, 4]]", "[[0], [1]]"], "{ a = [1, 3], b = [0, 2, 4] }");
     assert_eq!(run(&plan).1, None);
-    plan.checks.extend([LOST, TRUNCATED].map(|check| (check.to_owned(), Level::Off)));
+    plan.checks.levels.extend([LOST, TRUNCATED].map(|check| (check.to_owned(), Level::Off)));
     assert!(run(&plan).1.is_some());
 }
 

@@ -69,7 +69,8 @@ impl Case {
             broken.map(|promise| (promise.failure_mode, promise.reason)).collect()
         };
         let has_producers = |case: &Case| case.plan().clusters().any(|plan| !plan.producers.is_empty());
-        let is_bounded = old.plan().bounds.contains_key(old.symptom.check) && old.plan().defects.is_empty();
+        let is_bounded =
+            old.plan().checks.bounds.contains_key(old.symptom.check) && old.plan().defects.is_empty();
         if old.symptom.anomaly().is_none() && !is_bounded {
             return true;
         }

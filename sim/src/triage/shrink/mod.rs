@@ -223,5 +223,7 @@ impl Shrinker {
 
 /// Returns a digest of the plan that ignores how its source file is written.
 fn digest(plan: &Plan) -> String {
-    Plan { source_digest: String::new(), ..plan.clone() }.digest()
+    let mut plan = plan.clone();
+    plan.source.digest.clear();
+    plan.digest()
 }

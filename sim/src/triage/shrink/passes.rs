@@ -192,7 +192,7 @@ fn parts(case: &Case, is_selected: impl Fn(&Part) -> bool) -> Vec<Part> {
     let settle = settle.map(|name| name.path.trim_end_matches(".name"));
     let is_liveness = case.symptom.is_of(CheckKind::Liveness);
     let has_other_level = case.parsed.scenario.checks.checks.contains_key(case.symptom.check)
-        || case.plan().checks.values().any(|level| *level != Level::Error);
+        || case.plan().checks.levels.values().any(|level| *level != Level::Error);
     let is_bound =
         |part: &Part| part.path == "time_limit" || settle.is_some_and(|settle| part.path.starts_with(settle));
     let stays = |part: &Part| {

@@ -359,7 +359,9 @@ impl Reads {
         for (host, _) in model.clients() {
             let Some(reader) = Reader::of(host, model) else { continue };
             self.finish_processing(host, &reader, true);
-            if self.started.contains(&reader) || !model.config().plan.moved_clients.contains(&host) {
+            if self.started.contains(&reader)
+                || !model.config().plan.multi_cluster.moved_clients.contains(&host)
+            {
                 readers.insert(reader);
             }
         }

@@ -110,7 +110,7 @@ impl Model {
         let first = self.config.groups.get(group).and_then(|spec| spec.members.first());
         first
             .or_else(|| Some(&self.config.share_groups.get(group)?.members.first()?.host))
-            .is_some_and(|host| self.config.plan.moved_clients.contains(host))
+            .is_some_and(|host| self.config.plan.multi_cluster.moved_clients.contains(host))
             && !self.group_moves.arrivals.contains_key(group)
     }
 
@@ -120,8 +120,10 @@ impl Model {
             return spec.failback_topics.iter().any(|own| own == topic);
         }
         let Some(spec) = self.config.share_groups.get(group) else { return false };
-        let mut originals =
-            spec.members.iter().filter(|member| !self.config.plan.moved_clients.contains(&member.host));
+        let mut originals = spec
+            .members
+            .iter()
+            .filter(|member| !self.config.plan.multi_cluster.moved_clients.contains(&member.host));
         spec.subscribes_to(topic)
             && !self.group_moves.arrivals.contains_key(group)
             && originals.all(|member| member.topics.iter().all(|own| own != topic))

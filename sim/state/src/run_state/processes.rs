@@ -26,7 +26,7 @@ pub(super) struct Absences {
 
 impl Absences {
     pub(super) fn new(plan: &Plan) -> Absences {
-        let standby = plan.standby.iter().chain(&plan.moved_clients).copied().collect();
+        let standby = plan.standby.iter().chain(&plan.multi_cluster.moved_clients).copied().collect();
         Absences { standby, ..Absences::default() }
     }
 }

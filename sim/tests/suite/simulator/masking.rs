@@ -187,7 +187,7 @@ impl Case {
             _ => "every prelude".to_owned(),
         };
         Case {
-            title: format!("{} with {after}", plan.scenario),
+            title: format!("{} with {after}", plan.source.scenario),
             lengths_us: parts.iter().map(|part| part.prelude.seconds * 1_000_000).collect(),
             text: serde_json::to_string(&scenario).expect("TOML values are JSON values"),
         }

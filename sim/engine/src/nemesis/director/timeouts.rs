@@ -27,14 +27,20 @@ pub(super) fn may_wait_for_fetch(plan: &Plan) -> bool {
 
 /// Returns whether a heartbeat or a fetch can time out without a fault.
 pub(super) fn may_time_out(plan: &Plan) -> bool {
-    let links = &plan.network.links;
-    let is_lossy =
-        links.iter().filter_map(|link| link.loss_ppm).chain([plan.network.loss_ppm]).any(|ppm| ppm > 0);
-    let latencies = links.iter().filter_map(|link| link.latency.as_ref()).chain([&plan.network.latency]);
+    let links = &plan.infrastructure.network.links;
+    let is_lossy = links
+        .iter()
+        .filter_map(|link| link.loss_ppm)
+        .chain([plan.infrastructure.network.loss_ppm])
+        .any(|ppm| ppm > 0);
+    let latencies =
+        links.iter().filter_map(|link| link.latency.as_ref()).chain([&plan.infrastructure.network.latency]);
     let highest = |latency| Duration::from_micros(LatencyDist::of(latency).highest_us());
     let trip = latencies.map(highest).max().unwrap_or_default();
     // Each of these has a probability of one in a million at most, so they do not coincide.
-    let delay = trip.saturating_mul(TRIPS).max(highest(&plan.disk.write) + highest(&plan.disk.fsync));
+    let delay = trip
+        .saturating_mul(TRIPS)
+        .max(highest(&plan.infrastructure.disk.write) + highest(&plan.infrastructure.disk.fsync));
     is_lossy || timeouts(plan).any(|(interval, timeout)| interval + delay >= timeout)
 }
 

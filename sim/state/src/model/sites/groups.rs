@@ -86,7 +86,7 @@ impl MovableGroup {
     pub(super) fn all(plan: &Plan, config: &CheckerConfig) -> VecMap<Arc<str>, MovableGroup> {
         let mut groups: VecMap<Arc<str>, MovableGroup> = VecMap::new();
         for (id, host, topics) in plan.all_members() {
-            if plan.standby.contains(&host) || plan.moved_clients.contains(&host) {
+            if plan.standby.contains(&host) || plan.multi_cluster.moved_clients.contains(&host) {
                 continue;
             }
             let group = groups.entry(id.as_str().into()).or_default();

@@ -164,7 +164,7 @@ impl SiteModel {
         };
         for (own, config) in plans.iter().zip(configs) {
             model.models.push(Model::new(CheckerConfig { recent_records: None, ..config }));
-            let can_move = |host| !plan.is_foreign(host) || own.moved_clients.contains(&host);
+            let can_move = |host| !plan.is_foreign(host) || own.multi_cluster.moved_clients.contains(&host);
             for (group, host, _) in own.all_members().filter(|(_, host, _)| can_move(*host)) {
                 model.members.insert(host, group.as_str().into());
             }

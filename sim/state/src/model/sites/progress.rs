@@ -89,7 +89,7 @@ impl SiteModel {
         let members = plan.all_members().filter(|(group, host, _)| {
             *group == id
                 && !plan.standby.contains(host)
-                && plan.moved_clients.contains(host) == self.groups_at.is_some()
+                && plan.multi_cluster.moved_clients.contains(host) == self.groups_at.is_some()
         });
         let topics = VecSet::from_iter(members.flat_map(|(.., topics)| topics).map(String::as_str));
         self.logs(cluster).filter(|log| !log.is_deleted && topics.contains(&*log.id.partition.topic)).all(
