@@ -1,6 +1,6 @@
 //! A Kafka node (broker, controller or both) as a pure state machine.
 //!
-//! The crate is sans-IO. A [`node::Node`] receives the current time and one [`io::Input`], may use a `&mut
+//! The crate is sans-IO. A [`Node`] receives the current time and one [`io::Input`], may use a `&mut
 //! dyn` [`io::Disk`], and emits [`io::Effects`]. It reports the next deadline at which it must be called. The
 //! same state and input always produce the same effects, which is what makes simulations reproducible.
 //!
@@ -11,30 +11,30 @@
 //! | module | responsibility |
 //! |---|---|
 //! | [`io`] | the interface to the outside world: inputs, effects, the disk |
-//! | [`idle`] | the timers that a simulation suspends to skip steady state |
-//! | [`disk`] | an in-memory disk with power loss, for simulations, tests and models |
-//! | [`testing`] | configs and metadata for tests |
+//! | `idle` | the timers that a simulation suspends to skip steady state |
+//! | `disk` | an in-memory disk with power loss, for simulations, tests and models |
+//! | [`testing`] | configs and metadata for tests, and the components that they drive without a node |
 //! | [`trace`] | typed events for checkers and traces |
 //! | [`metrics`] | the table of Kafka's metrics |
 //! | [`wire`] | the Kafka protocol: frames, headers, requests, responses |
 //! | [`log`] | record batches, segments, leader epochs, producer state, truncation, recovery |
-//! | [`replica`] | partitions, ISR, follower fetching, Produce and Fetch |
-//! | [`raft`] | the metadata quorum (KRaft) |
-//! | [`records`] | schemas and encoding of metadata, group and transaction records |
+//! | `replica` | partitions, ISR, follower fetching, Produce and Fetch |
+//! | `raft` | the metadata quorum (KRaft) |
+//! | `records` | schemas and encoding of metadata, group and transaction records |
 //! | [`metadata`] | metadata records and the metadata image built from them |
-//! | [`controller`] | the quorum controller: broker registration, topics, leader election |
+//! | `controller` | the quorum controller: broker registration, topics, leader election |
 //! | [`zookeeper`] | ZooKeeper's protocol and client |
 //! | [`zk`] | ZooKeeper mode: registration, the ZooKeeper controller and its requests |
-//! | [`coordinator`] | a replicated state machine per partition of an internal topic |
+//! | `coordinator` | a replicated state machine per partition of an internal topic |
 //! | [`group`] | the group coordinator: membership and committed offsets |
-//! | [`transaction`] | the transaction coordinator: fencing, transaction state, markers |
+//! | `transaction` | the transaction coordinator: fencing, transaction state, markers |
 //! | [`share`] | share groups: record locks at the partition leader, and the share coordinator |
 //! | [`tiered`] | tiered storage: remote segments, their metadata and the object store |
 //! | [`release`] | the differences between Kafka's releases |
-//! | [`quota`] | produce and fetch quotas |
+//! | `quota` | produce and fetch quotas |
 //! | [`security`] | SASL, ACLs, and the permissions that each API needs |
-//! | [`node`] | routes each input to a component and collects its output |
-//! | [`config`], [`defects`], [`ids`], [`time`], [`rpc`], [`mod@assert`] | shared utilities that depend on no other module |
+//! | `node` | routes each input to a component and collects its output |
+//! | [`config`], [`defects`], [`ids`], [`time`], `rpc`, `assert` | shared utilities that depend on no other module |
 //!
 //! Calls go downward (`node` → `controller` → `raft` → `log` → disk; `node` → `group`, `share` and `transaction` →
 //! `coordinator`; `node` → `replica` → `log` → disk). Information travels upward only as returned events that
@@ -49,7 +49,7 @@
 //! ```
 //! use kafkasim_broker::io::{Effect, Effects, Input};
 //! use kafkasim_broker::trace::Observation::ControllerActive;
-//! use kafkasim_broker::{disk::MemoryDisk, ids::NodeId, node::Node, testing, time::Instant};
+//! use kafkasim_broker::{MemoryDisk, Node, ids::NodeId, testing, time::Instant};
 //!
 //! let (mut disk, mut out, mut now) = (MemoryDisk::new(), Effects::default(), Instant::ZERO);
 //! let config = testing::quorum_config(NodeId(0), &[NodeId(0)]);
@@ -65,34 +65,45 @@
 //! assert!(out.list.iter().any(is_active));
 //! ```
 
-pub mod assert;
+mod assert;
 pub mod collections;
 pub mod config;
-pub mod controller;
-pub mod coordinator;
+mod controller;
+mod coordinator;
 pub mod defects;
-pub mod disk;
+mod disk;
 pub mod group;
-pub mod idle;
+mod idle;
 pub mod ids;
 pub mod io;
 pub mod log;
 pub mod metadata;
 pub mod metrics;
-pub mod node;
-pub mod quota;
-pub mod raft;
-pub mod records;
+mod node;
+mod quota;
+mod raft;
+mod records;
 pub mod release;
-pub mod replica;
-pub mod rpc;
+mod replica;
+mod rpc;
 pub mod security;
 pub mod share;
 pub mod testing;
 pub mod tiered;
 pub mod time;
 pub mod trace;
-pub mod transaction;
+mod transaction;
 pub mod wire;
 pub mod zk;
 pub mod zookeeper;
+
+pub use controller::{MAX_PARTITIONS_PER_REQUEST, apply_committed};
+pub use disk::{LostData, MemoryDisk, UnsyncedData};
+pub use idle::IdleTimers;
+pub use node::{BootError, CONTROLLED_SHUTDOWN_TIMEOUT, Node, SHUTTING_DOWN, auto_created_topic};
+pub use raft::MAX_FETCH_WAIT;
+pub use records::InVersion;
+pub use replica::session::FetchSessionHandler;
+pub use replica::{CLEAN_SHUTDOWN, PartitionKey, WRITEBACK_INTERVAL};
+pub use rpc::Outbox;
+pub use transaction::TRANSACTION_STATE_TOPIC;

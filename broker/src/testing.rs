@@ -1,7 +1,9 @@
 //! Test fixtures: a node configuration, metadata and a response destination. A test overrides only what
 //! matters to it: `NodeConfig { defects, ..node_config(id) }`.
 //!
-//! *Invariant:* production code uses none of this. It is public for the harness of the tests in `tests/`.
+//! It also exports the components of private modules that tests drive without a node.
+//!
+//! *Invariant:* production code does not use this module. It is public for the harness of the tests in `tests/`.
 
 use crate::collections::VecMap;
 use crate::config::{BrokerConfig, NodeConfig};
@@ -12,8 +14,16 @@ use crate::metadata::{
     BrokerRegistration, LeaderRecoveryState, MetadataDelta, MetadataImage, MetadataRecord, PartitionRecord,
     PartitionRegistration, TopicRecord,
 };
-use crate::rpc::ReplyTo;
 use crate::wire::{ApiKey, StrBytes};
+
+pub use crate::controller::Controller;
+pub use crate::coordinator::Shard;
+pub use crate::disk::MemoryStore;
+pub use crate::raft::{Raft, RaftEvent};
+pub use crate::records::{Writer, decode as decode_record};
+pub use crate::replica::{ReplicaManager, Scope, VerificationResults};
+pub use crate::rpc::{Call, CallError, CallResult, Caller, Outgoing, ReplyTo};
+pub use crate::transaction::{TransactionMetadata, TransactionRecord, TransactionShard};
 
 /// The cluster id used by [`node_config`].
 pub const CLUSTER_ID: &str = "test-cluster";

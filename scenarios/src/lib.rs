@@ -10,7 +10,7 @@
 //! | [`catalogue`] | Kafka's configs: default, type, unit and effect |
 //! | [`model`] | the typed scenario, before random values are sampled |
 //! | [`Language`], [`Parsed`] | loading a scenario from a path or text; the names that the simulator defines |
-//! | [`diagnostic`] | errors and warnings with code, spans and help; plain and coloured rendering |
+//! | `diagnostic` | errors and warnings with code, spans and help; plain and coloured rendering |
 //! | [`names`] | names that the language defines: fault types, triggers, anomalies |
 //! | `schema.rs` | the JSON Schema of the language |
 //! | [`keys`] | every key, for the reference page |
@@ -38,12 +38,12 @@
 //! ```
 
 pub mod catalogue;
-pub mod diagnostic;
+mod diagnostic;
 pub mod draft;
 pub mod faults;
 pub mod keys;
 mod language;
-pub mod load;
+mod load;
 pub mod model;
 pub mod names;
 mod overrides;

@@ -17,8 +17,7 @@ use scenarios::{
     CheckName, ConfigRule, DefectName, Diagnostic, KafkaRelease, Language, Partitions, ReleaseRules,
     SqlReader,
 };
-use streams::sql::{SqlError, compile};
-use streams::topology::Topology;
+use streams::{SqlError, Topology, compile};
 
 use crate::checks::{CHECKS, Coverage};
 use crate::client::{ConsumerConfig, ProducerConfig, StreamsConfig};
@@ -30,7 +29,7 @@ use crate::nemesis::{POINTS, TRANSITION_POINTS};
 pub enum ScenarioError {
     /// The file is not a valid scenario.
     #[error("{0}")]
-    File(scenarios::diagnostic::Report),
+    File(scenarios::Report),
     /// The scenario's values are inconsistent.
     #[error("{0}")]
     Plan(#[from] crate::plan::PlanError),

@@ -30,7 +30,6 @@ mod entry;
 mod memory_log;
 mod runtime;
 
-pub use active::LoadedShard;
 pub use entry::WriteBatch;
 #[cfg(test)]
 pub(crate) use memory_log::MemoryLog;

@@ -3,7 +3,7 @@
 //!
 //! A group's coordinator is the leader of the `__consumer_offsets` partition that the group id maps to.
 //! Requests enter through [`GroupCoordinator`]. State that must survive a coordinator change is written to
-//! the log through the runtime in [`crate::coordinator`].
+//! the log through the runtime in `crate::coordinator`.
 //!
 //! | item | purpose |
 //! |---|---|

@@ -3,7 +3,7 @@
 //! Raft stores opaque bytes, and this module interprets them. The records are Kafka's own, in Kafka's binary
 //! format. [`MetadataImage`] is a pure function of the records, identical on every node that applied the same
 //! log. [`MetadataDelta`] lists what a sequence of records changed. This module makes no decisions: those
-//! belong to [`crate::controller`].
+//! belong to `crate::controller`.
 //!
 //! | item | purpose |
 //! |---|---|

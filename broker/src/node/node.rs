@@ -184,7 +184,7 @@ impl Node {
         earliest(own, broker)
     }
 
-    /// Lists the timers that only run in steady state. See [`crate::idle`].
+    /// Lists the timers that only run in steady state. See [`IdleTimers`].
     pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
         idle.prevent_if(self.is_booting);
         self.channels.idle_timers(idle);

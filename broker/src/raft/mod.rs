@@ -91,7 +91,7 @@ mod voters;
 mod voting;
 
 pub use machine::Raft;
-pub use quorum_state::{QUORUM_STATE_PATH, QuorumState};
+pub use quorum_state::QUORUM_STATE_PATH;
 pub use timing::MAX_FETCH_WAIT;
 
 use crate::ids::{LeaderEpoch, NodeId, Offset};

@@ -27,7 +27,7 @@
 //! | [`Scope`] | the resources available to one call |
 //! | `Partitions` (`partitions.rs`) | all partitions, with their configs and events |
 //! | [`Partition`] (`partition.rs`) | role, epochs, ISR shrink and expansion, high watermark |
-//! | [`Isr`] (`isr.rs`), [`FollowerState`] (`follower_state.rs`) | ISR state, and each follower's progress |
+//! | `Isr` (`isr.rs`), `FollowerState` (`follower_state.rs`) | ISR state, and each follower's progress |
 //! | `Reconciler` (`apply.rs`, `control_requests.rs`) | applies metadata changes, or the controller's requests, to roles, logs and fetchers |
 //! | `AlterPartitions` (`alter_partition.rs`) | sends ISR proposals to the controller |
 //! | `produce.rs`, `DelayedProduces` (`delayed_produce.rs`) | leader appends; waiting for replication |
@@ -81,13 +81,11 @@ mod throttle;
 mod verification;
 
 pub use checkpoints::CLEAN_SHUTDOWN;
-pub use follower_state::FollowerState;
 pub use internal::CoordinatorUpdate;
-pub use isr::Isr;
 pub use log_dirs::LogDirIds;
 pub use manager::{ReplicaManager, WRITEBACK_INTERVAL};
-pub use partition::{IsrOutcome, IsrProposal, IsrResponse, LeaderState, Partition, ReplicaSettings, Role};
-pub use verification::{Verification, VerificationGuard, VerificationResults};
+pub use partition::Partition;
+pub use verification::{Verification, VerificationResults};
 
 use crate::ids::TopicId;
 use crate::io::Disk;

@@ -36,7 +36,7 @@ pub struct Verification {
     pub guard: VerificationGuard,
 }
 
-/// The coordinator's result for each [`Verification`].
+/// The coordinator's result for each `Verification`.
 pub type VerificationResults = VecMap<PartitionKey, Result<VerificationGuard, ErrorCode>>;
 
 /// Returns the verifications that a Produce request needs before it can be appended.

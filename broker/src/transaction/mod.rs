@@ -20,7 +20,7 @@
 //! | `verification.rs` | transaction verification requests from partition leaders (KIP-890) |
 //! | `admin.rs` | ListTransactions, DescribeTransactions |
 //! | [`TransactionMetadata`] (`metadata.rs`) | the state of one transactional id, and its transitions |
-//! | [`TransactionState`] (`state.rs`) | the legal state transitions (TXN-1) |
+//! | `TransactionState` (`state.rs`) | the legal state transitions (TXN-1) |
 //! | `markers.rs` | sending markers to the partitions |
 //! | `record.rs` | Kafka's record format, and the state replayed from the log |
 //!
@@ -47,7 +47,6 @@ mod state;
 mod tests;
 mod verification;
 
-pub use metadata::{ProducerIdAndEpoch, TransactionMetadata};
+pub use metadata::TransactionMetadata;
 pub use record::{TransactionRecord, TransactionShard};
 pub use service::{CoordinatorContext, TRANSACTION_STATE_TOPIC, TransactionCoordinator};
-pub use state::TransactionState;

@@ -8,12 +8,12 @@
 use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
-use kafkasim_broker::disk::{MemoryDisk, UnsyncedData};
 use kafkasim_broker::ids::*;
 use kafkasim_broker::log::*;
-use kafkasim_broker::rpc::{Outbox, Outgoing};
+use kafkasim_broker::testing::Outgoing;
 use kafkasim_broker::time::{Duration, Instant};
 use kafkasim_broker::trace::{BatchSummary, Observation, TruncationReason};
+use kafkasim_broker::{MemoryDisk, Outbox, UnsyncedData};
 use proptest::prelude::*;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;

@@ -8,7 +8,7 @@ use broker::collections::sort;
 use broker::defects::Defect;
 use clap::Args;
 use reports::model::{DefectResult, ExploreResult, MuseumReport, Outcome as Word};
-use scenarios::load::Overrides;
+use scenarios::Overrides;
 use scenarios::shipped::ScenarioFile;
 
 use kafkasim::cli::Stopwatch;

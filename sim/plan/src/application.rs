@@ -1,7 +1,7 @@
 //! Plans what applications do besides sending and polling: transactions, exits, poison records and late starts.
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::metadata::TRANSACTION_VERSION;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::{
     Distribution, FaultAction, Group, Micros, Poison, Processing, Producer, RollingMode, Scenario, SlowRecord,
 };

@@ -3,7 +3,7 @@
 //! Differs from Kafka (affects results): records that were batched under steady load have fewer batch headers. Their logs
 //! are smaller, so log recovery and the replication of a whole log take less time.
 
-use broker::replica::WRITEBACK_INTERVAL;
+use broker::WRITEBACK_INTERVAL;
 use broker::time::Duration;
 use scenarios::model::{
     CrashMode, DiskMode, Distribution, FaultAction, Keys, Operation, Processing, RollingMode,

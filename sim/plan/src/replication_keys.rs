@@ -1,8 +1,8 @@
 //! The configs that determine a topic's durability.
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::group::OFFSETS_TOPIC;
 use broker::share::SHARE_STATE_TOPIC;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 
 use super::Plan;
 

@@ -5,9 +5,9 @@
 
 mod failover;
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::group::OFFSETS_TOPIC;
 use broker::time::Duration;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::{Micros, Mirror, PhaseEnd, Scenario, Span};
 use serde::{Deserialize, Serialize};
 

@@ -9,7 +9,7 @@ use broker::collections::{VecMap, btree_map};
 use scenarios::model::{ConfigMap, ExceptionHandler, Field, Processing, Scenario, Stream};
 use serde::{Deserialize, Serialize};
 use streams::format::Codec;
-use streams::topology::{Topic, Topology};
+use streams::{Topic, Topology};
 
 use super::application::Input;
 use super::build::{parse_configs, push_client, random_index};
@@ -192,7 +192,7 @@ fn deploy(
     topics: &[PlannedTopic],
 ) -> Result<(Topology, Vec<u32>), PlanError> {
     let refuse = |reason: String| PlanError::Stream { name: name.to_owned(), reason };
-    let script = streams::sql::compile(sql, &[]).map_err(|mut errors| refuse(errors.remove(0).message))?;
+    let script = streams::compile(sql, &[]).map_err(|mut errors| refuse(errors.remove(0).message))?;
     let global_tables = global_tables.iter().map(|table| script.global_table(table).map_err(refuse));
     let global_tables = global_tables.collect::<Result<_, _>>()?;
     let topology = Topology::with_global_tables(name, script, global_tables);

@@ -281,7 +281,7 @@ fn streams(plan: &Plan) -> BTreeMap<String, StreamSpec> {
         let (topology, _) = member.stream.as_ref()?.deploy(name, &plan.topics).ok()?;
         let StreamsConfig { is_exactly_once, probing_interval, cache_bytes, .. } =
             member.config.typed().streams;
-        let has_cache = cache_bytes >= streams::task::CACHED_ROW_BYTES;
+        let has_cache = cache_bytes >= streams::CACHED_ROW_BYTES;
         Some((name.clone(), StreamSpec { topology, is_exactly_once, probing_interval, has_cache }))
     });
     btree_map(streams)

@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 
+use broker::Outbox;
 use broker::collections::VecMap;
 use broker::defects::{DefectSet, TieringDefect};
 use broker::ids::{LogId, Offset};
@@ -10,7 +11,6 @@ use broker::io::Disk;
 use broker::log::{
     Batch, LogError, LogLocation, LogSettings, PartitionLog, RecoveryHints, batches, find_logs,
 };
-use broker::rpc::Outbox;
 use broker::tiered::{RemoteLog, RemoteSegments};
 use broker::time::Instant;
 use engine::nemesis::ClusterView;

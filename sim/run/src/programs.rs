@@ -4,12 +4,11 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::config::{NodeConfig, SecurityConfig};
-use broker::idle::IdleTimers;
 use broker::ids::NodeId;
 use broker::io::{Address, Disk, Input, Listener};
 use broker::metadata::KRAFT_VERSION;
-use broker::node::Node;
 use broker::time::{Duration, Instant};
+use broker::{IdleTimers, Node};
 use engine::world::{Boot, Machine, Outputs, Program, StartError, Timing};
 use plan::{HostId, HostKind, NodeMode, Plan};
 

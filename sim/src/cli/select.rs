@@ -3,10 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use broker::collections::sort;
-use scenarios::Language;
-use scenarios::Parsed;
-use scenarios::load::{LoadError, Overrides};
 use scenarios::shipped::{self, ScenarioFile};
+use scenarios::{Language, LoadError, Overrides, Parsed};
 
 use super::args::{Modifiers, Selection};
 use super::{Exit, Failure, built_in};

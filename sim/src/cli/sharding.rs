@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use clap::Args;
 use reports::model::Shard;
 use reports::render::counted;
-use scenarios::load::Overrides;
+use scenarios::Overrides;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

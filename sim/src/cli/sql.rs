@@ -5,12 +5,8 @@ use std::path::{Path, PathBuf};
 use broker::collections::{VecMap, sort_by_key};
 use clap::Args;
 use scenarios::Report;
-use streams::driver::Driver;
 use streams::format::{Encoding, RawRecord, Schema, cells, json};
-use streams::query::{Relation, Script};
-use streams::topology::{TopicId, Topology};
-use streams::types::{Column, Type};
-use streams::value::Record;
+use streams::{Column, Driver, Record, Relation, Script, TopicId, Topology, Type};
 
 use super::args::Format;
 use super::screen::Screen;
@@ -71,7 +67,7 @@ pub fn sql(args: &SqlArgs, screen: &Screen) -> Result<Exit, Failure> {
         lines.extend(read(path)?);
     }
     sort_by_key(&mut lines, |line| line.time);
-    let script = streams::sql::compile(&args.statements, &infer_streams(&lines)).map_err(|errors| {
+    let script = streams::compile(&args.statements, &infer_streams(&lines)).map_err(|errors| {
         Failure::diagnostics(vec![Report::new(
             "sql",
             &args.statements,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use reports::model::Shard;
-use scenarios::load::Overrides;
+use scenarios::Overrides;
 use scenarios::shipped::ScenarioFile;
 
 use super::alerts::{self, AlertArgs};

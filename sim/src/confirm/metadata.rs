@@ -4,8 +4,8 @@ use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 
+use broker::apply_committed;
 use broker::config::BrokerConfig;
-use broker::controller::apply_committed;
 use broker::defects::DefectSet;
 use broker::ids::{LeaderEpoch, LogId, Offset};
 use broker::io::Listener;

@@ -5,9 +5,8 @@
 use std::collections::BTreeMap;
 
 use broker::group::OFFSETS_TOPIC;
-use broker::node::auto_created_topic;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use broker::wire::messages::TopicName;
+use broker::{TRANSACTION_STATE_TOPIC, auto_created_topic};
 
 use crate::client::SlowRecordsSeen;
 use crate::host::Program;

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
+use broker::MemoryDisk;
 use broker::collections::VecMap;
-use broker::disk::MemoryDisk;
 use broker::io::{Address, ConnectionId, Effect, Input, Listener};
 use broker::time::Instant;
 use bytes::Bytes;

@@ -1,12 +1,10 @@
 //! The base scenario of a search: a scenario's cluster and clients without its own faults.
 
-use scenarios::Parsed;
-use scenarios::diagnostic::Report;
-use scenarios::faults;
 use scenarios::model::{
     Bound, Compare, Condition, Fault, FaultAction, Measure, Micros, Operand, Operation, PhaseEnd, PhaseKind,
     Scenario, Trigger,
 };
+use scenarios::{Parsed, Report, faults};
 
 use super::migration;
 use crate::language::LANGUAGE;

@@ -1,8 +1,8 @@
 //! Collects the topics that files declare, and completes what they leave open.
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::sort_by_key;
 use broker::group::OFFSETS_TOPIC;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::catalogue::Section;
 use scenarios::model::ConfigMap;
 

@@ -1,10 +1,10 @@
 //! The inputs of the rules: effective settings, resolved in the same way as brokers and clients resolve them.
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::config::{BrokerConfig, TopicConfig};
 use broker::group::OFFSETS_TOPIC;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::Duration;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use scenarios::model::{ConfigMap, DiskMode, ExceptionHandler, FaultAction, OnFailure};
 
 use super::idle::DroppedConnections;

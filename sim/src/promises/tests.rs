@@ -4,7 +4,7 @@ use std::path::Path;
 
 use reports::model::FailureMode::{self, *};
 use reports::model::Guarantee;
-use scenarios::load::Overrides;
+use scenarios::Overrides;
 
 use super::promises;
 use crate::language::LANGUAGE;

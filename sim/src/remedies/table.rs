@@ -3,9 +3,9 @@
 //! An option is a setting, followed by those without which Kafka would refuse it. It need not be sufficient, nor apply to
 //! the scenario: the editor drops what a file already has, and reruns drop what does not help.
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::group::OFFSETS_TOPIC;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use checks::anomaly::QueryRule;
 use checks::causes::blocked::BlockReason;
 use checks::causes::blocked::fencing::FencedBy;

@@ -47,11 +47,7 @@ pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
 fn sql_notes(outcome: &Outcome) -> Vec<String> {
     let scripts: VecSet<&String> =
         outcome.plan.members.iter().filter_map(|member| Some(&member.stream.as_ref()?.sql)).collect();
-    scripts
-        .into_iter()
-        .flat_map(|sql| streams::sql::compile(sql, &[]))
-        .flat_map(|script| script.notes)
-        .collect()
+    scripts.into_iter().flat_map(|sql| streams::compile(sql, &[])).flat_map(|script| script.notes).collect()
 }
 
 /// Names the first scripted fault that was due at least a second before the cluster had started. `at = "0s"` asks

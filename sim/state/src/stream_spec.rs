@@ -4,9 +4,9 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Duration;
 use plan::history::Value;
+use streams::Topology;
 use streams::assignor::TaskId;
 use streams::format::RawRecord;
-use streams::topology::Topology;
 
 /// The checker's description of a stream application, apart from its consumer group.
 #[derive(Debug, Clone, PartialEq)]

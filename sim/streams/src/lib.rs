@@ -11,17 +11,17 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`value`] | values, keys, records |
-//! | [`types`], `cast`, `time` | their types, and conversions between those |
+//! | `value` | values, keys, records |
+//! | `types`, `cast`, `time` | their types, and conversions between those |
 //! | [`format`](mod@format) | their serialization |
-//! | [`expression`] | scalar expressions |
+//! | `expression` | scalar expressions |
 //! | [`functions`] | the table of functions |
-//! | [`query`] | the logical form of a script |
-//! | [`sql`] | parses and checks SQL, and reports all errors |
-//! | [`topology`] | compiles a script to processors, stores and topics |
-//! | [`store`] | a state store with its cache |
-//! | [`task`] | runs one partition of a sub-topology: aggregations, windows, joins |
-//! | [`driver`] | runs a whole topology without a cluster |
+//! | `query` | the logical form of a script |
+//! | `sql` | parses and checks SQL, and reports all errors |
+//! | `topology` | compiles a script to processors, stores and topics |
+//! | `store` | a state store with its cache |
+//! | `task` | runs one partition of a sub-topology: aggregations, windows, joins |
+//! | `driver` | runs a whole topology without a cluster |
 //! | [`assignor`] | assigns tasks to instances |
 //! | [`mod@reference`] | the checker's reference evaluator, which uses no processors and no stores |
 //!
@@ -30,11 +30,11 @@
 //! Sum the amounts of each key, without a cluster.
 //!
 //! ```
-//! use kafkasim_streams::{driver::Driver, format::RawRecord, sql, topology::Topology};
+//! use kafkasim_streams::{Driver, Topology, compile, format::RawRecord};
 //!
 //! let query = "CREATE STREAM orders (id STRING KEY, amount BIGINT);
 //!              SELECT id, SUM(amount) FROM orders GROUP BY id;";
-//! let topology = Topology::new("totals", sql::compile(query, &[]).unwrap());
+//! let topology = Topology::new("totals", compile(query, &[]).unwrap());
 //! let (mut driver, orders) = (Driver::new(&topology), topology.find("orders").unwrap());
 //! let order = || RawRecord { key: Some("a".into()), value: Some(r#"{"amount":5}"#.into()), timestamp: 0 };
 //! driver.pipe(orders, order());
@@ -44,16 +44,25 @@
 
 pub mod assignor;
 mod cast;
-pub mod driver;
-pub mod expression;
+mod driver;
+mod expression;
 pub mod format;
 pub mod functions;
-pub mod query;
+mod query;
 pub mod reference;
-pub mod sql;
-pub mod store;
-pub mod task;
+mod sql;
+mod store;
+mod task;
 mod time;
-pub mod topology;
-pub mod types;
-pub mod value;
+mod topology;
+mod types;
+mod value;
+
+pub use driver::Driver;
+pub use query::{Relation, Script, table};
+pub use sql::{SqlError, compile};
+pub use store::Store;
+pub use task::{CACHED_ROW_BYTES, GlobalStores, Task};
+pub use topology::{SubTopology, Topic, TopicId, Topology};
+pub use types::{Column, Type};
+pub use value::{Key, Millis, Position, Record, Value};

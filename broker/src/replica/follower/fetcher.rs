@@ -97,11 +97,6 @@ impl Fetcher {
         self.partitions.is_empty()
     }
 
-    /// Returns whether the fetcher has this partition.
-    pub fn contains(&self, key: &PartitionKey) -> bool {
-        self.partitions.contains_key(key)
-    }
-
     /// Returns whether a fetch is in flight.
     pub fn is_busy(&self) -> bool {
         self.in_flight.is_some()

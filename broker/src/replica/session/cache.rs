@@ -64,11 +64,6 @@ impl FetchSessionCache {
         self.sessions.get_mut(&id).map(Box::as_mut)
     }
 
-    /// Returns the number of cached sessions.
-    pub fn cached(&self) -> usize {
-        self.cached
-    }
-
     /// Returns the ids of the sessions that contain a partition.
     pub fn readers(&self, key: &PartitionKey) -> &[SessionId] {
         self.readers.get(key).map_or(&[], Vec::as_slice)
@@ -237,7 +232,7 @@ mod tests {
         assert_eq!(sessions.readers(&key), ids);
         let session = sessions.take(ids[0]).unwrap();
         sessions.end(session);
-        assert_eq!((sessions.readers(&key).len(), sessions.cached()), (0, 0));
+        assert_eq!((sessions.readers(&key).len(), sessions.cached), (0, 0));
     }
 
     #[test]

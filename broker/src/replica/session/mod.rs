@@ -34,8 +34,6 @@ pub type SessionId = i32;
 pub const NO_SESSION: SessionId = 0;
 /// The session epoch of a full fetch that requests a new session.
 pub const INITIAL_EPOCH: i32 = 0;
-/// The session epoch of a full fetch that creates no session and closes the one it names.
-pub const FINAL_EPOCH: i32 = -1;
 
 /// The epoch of the next incremental fetch.
 pub fn next_epoch(epoch: i32) -> i32 {

@@ -7,7 +7,8 @@ use super::harness::*;
 use crate::rpc::CallError;
 use crate::time::Duration;
 use crate::trace::Observation;
-use crate::transaction::{TransactionRecord, TransactionState, TransactionState::*};
+use crate::transaction::TransactionRecord;
+use crate::transaction::state::TransactionState::{self, *};
 use crate::wire::{ErrorCode, NO_ERROR, Request, Response};
 
 #[derive(Debug, Clone)]

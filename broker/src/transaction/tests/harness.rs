@@ -13,6 +13,7 @@ use crate::rpc::{Call, Outbox, Outgoing};
 use crate::testing::{image_of, node_config, reply_to, text, topic_records};
 use crate::time::{Duration, Instant};
 use crate::trace::Observation;
+use crate::transaction::state::TransactionState;
 use crate::transaction::*;
 use crate::wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use crate::wire::messages::write_txn_markers_response::*;

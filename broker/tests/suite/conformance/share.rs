@@ -1,7 +1,7 @@
 //! Sample requests of the APIs of share groups. Their behaviour is tested in `share/`.
 
+use kafkasim_broker::InVersion;
 use kafkasim_broker::ids::TopicId;
-use kafkasim_broker::records::InVersion;
 use kafkasim_broker::wire::share::*;
 use kafkasim_broker::wire::{ApiKey, Request};
 

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use kafkasim_broker::Outbox;
 use kafkasim_broker::collections::VecMap;
 use kafkasim_broker::config::{BrokerConfig, NodeConfig};
-use kafkasim_broker::controller::Controller;
 use kafkasim_broker::defects::DefectSet;
 use kafkasim_broker::ids::{NodeId, Offset, TopicId, Uuid};
 use kafkasim_broker::io::Listener;
@@ -14,8 +14,7 @@ use kafkasim_broker::metadata::{
     CommittedBatch, ELIGIBLE_LEADER_REPLICAS, LeaderRecoveryState, MetadataImage, MetadataLog,
     MetadataRecord, NoOpRecord, NotLeader,
 };
-use kafkasim_broker::rpc::{Outbox, Outgoing, ReplyTo};
-use kafkasim_broker::testing::{node_config, reply_to};
+use kafkasim_broker::testing::{Controller, Outgoing, ReplyTo, node_config, reply_to};
 use kafkasim_broker::time::{Duration, Instant};
 use kafkasim_broker::trace::{MetadataEvent, Observation};
 use kafkasim_broker::wire::messages::*;

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 
 use kafkasim_broker::ids::NodeId;
 use kafkasim_broker::io::{ConnectionId, Listener};
-use kafkasim_broker::rpc::{Call, CallError, CallResult, Caller, ReplyTo};
-use kafkasim_broker::testing::reply_to;
+use kafkasim_broker::testing::{Call, CallError, CallResult, Caller, ReplyTo, reply_to};
 use kafkasim_broker::wire::{ApiKey, Request, Response};
 
 /// The origin and target of a call, used to route its response back.

@@ -1,11 +1,10 @@
 //! A test machine, whose config and disk persist while its process crashes and restarts.
 
 use kafkasim_broker::config::NodeConfig;
-use kafkasim_broker::disk::{MemoryDisk, UnsyncedData};
 use kafkasim_broker::ids::{BrokerEpoch, NodeId};
-use kafkasim_broker::replica::ReplicaManager;
-use kafkasim_broker::rpc::Outbox;
+use kafkasim_broker::testing::ReplicaManager;
 use kafkasim_broker::time::Instant;
+use kafkasim_broker::{MemoryDisk, Outbox, UnsyncedData};
 
 /// A machine that runs a whole node, or only the component under test.
 pub struct Machine<P> {

@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use kafkasim_broker::Node;
 use kafkasim_broker::config::{BrokerConfig, NodeConfig, SecurityConfig};
-use kafkasim_broker::disk::MemoryStore;
 use kafkasim_broker::ids::{METADATA_TOPIC, NodeId, TopicId};
 use kafkasim_broker::io::{Address, ConnectionId, Disk, Effect, Effects, ExitReason, Input, Listener, Peer};
 use kafkasim_broker::log::{BatchBuilder, batches, list_partitions};
 use kafkasim_broker::metadata::SHARE_VERSION;
-use kafkasim_broker::node::Node;
-use kafkasim_broker::testing::quorum_config;
+use kafkasim_broker::testing::{MemoryStore, quorum_config};
 use kafkasim_broker::time::{Duration, Instant};
 use kafkasim_broker::trace::Observation;
 use kafkasim_broker::wire::messages::create_topics_request::CreatableTopic;

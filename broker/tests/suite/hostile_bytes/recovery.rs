@@ -2,13 +2,12 @@
 //! start to the first corruption, and the log must accept appends from there.
 
 use bytes::{Bytes, BytesMut};
-use kafkasim_broker::disk::MemoryDisk;
 use kafkasim_broker::ids::*;
 use kafkasim_broker::io::Disk;
 use kafkasim_broker::log::*;
-use kafkasim_broker::rpc::Outbox;
 use kafkasim_broker::time::Instant;
 use kafkasim_broker::trace::TruncationReason;
+use kafkasim_broker::{MemoryDisk, Outbox};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;

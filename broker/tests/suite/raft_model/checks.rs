@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kafkasim_broker::ids::{LeaderEpoch, NodeId, Offset};
 use kafkasim_broker::metadata::{CommittedBatch, MetadataSnapshot};
-use kafkasim_broker::raft::RaftEvent;
+use kafkasim_broker::testing::RaftEvent;
 use kafkasim_broker::trace::{
     AppendRole, BatchSummary, LeaderView, Observation, QuorumRole, TruncationReason,
 };

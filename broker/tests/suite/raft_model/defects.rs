@@ -1,8 +1,8 @@
 //! Tests the checker itself: it must detect each historic bug of the quorum, and report nothing for the same
 //! run without the bug.
 
+use kafkasim_broker::UnsyncedData;
 use kafkasim_broker::defects::Defect;
-use kafkasim_broker::disk::UnsyncedData;
 use kafkasim_broker::ids::NodeId;
 use kafkasim_broker::time::Duration;
 use proptest::prelude::*;

@@ -2,16 +2,14 @@
 //! only for two leaders in an epoch or a truncation below the high watermark.
 
 use bytes::Bytes;
-use kafkasim_broker::disk::MemoryDisk;
 use kafkasim_broker::ids::{METADATA_TOPIC, METADATA_TOPIC_ID, NodeId};
 use kafkasim_broker::io::Listener;
 use kafkasim_broker::log::BatchBuilder;
-use kafkasim_broker::raft::Raft;
-use kafkasim_broker::rpc::{Call, Outbox, Outgoing};
-use kafkasim_broker::testing::{quorum_config, reply_to};
+use kafkasim_broker::testing::{Call, Outgoing, Raft, quorum_config, reply_to};
 use kafkasim_broker::time::Instant;
 use kafkasim_broker::wire::messages::*;
 use kafkasim_broker::wire::{ApiKey, Request, Response, StrBytes};
+use kafkasim_broker::{MemoryDisk, Outbox};
 use proptest::prelude::*;
 
 /// The random field values for one message.

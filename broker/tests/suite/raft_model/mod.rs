@@ -8,8 +8,8 @@ mod defects;
 mod hostile;
 mod world;
 
+use kafkasim_broker::UnsyncedData;
 use kafkasim_broker::defects::Defect;
-use kafkasim_broker::disk::UnsyncedData;
 use kafkasim_broker::ids::NodeId;
 use kafkasim_broker::time::Duration;
 use kafkasim_broker::wire::{ErrorCode, Response};

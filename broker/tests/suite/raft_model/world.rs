@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use kafkasim_broker::config::NodeConfig;
 use kafkasim_broker::defects::{Defect, DefectSet};
-use kafkasim_broker::disk::{MemoryDisk, UnsyncedData};
 use kafkasim_broker::ids::{NodeId, Offset};
 use kafkasim_broker::io::Listener;
-use kafkasim_broker::raft::Raft;
-use kafkasim_broker::rpc::{CallError, CallResult, Caller, Outbox, Outgoing};
-use kafkasim_broker::testing::{node_config, quorum_config, text};
+use kafkasim_broker::testing::{
+    CallError, CallResult, Caller, Outgoing, Raft, node_config, quorum_config, text,
+};
 use kafkasim_broker::time::{Duration, Instant};
 use kafkasim_broker::wire::messages::{AddRaftVoterRequest, RemoveRaftVoterRequest, add_raft_voter_request};
 use kafkasim_broker::wire::{self, ApiKey, Request, Response, StrBytes};
+use kafkasim_broker::{MemoryDisk, Outbox, UnsyncedData};
 
 use super::checks::Checks;
 use crate::harness::{CallOrigin, Calls, InFlight, Machine};

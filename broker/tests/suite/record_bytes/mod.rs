@@ -4,10 +4,9 @@
 mod samples;
 
 use bytes::Bytes;
-use kafkasim_broker::coordinator::Shard;
 use kafkasim_broker::group::GroupShard;
 use kafkasim_broker::metadata::MetadataRecord;
-use kafkasim_broker::transaction::TransactionShard;
+use kafkasim_broker::testing::{Shard, TransactionShard};
 use proptest::prelude::*;
 
 fn hex(bytes: Option<&Bytes>) -> String {

@@ -10,7 +10,7 @@ use kafkasim_broker::group::consumer::{
 use kafkasim_broker::group::{CommittedOffset, GroupRecord, StoredGroup, StoredMember};
 use kafkasim_broker::ids::{NodeId, TopicPartition, Uuid};
 use kafkasim_broker::metadata::*;
-use kafkasim_broker::transaction::{TransactionMetadata, TransactionRecord};
+use kafkasim_broker::testing::{TransactionMetadata, TransactionRecord};
 
 const TOPIC: Uuid = Uuid::from_u128(0x0102_0304_0506_0708_090a_0b0c_0d0e_0f10);
 

@@ -5,6 +5,7 @@ mod controller;
 
 use std::collections::BTreeMap;
 
+use kafkasim_broker::Outbox;
 use kafkasim_broker::config::{BrokerConfig, NodeConfig};
 use kafkasim_broker::defects::DefectSet;
 use kafkasim_broker::ids::{NodeId, TopicId, Uuid};
@@ -13,9 +14,10 @@ use kafkasim_broker::log::BatchBuilder;
 use kafkasim_broker::metadata::{
     BrokerRegistration, MetadataDelta, MetadataImage, PartitionRegistration, TopicImage,
 };
-use kafkasim_broker::replica::{ReplicaManager, Scope, VerificationResults};
-use kafkasim_broker::rpc::{Outbox, Outgoing, ReplyTo};
-use kafkasim_broker::testing::{broker_registration, node_config, partition_registration};
+use kafkasim_broker::testing::{
+    Outgoing, ReplicaManager, ReplyTo, Scope, VerificationResults, broker_registration, node_config,
+    partition_registration,
+};
 use kafkasim_broker::time::{Duration, Instant};
 use kafkasim_broker::wire::messages::*;
 use kafkasim_broker::wire::{ApiKey, Request, Response, StrBytes};

@@ -27,7 +27,6 @@ mod show;
 
 use kafkasim_broker::config::{BrokerConfig, NodeConfig};
 use kafkasim_broker::defects::{Defect, DefectSet};
-use kafkasim_broker::disk::UnsyncedData;
 use kafkasim_broker::ids::{NodeId, Uuid};
 use kafkasim_broker::io::{ConnectionId, Listener};
 use kafkasim_broker::log::BatchBuilder;
@@ -35,12 +34,14 @@ use kafkasim_broker::metadata::{
     BrokerRegistration, Endpoint, MetadataDelta, MetadataImage, PartitionRegistration, ResourceType,
     TopicImage, listener_name,
 };
-use kafkasim_broker::replica::{ReplicaManager, Scope};
-use kafkasim_broker::rpc::{CallError, Caller, Outbox, Outgoing};
-use kafkasim_broker::testing::{broker_registration, node_config, partition_registration};
+use kafkasim_broker::testing::{
+    CallError, Caller, Outgoing, ReplicaManager, Scope, broker_registration, node_config,
+    partition_registration,
+};
 use kafkasim_broker::time::{Duration, Instant};
 use kafkasim_broker::wire::Response;
 use kafkasim_broker::wire::messages::*;
+use kafkasim_broker::{Outbox, UnsyncedData};
 
 use crate::harness::{Args, Machine};
 

@@ -1,10 +1,9 @@
 //! Script commands for the requests that clients and followers send to the broker.
 
+use kafkasim_broker::Outbox;
 use kafkasim_broker::ids::{TopicId, Uuid};
 use kafkasim_broker::io::Listener;
-use kafkasim_broker::replica::VerificationResults;
-use kafkasim_broker::rpc::{Outbox, ReplyTo};
-use kafkasim_broker::testing::text;
+use kafkasim_broker::testing::{ReplyTo, VerificationResults, text};
 use kafkasim_broker::time::START_UNIX_MS;
 use kafkasim_broker::wire::ApiKey;
 use kafkasim_broker::wire::messages::*;

@@ -1,7 +1,8 @@
 //! Script commands for the leader's and the controller's responses to the broker's calls.
 
+use kafkasim_broker::Outbox;
 use kafkasim_broker::ids::NodeId;
-use kafkasim_broker::rpc::{CallResult, Caller, Outbox};
+use kafkasim_broker::testing::{CallResult, Caller};
 use kafkasim_broker::wire::Response;
 use kafkasim_broker::wire::messages::*;
 

@@ -4,7 +4,7 @@
 use kafkasim_broker::io::Disk;
 use kafkasim_broker::log::{PartitionLog, batches};
 use kafkasim_broker::metadata::MetadataImage;
-use kafkasim_broker::rpc::{Call, Outgoing, ReplyTo};
+use kafkasim_broker::testing::{Call, Outgoing, ReplyTo};
 use kafkasim_broker::trace::Observation;
 use kafkasim_broker::wire::messages::FetchResponse;
 use kafkasim_broker::wire::{ErrorCode, Request, Response};

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use kafkasim_broker::InVersion;
 use kafkasim_broker::config::BrokerConfig;
 use kafkasim_broker::ids::{NodeId, Offset, TopicId};
 use kafkasim_broker::io::{ConnectionId, Listener};
 use kafkasim_broker::log::{Batch, BatchBuilder, batches};
-use kafkasim_broker::records::{self, InVersion};
 use kafkasim_broker::share::{SHARE_STATE_TOPIC, ShareStateRecord};
-use kafkasim_broker::testing::text;
+use kafkasim_broker::testing::{decode_record, text};
 use kafkasim_broker::time::Duration;
 use kafkasim_broker::wire::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
@@ -279,7 +279,7 @@ impl Queue {
     /// Returns the records of the state topic.
     pub fn stored(&mut self) -> Vec<ShareStateRecord> {
         let decoded = |batch: &Batch| {
-            batch.map_records(|record| records::decode(record.key.unwrap(), record.value).unwrap().unwrap())
+            batch.map_records(|record| decode_record(record.key.unwrap(), record.value).unwrap().unwrap())
         };
         self.read(SHARE_STATE_TOPIC).iter().filter_map(decoded).flatten().collect()
     }

@@ -2,8 +2,8 @@
 
 mod topic;
 
+use kafkasim_broker::Node;
 use kafkasim_broker::ids::NodeId;
-use kafkasim_broker::node::Node;
 use kafkasim_broker::tiered::StoreOperation::{Delete, Read, Write};
 use kafkasim_broker::wire::ErrorCode::{InvalidConfig, UnknownServerError};
 

@@ -222,7 +222,7 @@ impl Meter {
         change: &PartitionStep,
         model: &Model,
     ) {
-        if *partition.topic == *broker::transaction::TRANSACTION_STATE_TOPIC {
+        if *partition.topic == *broker::TRANSACTION_STATE_TOPIC {
             self.transaction_log_changed_at = event.at;
         }
         let Some(before) = &change.before else {

@@ -1,11 +1,10 @@
 //! Benchmarks of partition logs on an in-memory disk, without a cluster.
 
 use broker::config::CleanupPolicy;
-use broker::disk::MemoryDisk;
 use broker::ids::{LogId, Offset, TopicId, TopicPartition};
 use broker::log::{BatchBuilder, CleaningStatus, LogSettings, PartitionLog, RecoveryHints, list_partitions};
-use broker::rpc::Outbox;
 use broker::time::Instant;
+use broker::{MemoryDisk, Outbox};
 
 use super::{BenchError, Stopwatch};
 

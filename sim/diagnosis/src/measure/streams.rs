@@ -11,10 +11,10 @@ use plan::history::{HistoryEvent, StreamEvent, task_name};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::{QueryResult, Stream, TaskMigration};
 use state::{EndOfRun, Model, PullTracker, StreamSpec};
+use streams::Position;
 use streams::assignor::TaskId;
 use streams::format::cells;
 use streams::reference::{Entry, compare};
-use streams::value::Position;
 
 #[derive(Debug, Clone, Default)]
 pub struct StreamMeter {

@@ -17,7 +17,7 @@ use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
 use state::commit_times::CommitTimes;
 use state::{EndOfRun, Model, StreamSpec};
-use streams::topology::Topic;
+use streams::Topic;
 
 use super::compacted_records::CompactedRecords;
 use super::deleted_records::DeletedRecords;

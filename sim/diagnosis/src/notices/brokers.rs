@@ -5,12 +5,12 @@
 //! Differs from Kafka (affects results): a broker that cannot register keeps trying, and the notice
 //! `late-registration` reports it. A real one exits after `initial.broker.registration.timeout.ms`.
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::VecMap;
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::{LogId, NodeId};
 use broker::time::{Duration, Instant};
 use broker::trace::{MetadataEvent, Observation};
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use broker::zk::ZkModeEvent;
 use checks::causes::outages::running_voters;
 use checks::measure::micros;

@@ -6,11 +6,10 @@ use std::sync::Arc;
 
 use broker::config::{BrokerConfig, NodeConfig};
 use broker::defects::DefectSet;
-use broker::disk::MemoryDisk;
 use broker::ids::NodeId;
 use broker::io::{Address, ConnectionId, Disk, Effect, ExitReason, Input, Listener};
-use broker::node::Node;
 use broker::time::{Duration, Instant};
+use broker::{MemoryDisk, Node};
 use plan::history::HistoryEvent;
 
 use crate::host::{Boot, Machine, Outputs, Program};

@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
+use broker::IdleTimers;
 use broker::defects::DefectSet;
-use broker::idle::IdleTimers;
 use broker::ids::{LeaderEpoch, NodeId, TopicId, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};

@@ -11,8 +11,8 @@
 
 use std::collections::VecDeque;
 
+use broker::IdleTimers;
 use broker::collections::VecMap;
-use broker::idle::IdleTimers;
 use broker::ids::NodeId;
 use broker::io::{Address, ConnectionId, Effect, Input};
 use broker::time::{Duration, Instant, earliest};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use broker::IdleTimers;
 use broker::defects::DefectSet;
-use broker::idle::IdleTimers;
 use broker::io::{Address, Disk, Input};
 use broker::time::Instant;
 

@@ -1,6 +1,6 @@
 //! The operator's machine, which is idle until a fault submits a task.
 
-use broker::idle::IdleTimers;
+use broker::IdleTimers;
 use broker::io::{Address, Disk, Input};
 use broker::time::Instant;
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 
+use broker::IdleTimers;
 use broker::defects::DefectSet;
-use broker::idle::IdleTimers;
 use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::ClientError;
@@ -486,7 +486,7 @@ impl Machine for ProduceMachine {
 
 #[cfg(test)]
 mod tests {
-    use broker::disk::MemoryDisk;
+    use broker::MemoryDisk;
     use broker::wire::messages::ProduceResponse;
     use broker::wire::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
     use broker::wire::{ErrorCode, Request};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use broker::idle::IdleTimers;
+use broker::IdleTimers;
 use broker::ids::{Offset, TopicPartition};
 use broker::io::{Address, Disk, Input};
 use broker::time::Instant;

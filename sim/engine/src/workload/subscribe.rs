@@ -1,6 +1,6 @@
 //! A workload that reads as a member of a consumer group.
 
-use broker::idle::IdleTimers;
+use broker::IdleTimers;
 use broker::io::{Address, Disk, Effect, Input};
 use broker::time::{Instant, earliest};
 use plan::seed::Seed;

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use broker::idle::IdleTimers;
+use broker::IdleTimers;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};

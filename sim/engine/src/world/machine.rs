@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use broker::idle::IdleTimers;
+use broker::IdleTimers;
 use broker::io::{Disk, Effects, Input};
 use broker::time::{Duration, Instant};
 use plan::history::{HistoryEvent, Value};
@@ -42,7 +42,7 @@ pub trait Machine: Send {
     /// Returns when the machine next needs `Input::TimerDue`, by its own clock. Called after every step.
     fn next_deadline(&self) -> Option<Instant>;
 
-    /// Lists the timers that only run in steady state (see [`broker::idle`]). The default prevents skipping.
+    /// Lists the timers that only run in steady state (see [`IdleTimers`]). The default prevents skipping.
     fn idle_timers(&mut self, idle: &mut IdleTimers) {
         idle.prevent_if(true);
     }
@@ -54,7 +54,7 @@ pub trait Machine: Send {
     }
 
     /// Returns the Kafka node that the machine is, to read its metrics.
-    fn as_node(&self) -> Option<&broker::node::Node> {
+    fn as_node(&self) -> Option<&broker::Node> {
         None
     }
 
@@ -93,7 +93,7 @@ pub struct Boot<'a> {
 pub enum StartError {
     /// A Kafka node cannot open its logs.
     #[error(transparent)]
-    Node(#[from] broker::node::BootError),
+    Node(#[from] broker::BootError),
     /// A ZooKeeper server cannot read its data directory.
     #[error("{0}")]
     ZooKeeper(String),

@@ -1,6 +1,6 @@
 //! Skips steady state: the time in which hosts only exchange heartbeats and empty fetches.
 //!
-//! When nothing is in flight, the hosts suspend their [idle timers](broker::idle). The earliest remaining deadline
+//! When nothing is in flight, the hosts suspend their [idle timers](broker::IdleTimers). The earliest remaining deadline
 //! or event is the next real work, and the idle timers are resumed so that they fire after it. No clock is
 //! changed: the scheduler simply finds nothing to do until then.
 //!
@@ -10,8 +10,8 @@
 //! Differs from Kafka (affects results): the metadata log lacks the no-op records of skipped quiet periods.
 //! Its offsets are lower, and it has fewer snapshots and segments.
 
+use broker::IdleTimers;
 use broker::collections::{VecMap, sort};
-use broker::idle::IdleTimers;
 use broker::ids::{NodeId, TopicPartition};
 use broker::time::{Duration, Instant};
 use plan::Batching;

@@ -9,8 +9,7 @@ use broker::wire::ClientError;
 use serde::{Deserialize, Serialize};
 use streams::assignor::TaskId;
 use streams::format::RawRecord;
-use streams::topology::TopicId;
-use streams::value::Value;
+use streams::{TopicId, Value};
 
 use crate::HostId;
 
@@ -31,7 +30,7 @@ pub enum StreamEvent {
     /// The task is no longer active on the instance. `is_clean`: all its work is committed.
     Closed { task: TaskId, is_clean: bool },
     /// A state store, having applied its changelog below `offset`, has contents with this hash
-    /// ([`streams::store::Store::digest`]).
+    /// ([`streams::Store::digest`]).
     Holds { changelog: TopicPartition, offset: Offset, digest: u64, is_standby: bool },
     /// An active task has this many bytes of `[data] task_state` left to restore. Reported once a second.
     Restoring { task: TaskId, bytes: u64 },

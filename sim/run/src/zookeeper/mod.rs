@@ -2,8 +2,8 @@
 
 mod metadata;
 
+use broker::IdleTimers;
 use broker::config::BrokerConfig;
-use broker::idle::IdleTimers;
 use broker::io::{Address, Disk, Effects, Input, Listener};
 use broker::time::Instant;
 use broker::trace::Observation;

@@ -4,8 +4,7 @@ use std::path::Path;
 
 use serde_json::json;
 use streams::format::{Encoding, Schema};
-use streams::query::Script;
-use streams::types::{Column, Type};
+use streams::{Column, Script, Type};
 
 use crate::init::application::{Application, Source};
 use crate::init::write::sanitize;
@@ -32,7 +31,7 @@ pub fn read(description: &mut ClusterDescription, name: &str, text: &str) -> Res
             remedy: "join the scripts in one file",
         });
     }
-    let script = streams::sql::compile(text, &[]).map_err(|mut errors| {
+    let script = streams::compile(text, &[]).map_err(|mut errors| {
         let error = errors.remove(0);
         let line = text.bytes().take(error.span.start).filter(|byte| *byte == b'\n').count() + 1;
         FileError::Sql { line, message: error.message, help: error.help }

@@ -12,10 +12,10 @@ pub use ensemble::{Ensemble, first_offset_of};
 pub use migration::{Migration, MigrationBreakdown};
 pub use offsets::ReplicaOffsets;
 
+use broker::SHUTTING_DOWN;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset};
 use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, METADATA_VERSION};
-use broker::node::SHUTTING_DOWN;
 use broker::release::Release;
 use broker::trace::{MetadataEvent, Observation};
 use broker::zk::ZkModeEvent;

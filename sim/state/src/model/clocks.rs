@@ -4,8 +4,8 @@
 
 use std::ops::RangeInclusive;
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::time::{Duration, Instant};
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::HostId;
 use scenarios::model::{ClockFault, FaultAction, Milli};
 

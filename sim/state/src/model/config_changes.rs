@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::config::ThrottleSide;
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::NodeId;
@@ -13,7 +14,6 @@ use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, QuotaEntity, QuotaName};
 use broker::share::SHARE_STATE_TOPIC;
 use broker::tiered::{REMOTE_METADATA_TOPIC, metadata_topic_configs};
 use broker::trace::{ConfigResource, MetadataEvent, Observation};
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::Plan;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent, WorldEvent};

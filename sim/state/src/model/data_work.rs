@@ -1,10 +1,10 @@
 //! The followers that a replication throttle delays, and the partitions that coordinators are loading.
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::VecMap;
 use broker::config::ThrottleSide;
 use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::HostId;
 
 use super::Model;

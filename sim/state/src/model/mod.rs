@@ -7,13 +7,13 @@
 
 use std::cmp::Reverse;
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::VecMap;
 use broker::group::{OFFSETS_TOPIC, partition_of};
 use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::{Duration, Instant};
 use broker::trace::QuorumRole;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
 use plan::{HostId, MetadataQuorum};

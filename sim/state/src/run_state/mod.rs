@@ -36,10 +36,10 @@ mod writers;
 
 use std::collections::BTreeMap;
 
+use broker::SHUTTING_DOWN;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
-use broker::node::SHUTTING_DOWN;
 use broker::tiered::{RemoteSegments, TieredChange};
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole};
 use broker::zk::ZkModeEvent;

@@ -1,10 +1,10 @@
 //! Queries of the cluster view.
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::VecMap;
 use broker::group::{OFFSETS_TOPIC, partition_of};
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::trace::PartitionSnapshot;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::trace::HostState;
 use plan::{HostId, MetadataQuorum, Plan};
 use scenarios::model::NodeState;

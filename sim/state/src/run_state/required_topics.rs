@@ -1,10 +1,10 @@
 //! The topics that must be healthy at the end of a run.
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::VecSet;
 use broker::group::OFFSETS_TOPIC;
 use broker::share::SHARE_STATE_TOPIC;
 use broker::tiered::REMOTE_METADATA_TOPIC;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::Plan;
 
 /// The topics that the end of a run waits for.

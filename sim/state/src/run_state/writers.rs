@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::VecMap;
 use broker::ids::TopicPartition;
 use broker::trace::TransactionState;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::config::MirrorConfig;
 use plan::trace::Blocked;
 use plan::{HostId, Plan};

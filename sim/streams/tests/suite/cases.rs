@@ -1,7 +1,7 @@
 //! Compares the output, record by record, with recorded output of Kafka Streams 4.4.0: the files in
 //! `tests/cases`, or in the directory `STREAMS_CASES`.
 
-use kafkasim_streams::driver::Driver;
+use kafkasim_streams::Driver;
 use kafkasim_streams::format::RawRecord;
 use kafkasim_streams::format::json::untyped as to_json;
 use serde_json::{Value as Json, json};

@@ -1,6 +1,6 @@
 //! Tests the values of expressions and functions.
 
-use kafkasim_streams::driver::Driver;
+use kafkasim_streams::Driver;
 use kafkasim_streams::format::RawRecord;
 use kafkasim_streams::functions::sections;
 
@@ -218,7 +218,7 @@ fn rows(sql: &str) -> Vec<String> {
     let (last, relation) = topology.script.relations.iter().enumerate().next_back().unwrap();
     let written = Driver::new(&topology)
         .pipe(0, RawRecord { key: Some("a".into()), value: Some(RECORD.into()), timestamp: 5 });
-    let row = |row: &kafkasim_streams::value::Value| {
+    let row = |row: &kafkasim_streams::Value| {
         let fields = row.fields().iter().zip(&relation.schema.values);
         Vec::from_iter(
             fields.map(|(field, column)| kafkasim_streams::format::json::write(field, &column.kind)),

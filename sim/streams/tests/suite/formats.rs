@@ -1,6 +1,6 @@
 //! Tests the keys, column names and bytes of the records that queries write.
 
-use kafkasim_streams::driver::Driver;
+use kafkasim_streams::Driver;
 use kafkasim_streams::format::RawRecord;
 
 /// Pipes records, each as its topic, key and value, and returns those of the topic `o` as `key value`.

@@ -6,11 +6,11 @@ mod formats;
 mod refinement;
 mod sql;
 
-use kafkasim_streams::topology::Topology;
+use kafkasim_streams::Topology;
 
 fn topology(sql: &str) -> Topology {
     Topology::new(
         "app",
-        kafkasim_streams::sql::compile(sql, &[]).unwrap_or_else(|errors| panic!("{sql}: {errors:#?}")),
+        kafkasim_streams::compile(sql, &[]).unwrap_or_else(|errors| panic!("{sql}: {errors:#?}")),
     )
 }

@@ -3,11 +3,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use kafkasim_streams::query::table;
 use kafkasim_streams::reference::{Difference, DifferenceCause, Entry, StoreHistory, compare};
-use kafkasim_streams::task::{GlobalStores, Task};
-use kafkasim_streams::topology::Topology;
-use kafkasim_streams::value::{Key, Position, Record, Value};
+use kafkasim_streams::{GlobalStores, Key, Position, Record, Task, Topology, Value, table};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 

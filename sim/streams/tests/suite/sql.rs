@@ -1,10 +1,7 @@
 //! Tests of SQL statements, and errors with their locations.
 
-use kafkasim_streams::driver::Driver;
 use kafkasim_streams::format::RawRecord;
-use kafkasim_streams::sql::compile;
-use kafkasim_streams::topology::Topology;
-use kafkasim_streams::value::Record;
+use kafkasim_streams::{Driver, Record, Topology, compile};
 
 use crate::topology;
 

@@ -8,7 +8,7 @@ use kafkasim::seed::Seed;
 use kafkasim::soak::Problem;
 use reports::model::FailureMode::{self, *};
 use reports::model::{Anomaly, Certificate, FaultTypeResult, Guarantee};
-use scenarios::load::Overrides;
+use scenarios::Overrides;
 
 use crate::support::{assert_has, directory, kafkasim, read, root};
 

@@ -5,8 +5,8 @@ mod cause;
 mod failures;
 mod groups;
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::time::{Duration, Instant};
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::OffsetReset;
 use plan::history::Acks;
 use state::sites::{CopiedPartition, Flow, FlowPartition, Record, SiteModel, StateAtLoss};

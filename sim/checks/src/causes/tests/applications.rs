@@ -13,7 +13,7 @@ use plan::{HostId, KeyHash, PlannedTransactions};
 use reports::model::CauseKind;
 use scenarios::model::OnFailure;
 use state::{CheckerConfig, EndOfRun, FinalRecord, PoisonSpec, ProducerSpec, StreamSpec};
-use streams::topology::Topology;
+use streams::Topology;
 
 use super::{assert_explained, assert_violated};
 use crate::fixture::*;
@@ -395,8 +395,7 @@ fn an_added_partition_explains_only_that_the_assignor_refuses_a_topology_that_ca
     const COPY: &str = "CREATE STREAM copies AS SELECT id, amount FROM orders;";
     let refusal = |is_missing| ExitReason::InvalidTopics { is_missing, message: String::new() };
     let finding = |query: &str, reason| {
-        let topology =
-            Topology::new("copy", streams::sql::compile(&format!("{SOURCE} {query}"), &[]).unwrap());
+        let topology = Topology::new("copy", streams::compile(&format!("{SOURCE} {query}"), &[]).unwrap());
         let mut config = transform_config();
         let spec = config.plan.topics[0].clone();
         config.plan.topics.extend(

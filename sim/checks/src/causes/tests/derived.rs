@@ -1,12 +1,12 @@
 //! Tests of the taints that are derived from the contents of a discarded branch.
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, ProducerEpoch, TopicId, TopicPartition};
 use broker::trace::{
     AppendRole, BatchSummary, Election, LeaderView, MetadataEvent, Observation, PartitionSnapshot,
     TransactionState,
 };
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use broker::wire::ErrorCode;
 use plan::history::HistoryEvent;
 use plan::trace::{CrashMode, WorldEvent};

@@ -15,8 +15,8 @@ use plan::trace::{CrashMode, WorldEvent};
 use reports::model::CauseKind;
 use scenarios::model::Operation;
 use state::{CheckerConfig, EndOfRun, ProducerSpec, StreamContents, StreamSpec};
+use streams::Topology;
 use streams::format::RawRecord;
-use streams::topology::Topology;
 
 use self::Case::{After, Inside, Outside};
 use super::tiered::{divergent_remote_read, stale_upload_offset, tiering_reenabled};
@@ -369,7 +369,7 @@ fn disk_damaged(case: Case) -> Finding {
 fn query_semantics(case: Case) -> Finding {
     const SQL: &str = "CREATE STREAM orders (amount BIGINT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON');
         CREATE STREAM copies AS SELECT amount FROM orders;";
-    let topology = Topology::new(GROUP, streams::sql::compile(SQL, &[]).expect("the script is valid"));
+    let topology = Topology::new(GROUP, streams::compile(SQL, &[]).expect("the script is valid"));
     let spec = StreamSpec {
         topology,
         is_exactly_once: true,

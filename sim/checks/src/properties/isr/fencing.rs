@@ -84,7 +84,7 @@ impl Check for FencingLegal {
 
     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
         match &event.data {
-            EventData::Node(Observation::BrokerState { state: broker::node::SHUTTING_DOWN }) => {
+            EventData::Node(Observation::BrokerState { state: broker::SHUTTING_DOWN }) => {
                 self.active.retain(|node| model.host_of(*node) != event.host);
                 if model.cluster().is_zookeeper_mode() {
                     self.stopping.extend(event.host);
@@ -180,9 +180,7 @@ mod tests {
     #[test]
     fn a_broker_that_shuts_down_is_fenced_at_once() {
         let mut trace = TraceBuilder::started(config());
-        trace
-            .node(1, Observation::BrokerState { state: broker::node::SHUTTING_DOWN })
-            .commit_metadata(FENCED);
+        trace.node(1, Observation::BrokerState { state: broker::SHUTTING_DOWN }).commit_metadata(FENCED);
         assert_eq!(trace.outcome("fencing-legal"), Vacuous);
     }
 }

@@ -165,8 +165,7 @@ impl CandidatesKept {
                 self.failing.retain(|host| Some(*host) != event.host)
             }
             EventData::Node(
-                Observation::BrokerState { state: broker::node::SHUTTING_DOWN }
-                | Observation::LogDirFailed { .. },
+                Observation::BrokerState { state: broker::SHUTTING_DOWN } | Observation::LogDirFailed { .. },
             ) => self.failing.extend(event.host),
             EventData::Node(Observation::IsrProposed { leader_epoch, from, to, .. })
                 if let Some(log) = step.log =>

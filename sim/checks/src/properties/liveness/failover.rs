@@ -4,12 +4,12 @@
 //! - `leader-elected` (CTL-3, CTL-5): a partition whose leader is down gets another one.
 //! - `partitions-reassigned` (CG-3, CG-7): the partitions of a dead member go to a running one.
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::{VecMap, VecSet};
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::{MetadataEvent, Observation};
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use broker::zookeeper::ZooKeeperEvent;
 use plan::HostId;
 use plan::history::HistoryEvent;

@@ -25,8 +25,7 @@ use std::ops::Range;
 use broker::ids::{Offset, TopicPartition};
 use plan::trace::TraceEvent;
 use state::StreamSpec;
-use streams::topology::TopicId;
-use streams::value::Record;
+use streams::{Record, TopicId};
 
 pub use global_tables::GlobalTablesRestored;
 pub use pull_queries::{PullQueryAvailability, PullQueryResults};

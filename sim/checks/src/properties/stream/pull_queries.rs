@@ -9,9 +9,9 @@ use plan::history::{HistoryEvent, ServedQuery, StoreRole, StreamEvent};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use reports::time::seconds;
 use state::{CheckerConfig, EndOfRun, Model, PullTracker, Step};
+use streams::Value;
 use streams::assignor::TaskId;
 use streams::reference::StoreHistory;
-use streams::value::Value;
 
 use super::{StaleStore, committed_records};
 use crate::{Check, Findings, Interest, Violation};

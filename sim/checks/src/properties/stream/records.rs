@@ -6,8 +6,7 @@ use broker::ids::Offset;
 use plan::history::Value;
 use state::{EndOfRun, InputStage, Model, ReceivedRecord, StreamRecords, StreamSpec, WrittenRecord};
 use streams::reference::{Entry, Lineage};
-use streams::topology::TopicId;
-use streams::value::{Millis, Position};
+use streams::{Millis, Position, TopicId};
 
 /// One stream application at the end of the run.
 #[derive(Clone, Copy)]

@@ -36,7 +36,7 @@ impl Check for StreamResults {
         if step.fork.is_some() || !log.compacted.missed_markers.is_empty() {
             let name = &log.id.partition.topic;
             let mut topics = model.config().streams.values().flat_map(|spec| &spec.topology.topics);
-            if **name == *broker::transaction::TRANSACTION_STATE_TOPIC
+            if **name == *broker::TRANSACTION_STATE_TOPIC
                 || topics.any(|topic| topic.is_written && topic.name == *name)
             {
                 self.rewritten_at = event.event;

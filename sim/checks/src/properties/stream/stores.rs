@@ -6,8 +6,7 @@ use broker::ids::{Offset, TopicPartition};
 use plan::history::{HistoryEvent, StreamEvent};
 use plan::trace::{EventData, TraceEvent};
 use state::{EndOfRun, Model, Step};
-use streams::store::Store;
-use streams::value::{Position, Record};
+use streams::{Position, Record, Store};
 
 use super::{UNKNOWN_CHANGELOG, committed_records, known_offsets, store_conflict};
 use crate::{Check, Findings, Interest};

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, ProducerEpoch, ProducerId};
 use broker::time::Instant;
 use broker::trace::{Observation, TransactionState};
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{CheckerConfig, Model, Step};

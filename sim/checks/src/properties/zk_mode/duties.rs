@@ -1,8 +1,8 @@
 //! `controller-acts`: what the ZooKeeper controller owes a partition after a change of the brokers or of the assignment.
 
+use broker::SHUTTING_DOWN;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::NodeId;
-use broker::node::SHUTTING_DOWN;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use broker::zk::ZkModeEvent;

@@ -1,8 +1,8 @@
 //! What the checks of both modes accept only in ZooKeeper mode. Each test has a trace that needs the
 //! exemption, and one next to it that is a violation.
 
+use broker::SHUTTING_DOWN;
 use broker::ids::{LogId, NodeId, TopicId, TopicPartition};
-use broker::node::SHUTTING_DOWN;
 use broker::trace::{AppendRole, ConfigResource, Election, MetadataEvent, Observation, PartitionSnapshot};
 use plan::trace::{CrashMode, WorldEvent};
 use scenarios::model::{AlterTarget, FaultType};

@@ -259,7 +259,7 @@ fn every_broker_learns_its_roles_and_the_metadata() {
 
 #[test]
 fn a_broker_that_fails_or_shuts_down_leaves_the_isr() {
-    let stopping = Observation::BrokerState { state: broker::node::SHUTTING_DOWN };
+    let stopping = Observation::BrokerState { state: broker::SHUTTING_DOWN };
     let failing = Observation::LogDirFailed { path: "data".into(), reason: String::new(), logs: vec![log()] };
     for (event, leaves, expected) in
         [(&stopping, true, Held), (&stopping, false, Violated), (&failing, false, Violated)]

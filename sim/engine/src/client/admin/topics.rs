@@ -8,8 +8,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use broker::MAX_PARTITIONS_PER_REQUEST;
 use broker::collections::VecMap;
-use broker::controller::MAX_PARTITIONS_PER_REQUEST;
 use broker::ids::NodeId;
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};

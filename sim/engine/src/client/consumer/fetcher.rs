@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use broker::IdleTimers;
 use broker::collections::{VecMap, VecSet};
 use broker::defects::DefectSet;
-use broker::idle::IdleTimers;
 use broker::ids::{NodeId, Offset, TopicId, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Instant, earliest};

@@ -2,12 +2,11 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{NO_EPOCH, NodeId, Offset, TopicId};
-use broker::replica::PartitionKey;
-use broker::replica::session::FetchSessionHandler;
 use broker::time::Instant;
 use broker::wire::StrBytes;
 use broker::wire::messages::FetchRequest;
 use broker::wire::messages::fetch_request::FetchPartition;
+use broker::{FetchSessionHandler, PartitionKey};
 
 use super::fetcher::{Consumer, RequestTag, RequestedPosition, millis};
 use super::position::Stage;

@@ -4,9 +4,9 @@ mod external;
 
 use std::sync::Arc;
 
+use broker::IdleTimers;
 use broker::collections::{VecMap, VecSet};
 use broker::defects::{Defect, DefectSet};
-use broker::idle::IdleTimers;
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};

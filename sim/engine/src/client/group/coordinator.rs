@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use broker::IdleTimers;
 use broker::collections::VecMap;
-use broker::idle::IdleTimers;
 use broker::ids::{NodeId, TopicId};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};

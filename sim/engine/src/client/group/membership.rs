@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use broker::IdleTimers;
 use broker::collections::{VecMap, VecSet};
-use broker::idle::IdleTimers;
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
 use broker::wire::messages::join_group_request::JoinGroupRequestProtocol;

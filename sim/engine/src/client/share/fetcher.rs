@@ -6,10 +6,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use broker::InVersion;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicId};
 use broker::io::{Address, Input};
-use broker::records::InVersion;
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::share::acknowledge_type::{ACCEPT, GAP, REJECT, RENEW};
 use broker::wire::share::*;

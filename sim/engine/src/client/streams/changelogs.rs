@@ -8,7 +8,7 @@ use broker::io::Input;
 use broker::time::{Instant, earliest};
 use plan::history::PositionReason::{Reset, TruncationDetected};
 use plan::history::{HistoryEvent, StreamEvent};
-use streams::topology::TopicId;
+use streams::TopicId;
 
 use super::Application;
 use super::end_offsets::EndOffsets;

@@ -7,8 +7,7 @@ use plan::config::KeyHash;
 use plan::history::{StreamEvent, TaskOutput, Value};
 use streams::assignor::TaskId;
 use streams::format::{Codec, RawRecord, key_bytes};
-use streams::topology::TopicId;
-use streams::value::Record;
+use streams::{Record, TopicId};
 
 use super::Application;
 use super::tasks::record_event;

@@ -5,7 +5,7 @@ use broker::ids::TopicPartition;
 use broker::io::Address;
 use plan::config::{ConsumerConfig, ProducerConfig, StreamsConfig};
 use streams::assignor::TaskId;
-use streams::topology::{TopicId, Topology};
+use streams::{TopicId, Topology};
 
 /// A deployed streams application: its topology and configs.
 #[derive(Debug)]

@@ -12,10 +12,7 @@ use broker::io::Input;
 use broker::time::Instant;
 use plan::history::{HistoryEvent, StreamEvent};
 use streams::format::RawRecord;
-use streams::store::Store;
-use streams::task::GlobalStores;
-use streams::topology::TopicId;
-use streams::value::Position;
+use streams::{GlobalStores, Position, Store, TopicId};
 
 use super::Application;
 use super::changelogs::ChangelogReader;

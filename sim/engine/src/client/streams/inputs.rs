@@ -6,8 +6,7 @@ use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::log::batches;
 use plan::history::{HistoryEvent, StreamEvent, raw};
 use streams::format::RawRecord;
-use streams::topology::TopicId;
-use streams::value::{Position, Record};
+use streams::{Position, Record, TopicId};
 
 use crate::client::{GroupConsumer, Polled};
 

@@ -10,7 +10,7 @@ use broker::defects::Defect;
 use broker::io::{ConnectionId, Disk, Effect, ExitReason, Input};
 use broker::time::{Instant, earliest};
 use plan::HostId;
-use streams::task::GlobalStores;
+use streams::GlobalStores;
 
 use super::directory::StateDirectory;
 use super::global::GlobalThread;

@@ -4,7 +4,7 @@
 use broker::wire::streams::{CopartitionGroup, Subtopology, TaskOffset, Tasks, TopicInfo, Topology};
 use streams::assignor::TaskId;
 use streams::format::Codec;
-use streams::topology::{SubTopology, TopicId};
+use streams::{SubTopology, TopicId};
 
 use super::Application;
 use super::assignment::Assignment;

@@ -13,8 +13,8 @@ use broker::time::{Duration, Instant};
 use plan::HostId;
 use plan::config::KeyHash;
 use plan::history::{PullFailure, StoreRole, StreamEvent};
+use streams::Topology;
 use streams::format::key_bytes;
-use streams::topology::Topology;
 
 use super::queries::{Request, Response, decode, encode};
 use super::tasks::record_event;

@@ -16,8 +16,7 @@ use broker::log::{BatchBuilder, batches};
 use plan::history::{raw, task_name};
 use streams::assignor::TaskId;
 use streams::format::RawRecord;
-use streams::task::Task;
-use streams::topology::TopicId;
+use streams::{Task, TopicId};
 
 use super::Application;
 

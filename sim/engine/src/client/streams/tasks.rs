@@ -15,9 +15,7 @@ use broker::time::{Duration, Instant};
 use plan::history::{BlockingCall, HistoryEvent, StoreRole, StreamEvent};
 use streams::assignor::{RUNNING, TaskId};
 use streams::format::Codec;
-use streams::task::{GlobalStores, Task};
-use streams::topology::TopicId;
-use streams::value::{Position, Value};
+use streams::{GlobalStores, Position, Task, TopicId, Value};
 
 use super::Application;
 use super::assignment::Assignment;

@@ -1,7 +1,7 @@
 //! The settle phase: which faults it undoes, which hosts it does not wait for, and how long it waits.
 
+use broker::CONTROLLED_SHUTDOWN_TIMEOUT;
 use broker::io::Input;
-use broker::node::CONTROLLED_SHUTDOWN_TIMEOUT;
 use broker::time::{Duration, Instant};
 use plan::HostId;
 use plan::trace::{HostFailure, WorldEvent};

@@ -1,7 +1,7 @@
 //! Whether the timeouts of a plan have an effect in steady state. Skipping would change it.
 
+use broker::MAX_FETCH_WAIT;
 use broker::config::BrokerConfig;
-use broker::raft::MAX_FETCH_WAIT;
 use broker::time::Duration;
 use plan::Plan;
 use plan::config::ConsumerConfig;

@@ -1,6 +1,6 @@
 //! Tests of the limits of random faults, and of a run's phases.
 
-use broker::transaction::TRANSACTION_STATE_TOPIC;
+use broker::TRANSACTION_STATE_TOPIC;
 
 use super::*;
 

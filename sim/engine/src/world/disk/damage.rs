@@ -3,10 +3,9 @@
 use std::ops::Range;
 
 use broker::collections::VecMap;
-use broker::disk::MemoryDisk;
 use broker::ids::LogId;
 use broker::log::{Batch, HEADER_BYTES, LogDir, batches, directory, find_logs};
-use broker::replica::CLEAN_SHUTDOWN;
+use broker::{CLEAN_SHUTDOWN, MemoryDisk};
 use bytes::BytesMut;
 use plan::seed::ChaCha8Rng;
 use plan::trace::WorldEvent;

@@ -2,7 +2,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `sim_disk.rs` | [`SimDisk`]: a [`broker::disk::MemoryDisk`] with sync latency and faults |
+//! | `sim_disk.rs` | [`SimDisk`]: a [`broker::MemoryDisk`] with sync latency and faults |
 //! | `damage.rs` | torn writes, misdirected writes and bit rot |
 //! | `backend.rs` | [`DiskBackend`]: optional persistence beyond the simulator process |
 

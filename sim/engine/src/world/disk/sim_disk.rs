@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::disk::{LostData, MemoryDisk, UnsyncedData};
 use broker::ids::{LogId, METADATA_TOPIC};
 use broker::io::{Disk, DiskError, FileId, SyncToken};
 use broker::log::{LogDir, find_logs};
 use broker::tiered::ObjectStore;
 use broker::time::Duration;
+use broker::{LostData, MemoryDisk, UnsyncedData};
 use bytes::Bytes;
 use plan::seed::{ChaCha8Rng, Seed};
 use plan::trace::WorldEvent;

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use broker::Node;
 use broker::collections::{VecMap, VecSet};
 use broker::group::GroupOffsets;
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::metadata::{MetadataImage, PartitionRegistration, TopicImage};
 use broker::metrics::{Metric, Scrape, Subject};
-use broker::node::Node;
 use broker::time::{Duration, Instant};
 use plan::HostId;
 

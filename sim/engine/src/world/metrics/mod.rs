@@ -12,8 +12,8 @@ mod records_lag;
 
 use std::collections::BTreeMap;
 
+use broker::Node;
 use broker::metrics::{Kind, Metric, Scrape, Subject};
-use broker::node::Node;
 use broker::time::{Duration, Instant};
 use plan::HostId;
 

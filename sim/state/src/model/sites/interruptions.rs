@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
+use broker::TRANSACTION_STATE_TOPIC;
 use broker::group::OFFSETS_TOPIC;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use broker::transaction::TRANSACTION_STATE_TOPIC;
 use plan::trace::{CrashMode, EventData, HostState, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, Plan, PlannedMirror};
 use scenarios::model::{FaultAction, FaultType, Operation, SiteAction};

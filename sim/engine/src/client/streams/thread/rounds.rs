@@ -12,8 +12,7 @@ use broker::defects::Defect;
 use broker::time::{Duration, Instant};
 use plan::history::{HistoryEvent, StreamEvent};
 use streams::assignor::TaskId;
-use streams::topology::TopicId;
-use streams::value::Position;
+use streams::{Position, TopicId};
 
 use super::super::Application;
 use super::super::instance::Shared;
