@@ -6,7 +6,7 @@ use super::{ControllerContext, ControllerResult};
 use crate::collections::VecMap;
 use crate::ids::{NodeId, TopicId, Uuid};
 use crate::metadata::{BrokerRegistrationChangeRecord, CORDONED_TAG, MetadataImage, MetadataRecord};
-use crate::records::Reader;
+use crate::records::FieldReader;
 use crate::wire::messages::assign_replicas_to_dirs_response::{DirectoryData, PartitionData, TopicData};
 use crate::wire::messages::{
     AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, BrokerHeartbeatRequest,
@@ -98,7 +98,7 @@ pub(super) fn heartbeat_records(
     }
     let cordoned = request.unknown_tagged_fields.get(&CORDONED_TAG);
     let cordoned: Vec<Uuid> =
-        cordoned.and_then(|bytes| Reader::flexible(bytes).get().ok()).unwrap_or_default();
+        cordoned.and_then(|bytes| FieldReader::flexible(bytes).get().ok()).unwrap_or_default();
     if cordoned != broker.cordoned_log_dirs {
         records
             .push(BrokerRegistrationChangeRecord { cordoned_log_dirs: Some(cordoned), ..unchanged() }.into());

@@ -12,7 +12,7 @@ use super::producers::{ProducerBatch, ProducerState, ProducerStates};
 use super::transactions::{AbortedTransaction, Marker, Transactions, is_marker};
 use crate::ids::{LeaderEpoch, Offset};
 use crate::io::{Disk, DiskError};
-use crate::records::{Field, Malformed, Reader, Writer};
+use crate::records::{Field, FieldReader, FieldWriter, Malformed};
 
 /// The leader epochs, producers and open transactions of a log below some offset.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -52,13 +52,13 @@ pub(super) struct RemotePrefix {
 
 impl RemotePrefix {
     pub fn encode(&self) -> Bytes {
-        let mut out = Writer::plain();
+        let mut out = FieldWriter::plain();
         out.put(self);
         out.finish()
     }
 
     pub fn decode(bytes: &[u8]) -> Option<RemotePrefix> {
-        Reader::plain(bytes).get().ok()
+        FieldReader::plain(bytes).get().ok()
     }
 }
 
@@ -96,11 +96,11 @@ impl PartitionLog {
 macro_rules! fields {
     ($($type:ident { $($field:ident),+ })+) => {
         $(impl Field for $type {
-            fn write(&self, out: &mut Writer) {
+            fn write(&self, out: &mut FieldWriter) {
                 $(out.put(&self.$field);)+
             }
 
-            fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+            fn read(from: &mut FieldReader<'_>) -> Result<Self, Malformed> {
                 Ok($type { $($field: from.get()?),+ })
             }
         })+
@@ -114,25 +114,25 @@ fields! {
 }
 
 impl Field for ProducerState {
-    fn write(&self, out: &mut Writer) {
+    fn write(&self, out: &mut FieldWriter) {
         out.put(&self.epoch).put(&Vec::from(self.batches.clone()));
         out.put(&self.last_timestamp).put(&self.coordinator_epoch);
     }
 
-    fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+    fn read(from: &mut FieldReader<'_>) -> Result<Self, Malformed> {
         let (epoch, batches) = (from.get()?, from.get::<Vec<_>>()?.into());
         Ok(ProducerState { epoch, batches, last_timestamp: from.get()?, coordinator_epoch: from.get()? })
     }
 }
 
 impl Field for LogSnapshot {
-    fn write(&self, out: &mut Writer) {
+    fn write(&self, out: &mut FieldWriter) {
         out.put(&Vec::from_iter(self.epochs.entries().iter().map(|entry| (entry.epoch, entry.start_offset))));
         out.put(&Vec::from_iter(self.producers.by_id.clone())).put(&self.producers.has_expired_producers);
         out.put(&Vec::from_iter(self.transactions.open.clone()));
     }
 
-    fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+    fn read(from: &mut FieldReader<'_>) -> Result<Self, Malformed> {
         let mut state = LogSnapshot::default();
         for (epoch, start) in from.get::<Vec<(LeaderEpoch, Offset)>>()? {
             state.epochs.assign(epoch, start);

@@ -59,7 +59,7 @@ macro_rules! metadata_records {
         impl MetadataRecord {
             /// Encodes the record as it is stored in the metadata log, as a log record's value.
             pub fn encode(&self) -> ::bytes::Bytes {
-                let mut out = $crate::records::Writer::flexible();
+                let mut out = $crate::records::FieldWriter::flexible();
                 out.varint(FRAME_VERSION);
                 match self {
                     $(MetadataRecord::$name(body) => {
@@ -77,7 +77,7 @@ macro_rules! metadata_records {
             ///
             /// Fails if the bytes are malformed or of an unknown type or version. See [`RecordError`].
             pub fn decode(bytes: ::bytes::Bytes) -> Result<MetadataRecord, RecordError> {
-                let mut from = $crate::records::Reader::flexible(&bytes);
+                let mut from = $crate::records::FieldReader::flexible(&bytes);
                 let frame = from.varint()?;
                 if frame != FRAME_VERSION {
                     return Err(RecordError::UnknownFrame(frame));

@@ -14,7 +14,7 @@ use crate::group::OFFSETS_TOPIC;
 use crate::ids::{NodeId, TopicId, topic_name_error};
 use crate::io::Listener;
 use crate::metadata::{BrokerRegistration, MetadataImage, PartitionRegistration, TopicImage};
-use crate::records::Reader;
+use crate::records::FieldReader;
 use crate::release::Coordination;
 use crate::rpc::ReplyTo;
 use crate::share::SHARE_STATE_TOPIC;
@@ -55,7 +55,7 @@ pub(super) fn check_expected_node(
     config: &NodeConfig,
 ) -> Result<(), ErrorCode> {
     let Some(added) = request.unknown_tagged_fields.get(&wire::ADDED_FIELDS) else { return Ok(()) };
-    let mut fields = Reader::flexible(added);
+    let mut fields = FieldReader::flexible(added);
     match (fields.text(), fields.get()) {
         (Ok(None), Ok(NO_NODE)) => Ok(()),
         (Ok(Some(cluster)), Ok(node)) if node != NO_NODE => {

@@ -15,22 +15,22 @@ pub struct Malformed(pub &'static str);
 
 /// An encoder that writes fields in sequence, in the plain or the flexible encoding.
 #[derive(Debug)]
-pub struct Writer {
+pub struct FieldWriter {
     bytes: BytesMut,
     is_flexible: bool,
     /// The version of the message, 0 by default. Only [`super::InVersion`] depends on it.
     pub version: i16,
 }
 
-impl Writer {
+impl FieldWriter {
     /// Creates a writer for the plain (non-flexible) encoding.
     pub fn plain() -> Self {
-        Writer { bytes: BytesMut::new(), is_flexible: false, version: 0 }
+        FieldWriter { bytes: BytesMut::new(), is_flexible: false, version: 0 }
     }
 
     /// Creates a writer for the flexible encoding (KIP-482).
     pub fn flexible() -> Self {
-        Writer { bytes: BytesMut::new(), is_flexible: true, version: 0 }
+        FieldWriter { bytes: BytesMut::new(), is_flexible: true, version: 0 }
     }
 
     /// Returns the bytes written.
@@ -97,29 +97,29 @@ pub fn tagged<F: Field + Default + PartialEq>(field: &F) -> Option<Bytes> {
     if *field == F::default() {
         return None;
     }
-    let mut out = Writer::flexible();
+    let mut out = FieldWriter::flexible();
     out.put(field);
     Some(out.finish())
 }
 
 /// A decoder that reads fields in sequence. Every read fails if the input ends early.
 #[derive(Debug, Clone)]
-pub struct Reader<'a> {
+pub struct FieldReader<'a> {
     rest: &'a [u8],
     is_flexible: bool,
     /// The version of the message, 0 by default. Only [`super::InVersion`] depends on it.
     pub version: i16,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> FieldReader<'a> {
     /// Creates a reader for the plain (non-flexible) encoding.
     pub fn plain(bytes: &'a [u8]) -> Self {
-        Reader { rest: bytes, is_flexible: false, version: 0 }
+        FieldReader { rest: bytes, is_flexible: false, version: 0 }
     }
 
     /// Creates a reader for the flexible encoding (KIP-482).
     pub fn flexible(bytes: &'a [u8]) -> Self {
-        Reader { rest: bytes, is_flexible: true, version: 0 }
+        FieldReader { rest: bytes, is_flexible: true, version: 0 }
     }
 
     /// Reads one field.
@@ -195,7 +195,7 @@ impl<'a> Reader<'a> {
         let count = if self.is_flexible { self.varint()? } else { 0 };
         for _ in 0..count {
             let (tag, length) = (self.varint()?, self.varint()?);
-            let mut value = Reader::flexible(self.raw(length as usize)?);
+            let mut value = FieldReader::flexible(self.raw(length as usize)?);
             if let Some((_, slot)) = tagged.iter_mut().find(|(known, _)| *known == tag) {
                 slot.fill(&mut value)?;
                 value.finish()?;
@@ -208,11 +208,11 @@ impl<'a> Reader<'a> {
 /// The destination of a tagged field, which holds the default value until the field is read.
 pub trait Slot {
     /// Reads the field's value into the slot.
-    fn fill(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed>;
+    fn fill(&mut self, from: &mut FieldReader<'_>) -> Result<(), Malformed>;
 }
 
 impl<F: Field> Slot for F {
-    fn fill(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
+    fn fill(&mut self, from: &mut FieldReader<'_>) -> Result<(), Malformed> {
         *self = from.get()?;
         Ok(())
     }
@@ -230,23 +230,23 @@ mod tests {
             (128, vec![0x80, 1]),
             (u32::MAX, vec![255, 255, 255, 255, 15]),
         ] {
-            let mut out = Writer::flexible();
+            let mut out = FieldWriter::flexible();
             out.varint(value);
             assert_eq!(out.finish(), bytes);
-            assert_eq!(Reader::flexible(&bytes).varint(), Ok(value));
+            assert_eq!(FieldReader::flexible(&bytes).varint(), Ok(value));
         }
     }
 
     #[test]
     fn a_varint_beyond_32_bits_is_refused() {
-        assert!(Reader::flexible(&[255, 255, 255, 255, 31]).varint().is_err());
-        assert!(Reader::flexible(&[255, 255, 255, 255, 255, 1]).varint().is_err());
+        assert!(FieldReader::flexible(&[255, 255, 255, 255, 31]).varint().is_err());
+        assert!(FieldReader::flexible(&[255, 255, 255, 255, 255, 1]).varint().is_err());
     }
 
     #[test]
     fn a_huge_length_does_not_allocate() {
         let truncated = Err(Malformed("record cut short"));
-        assert_eq!(Reader::flexible(&[255, 255, 255, 255, 15, 1, 2]).get::<Vec<i8>>(), truncated);
-        assert_eq!(Reader::plain(&[127, 255, 255, 255, 1, 2]).get::<Vec<i8>>(), truncated);
+        assert_eq!(FieldReader::flexible(&[255, 255, 255, 255, 15, 1, 2]).get::<Vec<i8>>(), truncated);
+        assert_eq!(FieldReader::plain(&[127, 255, 255, 255, 1, 2]).get::<Vec<i8>>(), truncated);
     }
 }

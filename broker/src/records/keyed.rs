@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-use super::{Field, Malformed, Reader, Writer};
+use super::{Field, FieldReader, FieldWriter, Malformed};
 
 /// The records of one coordinator's log; declared with `coordinator_records!`.
 pub trait Keyed: Sized {
@@ -11,18 +11,18 @@ pub trait Keyed: Sized {
     fn kind(&self) -> i16;
 
     /// Writes the key's fields after the record type.
-    fn write_key(&self, key: &mut Writer);
+    fn write_key(&self, key: &mut FieldWriter);
 
     /// Returns the encoded value, or `None` for a tombstone.
     fn value(&self) -> Option<Bytes>;
 
     /// Decodes a record from the rest of its key and its value. Returns `None` for an unknown record type.
-    fn read(kind: i16, key: &mut Reader<'_>, value: Option<&[u8]>) -> Result<Option<Self>, Malformed>;
+    fn read(kind: i16, key: &mut FieldReader<'_>, value: Option<&[u8]>) -> Result<Option<Self>, Malformed>;
 }
 
 /// Encodes a record as its key and value in the log.
 pub fn encode(record: &impl Keyed) -> (Bytes, Option<Bytes>) {
-    let mut key = Writer::plain();
+    let mut key = FieldWriter::plain();
     key.put(&record.kind());
     record.write_key(&mut key);
     (key.finish(), record.value())
@@ -35,12 +35,12 @@ pub fn encode(record: &impl Keyed) -> (Bytes, Option<Bytes>) {
 /// Fails if the bytes end early or are invalid, or if the value's version is not the one that this code
 /// writes.
 pub fn decode<K: Keyed>(key: &[u8], value: Option<&[u8]>) -> Result<Option<K>, Malformed> {
-    let mut key = Reader::plain(key);
+    let mut key = FieldReader::plain(key);
     K::read(key.get()?, &mut key, value)
 }
 
 /// Encodes a record value, prefixed with its version.
-pub fn write_value(mut out: Writer, version: i16, value: &impl Field) -> Bytes {
+pub fn write_value(mut out: FieldWriter, version: i16, value: &impl Field) -> Bytes {
     out.put(&version);
     value.write_struct(&mut out);
     out.finish()
@@ -51,7 +51,7 @@ pub fn write_value(mut out: Writer, version: i16, value: &impl Field) -> Bytes {
 /// # Errors
 ///
 /// Fails if the version is not `version` or the value is malformed.
-pub fn read_value<F: Field>(mut from: Reader<'_>, version: i16) -> Result<F, Malformed> {
+pub fn read_value<F: Field>(mut from: FieldReader<'_>, version: i16) -> Result<F, Malformed> {
     match from.get::<i16>()? == version {
         true => F::read_struct(&mut from),
         false => Err(Malformed("a value of an unknown version")),
@@ -90,7 +90,7 @@ macro_rules! coordinator_records {
                 }
             }
 
-            fn write_key(&self, out: &mut $crate::records::Writer) {
+            fn write_key(&self, out: &mut $crate::records::FieldWriter) {
                 match self {
                     $($records::$record { $($key,)* .. } => { $(out.put($key);)* })+
                     $($($records::$included { $owner, record } => record.write_key(out.put($owner)),)+)?
@@ -98,10 +98,10 @@ macro_rules! coordinator_records {
             }
 
             fn value(&self) -> Option<::bytes::Bytes> {
-                use $crate::records::{Writer, write_value};
+                use $crate::records::{FieldWriter, write_value};
                 match self {
                     $($records::$record { value, .. } => {
-                        value.as_ref().map(|value| write_value(Writer::$encoding(), $version, value))
+                        value.as_ref().map(|value| write_value(FieldWriter::$encoding(), $version, value))
                     })+
                     $($($records::$included { record, .. } => record.value(),)+)?
                 }
@@ -109,14 +109,14 @@ macro_rules! coordinator_records {
 
             fn read(
                 kind: i16,
-                key: &mut $crate::records::Reader<'_>,
+                key: &mut $crate::records::FieldReader<'_>,
                 value: Option<&[u8]>,
             ) -> Result<Option<Self>, $crate::records::Malformed> {
-                use $crate::records::{Reader, read_value};
+                use $crate::records::{FieldReader, read_value};
                 let own = match kind {
                     $($kind $(| $older)* => Some($records::$record {
                         $($key: key.get()?,)*
-                        value: value.map(|value| read_value(Reader::$encoding(value), $version)).transpose()?,
+                        value: value.map(|value| read_value(FieldReader::$encoding(value), $version)).transpose()?,
                     }),)+
                     _ => None,
                 };

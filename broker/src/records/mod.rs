@@ -8,7 +8,7 @@
 //! | `record!` | declares a record, or a struct nested in one |
 //! | `coordinator_records!` | declares the record types of a coordinator's log, each with its key and value |
 //! | [`Field`] | the types that a field can have, and their encodings |
-//! | [`Writer`], [`Reader`] | the two encodings: plain, and flexible (KIP-482) |
+//! | [`FieldWriter`], [`FieldReader`] | the two encodings: plain, and flexible (KIP-482) |
 //! | [`Malformed`] | the error for invalid bytes |
 //!
 //! Records are declared in the modules that use them: [`crate::metadata`], [`crate::group`],
@@ -23,7 +23,7 @@ mod field;
 mod keyed;
 mod record;
 
-pub use codec::{Malformed, Reader, Writer};
+pub use codec::{FieldReader, FieldWriter, Malformed};
 pub use field::{Field, InVersion, Struct};
 pub use keyed::{Keyed, decode, encode, read_value, write_value};
 

@@ -37,7 +37,7 @@ macro_rules! record {
         impl $crate::records::Struct for $record {}
 
         impl $crate::records::Field for $record {
-            fn write(&self, out: &mut $crate::records::Writer) {
+            fn write(&self, out: &mut $crate::records::FieldWriter) {
                 $(
                     out.put(&self.$field);
                     $(out.put(&$crate::records::made_from::<_, $untype>(self, $value));)*
@@ -46,7 +46,7 @@ macro_rules! record {
             }
 
             fn read(
-                from: &mut $crate::records::Reader<'_>,
+                from: &mut $crate::records::FieldReader<'_>,
             ) -> Result<Self, $crate::records::Malformed> {
                 $(
                     let $field = from.get()?;
@@ -57,12 +57,12 @@ macro_rules! record {
                 Ok($record { $($field,)* $($($tagged,)+)? })
             }
 
-            fn write_struct(&self, out: &mut $crate::records::Writer) {
+            fn write_struct(&self, out: &mut $crate::records::FieldWriter) {
                 self.write(out);
             }
 
             fn read_struct(
-                from: &mut $crate::records::Reader<'_>,
+                from: &mut $crate::records::FieldReader<'_>,
             ) -> Result<Self, $crate::records::Malformed> {
                 Self::read(from)
             }

@@ -9,7 +9,7 @@ use super::{ObjectStore, StoreError};
 use crate::ids::{LeaderEpoch, LogId, NodeId, Offset, TopicId, TopicPartition, Uuid};
 use crate::io::{Disk, DiskError};
 use crate::log::{AbortedTransaction, LocalSegment, LogSnapshot, PartitionLog, encode_id};
-use crate::records::{Malformed, Reader, Writer, coded, record};
+use crate::records::{FieldReader, FieldWriter, Malformed, coded, record};
 
 /// The state of a remote segment. It only moves forward (`RemoteLogSegmentState`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -97,7 +97,7 @@ impl RemoteSegment {
         };
         let mut aborted = log.transactions().aborted(local.start, local.end);
         aborted.retain(|transaction| transaction.last_offset < local.end);
-        let mut indexes = Writer::plain();
+        let mut indexes = FieldWriter::plain();
         indexes.put(&SegmentIndexes { before: log.snapshot_at(local.start, disk)?, aborted });
         Ok((segment, SegmentObjects { records: log.read_segment(local, disk)?, indexes: indexes.finish() }))
     }
@@ -151,7 +151,7 @@ impl RemoteSegment {
     }
 
     pub(crate) fn indexes(&self, disk: &dyn Disk) -> Result<SegmentIndexes, StoreError> {
-        Reader::plain(&disk.object_store().ok_or(StoreError)?.get(&self.key("indexes"))?)
+        FieldReader::plain(&disk.object_store().ok_or(StoreError)?.get(&self.key("indexes"))?)
             .get()
             .map_err(|_| StoreError)
     }
@@ -160,7 +160,7 @@ impl RemoteSegment {
     pub(super) fn to_record(&self, state: SegmentState, broker: NodeId, event_ms: i64) -> Bytes {
         let TopicPartition { topic, partition } = self.log.partition.clone();
         let id = (PartitionId { topic, topic_id: self.log.topic_id, partition }, self.id);
-        let mut out = Writer::flexible();
+        let mut out = FieldWriter::flexible();
         if state == SegmentState::CopyStarted {
             out.raw(&ADDITION);
             out.put(&Addition {
@@ -230,7 +230,7 @@ pub(super) enum SegmentRecord {
 impl SegmentRecord {
     /// Decodes a record's value. Any client may write to the topic, so the offsets are validated too.
     pub fn decode(value: &[u8]) -> Result<SegmentRecord, Malformed> {
-        let mut from = Reader::flexible(value);
+        let mut from = FieldReader::flexible(value);
         match from.array()? {
             UPDATE => {
                 let Update { id: (of, id), state, .. } = from.get()?;

@@ -6,7 +6,7 @@ use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, Req
 
 use super::WireError;
 use super::bounded::BoundedBytes;
-use crate::records::{Field, Reader, Writer};
+use crate::records::{Field, FieldReader, FieldWriter};
 
 /// A message body: the part of a frame after the header.
 pub(super) trait Body: Sized {
@@ -70,7 +70,7 @@ impl<M: Message + HeaderVersion + Decodable + Encodable> Body for M {
 ///
 /// `Malformed` if the bytes are invalid.
 pub(super) fn take_table<F: Field>(body: &mut BoundedBytes, version: i16) -> Result<F, WireError> {
-    let mut from = Reader::flexible(body.chunk());
+    let mut from = FieldReader::flexible(body.chunk());
     from.version = version;
     let message = from.get().map_err(|error| WireError::Malformed(error.to_string()))?;
     body.advance(body.remaining() - from.remaining());
@@ -79,7 +79,7 @@ pub(super) fn take_table<F: Field>(body: &mut BoundedBytes, version: i16) -> Res
 
 /// Encodes a message declared with `record!`, in the flexible encoding.
 pub(super) fn put_table(message: &impl Field, out: &mut Vec<u8>, version: i16) {
-    let mut bytes = Writer::flexible();
+    let mut bytes = FieldWriter::flexible();
     bytes.version = version;
     bytes.put(message);
     out.extend_from_slice(&bytes.finish());

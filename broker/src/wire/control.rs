@@ -326,7 +326,7 @@ record! {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::records::{Field, Reader, Writer};
+    use crate::records::{Field, FieldReader, FieldWriter};
 
     const TOPIC_ID: TopicId = TopicId::from_u128(0x0101_0101_0101_0101_0101_0101_0101_0102);
 
@@ -335,10 +335,10 @@ mod tests {
     fn assert_encoding<M: Field + PartialEq + std::fmt::Debug>(message: &M, hex: &str) {
         let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
         let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
-        let mut reader = Reader::flexible(&bytes);
+        let mut reader = FieldReader::flexible(&bytes);
         assert_eq!(&reader.get::<M>().unwrap(), message);
         assert_eq!(reader.remaining(), 0);
-        let mut writer = Writer::flexible();
+        let mut writer = FieldWriter::flexible();
         writer.put(message);
         assert_eq!(writer.finish().to_vec(), bytes);
     }

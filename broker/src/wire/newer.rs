@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::ApiKey;
 use crate::ids::TopicId;
-use crate::records::{Malformed, Reader, Writer};
+use crate::records::{FieldReader, FieldWriter, Malformed};
 
 /// The tag under which a struct's `unknown_tagged_fields` holds the encoded fields that its newest version
 /// adds. Kafka does not use this tag.
@@ -91,19 +91,19 @@ pub(super) fn convert(body: Bytes, layout: &[Part], target: Target) -> Result<By
     if layout.is_empty() {
         return Ok(body);
     }
-    let mut out = Writer::flexible();
-    convert_struct(layout, target, &mut Reader::flexible(&body), &mut out)?;
+    let mut out = FieldWriter::flexible();
+    convert_struct(layout, target, &mut FieldReader::flexible(&body), &mut out)?;
     Ok(out.finish())
 }
 
 fn convert_struct(
     parts: &[Part],
     target: Target,
-    from: &mut Reader<'_>,
-    out: &mut Writer,
+    from: &mut FieldReader<'_>,
+    out: &mut FieldWriter,
 ) -> Result<(), Malformed> {
     convert_parts(parts, target, from, out)?;
-    let mut added = Writer::flexible();
+    let mut added = FieldWriter::flexible();
     if let (Some(Added(parts, _)), Target::Older) = (parts.last(), target) {
         convert_parts(parts, target, from, &mut added)?;
     }
@@ -126,8 +126,8 @@ fn convert_struct(
 fn convert_parts(
     parts: &[Part],
     target: Target,
-    from: &mut Reader<'_>,
-    out: &mut Writer,
+    from: &mut FieldReader<'_>,
+    out: &mut FieldWriter,
 ) -> Result<(), Malformed> {
     for part in parts {
         match part {

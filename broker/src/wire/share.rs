@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::body::api_of_tables;
 use crate::collections::VecSet;
 use crate::ids::{LeaderEpoch, NodeId, Offset, TopicId};
-use crate::records::{Field, InVersion, Malformed, Reader, Writer, coded, record};
+use crate::records::{Field, FieldReader, FieldWriter, InVersion, Malformed, coded, record};
 
 api_of_tables!(76 versions 1 to 1: ShareGroupHeartbeatRequest => ShareGroupHeartbeatResponse);
 api_of_tables!(77 versions 1 to 1: ShareGroupDescribeRequest => ShareGroupDescribeResponse);
@@ -107,11 +107,11 @@ impl Default for CompleteCount {
 }
 
 impl Field for CompleteCount {
-    fn write(&self, out: &mut Writer) {
+    fn write(&self, out: &mut FieldWriter) {
         out.put(&self.0);
     }
 
-    fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+    fn read(from: &mut FieldReader<'_>) -> Result<Self, Malformed> {
         from.get().map(CompleteCount)
     }
 }

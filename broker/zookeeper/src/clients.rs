@@ -15,7 +15,7 @@ use bytes::Bytes;
 
 use crate::context::Context;
 use crate::message::{Action, Epoch, Message, Txn};
-use crate::tree::{Change, DataTree, Outcome, split};
+use crate::tree::{DataTree, TransactionOutcome, ZnodeChange, split};
 
 struct Connection {
     id: ConnectionId,
@@ -164,7 +164,7 @@ impl Clients {
     }
 
     /// Triggers the watches of a transaction, and answers its client if that is connected to this server.
-    pub fn on_applied(&mut self, ctx: &mut Context, tree: &DataTree, txn: &Txn, outcome: Outcome) {
+    pub fn on_applied(&mut self, ctx: &mut Context, tree: &DataTree, txn: &Txn, outcome: TransactionOutcome) {
         for change in &outcome.changes {
             for connection in self.connections.values_mut() {
                 connection.trigger(ctx, change);
@@ -262,7 +262,7 @@ impl Connection {
         }
     }
 
-    fn trigger(&mut self, ctx: &mut Context, Change { path, before, after }: &Change) {
+    fn trigger(&mut self, ctx: &mut Context, ZnodeChange { path, before, after }: &ZnodeChange) {
         let kind = match (before, after) {
             (None, _) => WatchKind::Created,
             (_, None) => WatchKind::Deleted,

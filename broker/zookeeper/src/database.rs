@@ -17,7 +17,7 @@ use crate::clients::Clients;
 use crate::context::{Context, Stop};
 use crate::message::{Action, Base, Epoch, Message, Position, Txn, epoch_of};
 use crate::storage::{BootError, Storage};
-use crate::tree::{Change, DataTree};
+use crate::tree::{DataTree, ZnodeChange};
 
 /// The number of applied transactions that are kept for followers (`zookeeper.commitLogCount`).
 const COMMIT_LOG_COUNT: u32 = 500;
@@ -25,7 +25,7 @@ const COMMIT_LOG_COUNT: u32 = 500;
 /// A function that is called in zxid order for each transaction that a server applies, with the tree after
 /// it. The leader reports a transaction before any client can see it. Other servers report it again, as does
 /// a server that replays its log after a restart.
-pub type CommitListener = Box<dyn FnMut(Zxid, &[Change], &DataTree, &mut Effects) + Send>;
+pub type CommitListener = Box<dyn FnMut(Zxid, &[ZnodeChange], &DataTree, &mut Effects) + Send>;
 
 pub(crate) struct Database {
     pub storage: Storage,
@@ -141,7 +141,7 @@ impl Database {
 }
 
 /// Emits the events for a transaction's effects on sessions and ephemeral znodes.
-fn report_sessions(ctx: &mut Context, txn: &Txn, changes: &[Change]) {
+fn report_sessions(ctx: &mut Context, txn: &Txn, changes: &[ZnodeChange]) {
     let session = txn.session;
     match txn.action {
         Action::OpenSession { timeout_ms } => {
@@ -153,7 +153,7 @@ fn report_sessions(ctx: &mut Context, txn: &Txn, changes: &[Change]) {
             ctx.observe(ZooKeeperEvent::SessionClosed { session, deleted });
         }
         _ => {
-            for Change { path, before, after } in changes {
+            for ZnodeChange { path, before, after } in changes {
                 if let (Some((_, stat)), None) | (None, Some((_, stat))) = (before, after)
                     && stat.ephemeral_owner != 0
                 {

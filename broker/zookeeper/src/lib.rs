@@ -37,4 +37,4 @@ pub use config::ServerConfig;
 pub use database::CommitListener;
 pub use server::Server;
 pub use storage::BootError;
-pub use tree::{Change, DataTree};
+pub use tree::{DataTree, ZnodeChange};

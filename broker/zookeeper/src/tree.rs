@@ -14,7 +14,7 @@ use crate::message::{Action, Txn, record};
 
 /// The creation, deletion or update of one znode.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Change {
+pub struct ZnodeChange {
     /// The path of the znode.
     pub path: String,
     /// Its data and metadata before, or `None` if it was created.
@@ -35,10 +35,10 @@ record! {
 
 /// The result of applying a transaction.
 #[derive(Debug, Default)]
-pub(crate) struct Outcome {
+pub(crate) struct TransactionOutcome {
     /// The reply to a write.
     pub result: Option<Result<Response, KeeperError>>,
-    pub changes: Vec<Change>,
+    pub changes: Vec<ZnodeChange>,
     /// The previous value of every znode written, for rolling back a multi.
     undo: Vec<(String, Option<Znode>)>,
 }
@@ -89,9 +89,9 @@ impl DataTree {
         self.children.get(path).into_iter().flatten().map(String::as_str)
     }
 
-    pub(crate) fn apply(&mut self, txn: &Txn) -> Outcome {
+    pub(crate) fn apply(&mut self, txn: &Txn) -> TransactionOutcome {
         self.zxid = txn.zxid;
-        let mut outcome = Outcome::default();
+        let mut outcome = TransactionOutcome::default();
         match &txn.action {
             Action::OpenSession { timeout_ms } => _ = self.sessions.insert(txn.session, *timeout_ms),
             Action::Execute { packet: Packet::Request(request) } => {
@@ -113,7 +113,7 @@ impl DataTree {
         outcome
     }
 
-    fn close_session(&mut self, session: SessionId, outcome: &mut Outcome) {
+    fn close_session(&mut self, session: SessionId, outcome: &mut TransactionOutcome) {
         self.sessions.remove(&session);
         let owned = self.znodes.iter().filter(|(_, znode)| znode.stat.ephemeral_owner == session);
         for path in owned.map(|(path, _)| path.clone()).collect::<Vec<_>>() {
@@ -125,7 +125,7 @@ impl DataTree {
         &mut self,
         session: SessionId,
         request: &Request,
-        outcome: &mut Outcome,
+        outcome: &mut TransactionOutcome,
     ) -> Result<Response, KeeperError> {
         let ops = match request {
             Request::Write(op) => return self.execute(session, op, outcome).map(Response::Written),
@@ -147,7 +147,7 @@ impl DataTree {
         &mut self,
         session: SessionId,
         op: &Op,
-        outcome: &mut Outcome,
+        outcome: &mut TransactionOutcome,
     ) -> Result<OpResult, KeeperError> {
         match op {
             Op::Create { path, data, mode } => {
@@ -213,7 +213,7 @@ impl DataTree {
     }
 
     /// Creates, replaces or deletes a znode, updates its parent, and records both in `outcome`.
-    fn change(&mut self, path: &str, new: Option<Znode>, outcome: &mut Outcome) {
+    fn change(&mut self, path: &str, new: Option<Znode>, outcome: &mut TransactionOutcome) {
         let content = |znode: &Znode| (znode.data.clone(), znode.stat);
         let after = new.as_ref().map(content);
         let old = self.store(path, new);
@@ -225,7 +225,7 @@ impl DataTree {
             parent.stat.pzxid = self.zxid;
             parent.created_children = parent.created_children.wrapping_add(i32::from(old.is_none()));
         }
-        outcome.changes.push(Change { path: path.to_owned(), before: old.as_ref().map(content), after });
+        outcome.changes.push(ZnodeChange { path: path.to_owned(), before: old.as_ref().map(content), after });
         outcome.undo.push((path.to_owned(), old));
     }
 

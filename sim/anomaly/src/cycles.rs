@@ -8,7 +8,7 @@ use reports::model::Severity;
 use serde_json::json;
 
 use super::Anomaly;
-use super::findings::{Findings, Step, Witness, tolerated_if};
+use super::findings::{EvidenceStep, Findings, Witness, tolerated_if};
 use super::graph::Dependency::{self, Realtime, Wr, Ww};
 use super::graph::Graph;
 use super::model::Observation;
@@ -166,7 +166,7 @@ fn witness(order: &VersionOrder<'_>, cycle: &[(usize, Dependency)]) -> Witness {
             }
             Realtime => ("realtime", format!("completed before the operation of line {line} began")),
         };
-        (Step::Described(number, description), name)
+        (EvidenceStep::Described(number, description), name)
     });
     let (steps, names): (_, Vec<&str>) = steps.unzip();
     (steps, json!({"steps": names}))

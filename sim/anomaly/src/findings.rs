@@ -6,7 +6,7 @@ use reports::model::{AnomalyCount, HistoryAnomaly, HistoryStep, Severity};
 use serde_json::Value;
 
 use super::catalogue::{Anomaly, Source};
-use super::model::{History, Outcome};
+use super::model::{History, OperationOutcome};
 use super::order::Access;
 
 /// The maximum number of findings per anomaly and severity that are reported with the operations that
@@ -15,7 +15,7 @@ const MAX_WITNESSES: u64 = 1_000;
 
 /// One operation in the evidence that is reported for an anomaly.
 #[derive(Debug, Clone)]
-pub enum Step {
+pub enum EvidenceStep {
     /// An operation sent or read a record.
     Access(Access),
     /// An operation, with a description of what it did.
@@ -23,11 +23,11 @@ pub enum Step {
 }
 
 /// A minimal set of operations that demonstrates an anomaly, and its details as JSON.
-pub type Witness = (Vec<Step>, Value);
+pub type Witness = (Vec<EvidenceStep>, Value);
 
 /// Builds the evidence for an anomaly from the sends and reads that demonstrate it.
 pub fn witness(accesses: impl IntoIterator<Item = Access>, detail: Value) -> Witness {
-    (accesses.into_iter().map(Step::Access).collect(), detail)
+    (accesses.into_iter().map(EvidenceStep::Access).collect(), detail)
 }
 
 /// Returns `Tolerated` if the condition holds, and `Error` otherwise.
@@ -113,20 +113,20 @@ impl<'a> Findings<'a> {
         });
     }
 
-    fn step(&self, step: Step) -> (i64, HistoryStep) {
+    fn step(&self, step: EvidenceStep) -> (i64, HistoryStep) {
         let history = self.history;
         let (op, what) = match step {
-            Step::Access(Access { op, seen, is_read }) => {
+            EvidenceStep::Access(Access { op, seen, is_read }) => {
                 (op, format!("{} {}", if is_read { "read" } else { "produced" }, history.describe(seen)))
             }
-            Step::Described(op, description) => (op, description),
+            EvidenceStep::Described(op, description) => (op, description),
         };
         let op = &history.ops[op];
         let event = history.events[op.last_event()];
         let outcome = match op.outcome {
-            Outcome::Ok => "ok",
-            Outcome::Fail => "fail",
-            Outcome::Info => "info",
+            OperationOutcome::Ok => "ok",
+            OperationOutcome::Fail => "fail",
+            OperationOutcome::Info => "info",
         };
         let (line, process) = (event.line as u64, history.text(op.process));
         (event.index, HistoryStep { line, process, outcome: outcome.to_owned(), description: what })

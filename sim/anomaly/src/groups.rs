@@ -9,7 +9,7 @@ use reports::model::Severity;
 use serde_json::json;
 
 use super::Anomaly;
-use super::findings::{Findings, Step};
+use super::findings::{EvidenceStep, Findings};
 use super::model::{Function, Name, Observation, Op};
 use super::order::{Access, VersionOrder};
 
@@ -69,8 +69,8 @@ pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
     }
 }
 
-fn step(order: &VersionOrder<'_>, action: &str, key: usize, (offset, op): OffsetAtOp) -> Step {
-    Step::Described(op, format!("{action} {}@{offset}", order.history.keys[key].name))
+fn step(order: &VersionOrder<'_>, action: &str, key: usize, (offset, op): OffsetAtOp) -> EvidenceStep {
+    EvidenceStep::Described(op, format!("{action} {}@{offset}", order.history.keys[key].name))
 }
 
 impl Progress {
@@ -99,7 +99,7 @@ impl Progress {
             .filter(|(_, commit)| history.ops[*commit].completed >= first_began);
         let severity = if commit.is_some() { Severity::Error } else { Severity::Info };
         findings.add(Anomaly::GroupDoubleDelivery, severity, Some(seen.key), || {
-            let read = |op| Some(Step::Access(Access::read(op, seen)));
+            let read = |op| Some(EvidenceStep::Access(Access::read(op, seen)));
             let steps =
                 [read(first), commit.map(|commit| step(order, "committed", seen.key, commit)), read(number)];
             (
@@ -169,7 +169,7 @@ impl Progress {
                     step(order, "committed", key, commit),
                 ];
                 (
-                    steps.into_iter().chain(missed.map(Step::Access)).collect(),
+                    steps.into_iter().chain(missed.map(EvidenceStep::Access)).collect(),
                     json!({"committed": commit.0, "position": reached.0}),
                 )
             });

@@ -93,7 +93,7 @@ pub(super) struct Observation {
 
 /// The outcome of an operation. `Info` means unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(super) enum OperationOutcome {
     Ok,
     Fail,
     Info,
@@ -125,7 +125,7 @@ pub(super) struct Event {
 pub(super) struct Op {
     pub process: Name,
     pub function: Function,
-    pub outcome: Outcome,
+    pub outcome: OperationOutcome,
     /// The invocation, as an index into [`History::events`].
     pub invoked: Option<usize>,
     pub completed: Option<usize>,
@@ -147,7 +147,7 @@ pub(super) struct Op {
 
 impl Op {
     pub fn is_ok(&self) -> bool {
-        self.outcome == Outcome::Ok
+        self.outcome == OperationOutcome::Ok
     }
 
     /// Returns whether the operation sends or polls records.
@@ -157,7 +157,8 @@ impl Op {
 
     /// Returns whether the operation may have changed the partitions that its client reads.
     pub fn reassigns(&self) -> bool {
-        matches!(self.function, Function::Assign | Function::Subscribe) && self.outcome != Outcome::Fail
+        matches!(self.function, Function::Assign | Function::Subscribe)
+            && self.outcome != OperationOutcome::Fail
     }
 
     pub fn has_key(&self, key: usize) -> bool {

@@ -7,7 +7,7 @@
 
 use broker::ids::Offset;
 
-use super::model::{History, Observation, Op, Outcome};
+use super::model::{History, Observation, Op, OperationOutcome};
 
 /// A send or read of a record by one operation.
 #[derive(Debug, Clone, Copy)]
@@ -97,7 +97,7 @@ impl<'a> VersionOrder<'a> {
 
     fn find_writers_and_readers(&mut self) {
         let history = self.history;
-        let rank = |op: &Op| (op.is_ok(), op.outcome == Outcome::Info);
+        let rank = |op: &Op| (op.is_ok(), op.outcome == OperationOutcome::Info);
         for (number, op) in history.ops.iter().enumerate() {
             for seen in history.seen(&op.sends) {
                 let writer = &mut self.record_infos[seen.record].writer;
@@ -118,7 +118,10 @@ impl<'a> VersionOrder<'a> {
 
     fn must_have_committed(&self, op: &Op) -> bool {
         let is_proved = || self.history.seen(&op.sends).any(|seen| self.is_read[seen.record]);
-        op.is_ok() || (op.outcome == Outcome::Info && !self.history.is_visible_uncommitted(op) && is_proved())
+        op.is_ok()
+            || (op.outcome == OperationOutcome::Info
+                && !self.history.is_visible_uncommitted(op)
+                && is_proved())
     }
 
     /// Returns each distinct pair of record and offset from a read or a committed send, ordered by partition

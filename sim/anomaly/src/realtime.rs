@@ -7,7 +7,7 @@ use reports::model::Severity;
 use serde_json::json;
 
 use super::Anomaly;
-use super::findings::{Findings, Step, witness};
+use super::findings::{EvidenceStep, Findings, witness};
 use super::model::{Function, Name, Op};
 use super::order::{Access, VersionOrder};
 
@@ -84,7 +84,7 @@ impl<'a> CompletedState<'a> {
                     let description =
                         format!("produced {} when the log start offset was {start}", history.describe(seen));
                     (
-                        vec![Step::Described(number, description)],
+                        vec![EvidenceStep::Described(number, description)],
                         json!({"log-start": start, "offset": offset}),
                     )
                 });
@@ -110,8 +110,8 @@ impl<'a> CompletedState<'a> {
             findings.add(Anomaly::StaleRead, Severity::Info, Some(sent.seen.key), || {
                 (
                     vec![
-                        Step::Access(sent),
-                        Step::Described(number, "polled later and received no records".into()),
+                        EvidenceStep::Access(sent),
+                        EvidenceStep::Described(number, "polled later and received no records".into()),
                     ],
                     json!({"offset": offset}),
                 )

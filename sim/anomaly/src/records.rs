@@ -4,8 +4,8 @@ use ahash::AHashMap;
 use serde_json::json;
 
 use super::Anomaly;
-use super::findings::{Findings, Step, tolerated_if, unsure_if, witness};
-use super::model::{Function, Name, Outcome};
+use super::findings::{EvidenceStep, Findings, tolerated_if, unsure_if, witness};
+use super::model::{Function, Name, OperationOutcome};
 use super::order::{Access, VersionOrder};
 
 pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
@@ -102,7 +102,7 @@ fn lost_writes(order: &VersionOrder<'_>, findings: &mut Findings<'_>) -> Vec<boo
                     history.describe(writer.seen)
                 );
                 (
-                    vec![Step::Described(writer.op, description)],
+                    vec![EvidenceStep::Described(writer.op, description)],
                     json!({"index": first, "log-end": end, "value": history.value(record)}),
                 )
             });
@@ -148,7 +148,7 @@ fn unseen(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
 fn torn_transactions(order: &VersionOrder<'_>, is_lost: &[bool], findings: &mut Findings<'_>) {
     let history = order.history;
     for (number, op) in history.ops.iter().enumerate().filter(|(_, op)| history.is_transaction(op)) {
-        let is_aborted = op.outcome == Outcome::Fail && !history.is_visible_uncommitted(op);
+        let is_aborted = op.outcome == OperationOutcome::Fail && !history.is_visible_uncommitted(op);
         let is_absent =
             |writer: Access| history.keys[writer.seen.key].log_end.is_some() && is_unseen(order, writer);
         let is_missing = |record: usize| {
@@ -175,7 +175,7 @@ fn torn_transactions(order: &VersionOrder<'_>, is_lost: &[bool], findings: &mut 
 /// Differs from Jepsen: the records that a poll returned count even if its operation fails afterwards.
 fn uncommitted_reads(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
     let history = order.history;
-    let has_failed = |writer: Access| history.ops[writer.op].outcome == Outcome::Fail;
+    let has_failed = |writer: Access| history.ops[writer.op].outcome == OperationOutcome::Fail;
     let is_aborted: Vec<bool> =
         order.record_infos.iter().map(|info| info.writer.is_some_and(has_failed)).collect();
     let mut last_sender = vec![usize::MAX; order.record_infos.len()];

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::Anomaly;
 use super::findings::{Findings, tolerated_if, witness};
-use super::model::{Function, Name, Observation, Op, Outcome};
+use super::model::{Function, Name, Observation, Op, OperationOutcome};
 use super::order::{Access, VersionOrder};
 
 /// The maximum number of skipped values listed in a finding.
@@ -54,7 +54,7 @@ pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
             } else {
                 Default::default()
             };
-        } else if op.function == Function::Seek && op.outcome != Outcome::Fail {
+        } else if op.function == Function::Seek && op.outcome != OperationOutcome::Fail {
             for (key, offset) in &op.offsets {
                 cursors.sought.insert(
                     *key,
@@ -94,9 +94,9 @@ impl SequenceChecker<'_, '_> {
                 self.pair(Anomaly::PositionNotRestored, self.jump_severity, [required, first]);
             }
             match op.outcome {
-                Outcome::Ok => _ = cursors.read.insert(key, last),
-                Outcome::Fail => _ = cursors.aborted.insert(key, first),
-                Outcome::Info => {}
+                OperationOutcome::Ok => _ = cursors.read.insert(key, last),
+                OperationOutcome::Fail => _ = cursors.aborted.insert(key, first),
+                OperationOutcome::Info => {}
             }
         }
     }
@@ -128,7 +128,7 @@ impl SequenceChecker<'_, '_> {
             checker.check_monotonic(Anomaly::IntNonmonotonicSend, Severity::Error, pair);
         });
         // A send that a live producer has abandoned may still be written at any later time.
-        if op.outcome == Outcome::Fail || (op.is_pipelined && !op.is_ok()) {
+        if op.outcome == OperationOutcome::Fail || (op.is_pipelined && !op.is_ok()) {
             return;
         }
         for [first, last] in ends.into_iter().map(|pair| pair.map(|seen| Access::sent(number, seen))) {

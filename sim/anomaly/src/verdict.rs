@@ -4,7 +4,7 @@ use reports::json::Document;
 use reports::model::{HistoryReport, Severity, Verdict};
 
 use super::findings::Findings;
-use super::model::{History, Outcome};
+use super::model::{History, OperationOutcome};
 use super::order::VersionOrder;
 use super::{cycles, groups, realtime, records, sequence};
 
@@ -24,8 +24,9 @@ pub fn check_history(history: &History, name: &str) -> HistoryReport {
         _ => Verdict::Pass,
     };
     let ops = || history.ops.iter();
-    let unknown =
-        ops().zip(&order.is_committed).filter(|(op, is_known)| op.outcome == Outcome::Info && !**is_known);
+    let unknown = ops()
+        .zip(&order.is_committed)
+        .filter(|(op, is_known)| op.outcome == OperationOutcome::Info && !**is_known);
     HistoryReport {
         schema: HistoryReport::SCHEMA.to_owned(),
         history: name.to_owned(),

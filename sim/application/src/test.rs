@@ -10,7 +10,7 @@ use kafkasim::cli::Exit;
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::report::{ScenarioSource, report};
-use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
+use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use reports::render::Style;
 use scenarios::Overrides;
@@ -173,7 +173,7 @@ impl Test {
         Ok(ScenarioSource::new(parsed, &std::env::current_dir().unwrap_or_default()))
     }
 
-    fn simulate(&self, plan: &Plan, is_traced: bool) -> (Outcome, Journal) {
+    fn simulate(&self, plan: &Plan, is_traced: bool) -> (RunOutcome, Journal) {
         let journal = Journal::default();
         let factory = Programs { journal: Some(journal.clone()), ..self.programs.clone() };
         let options = RunOptions { trace_until: is_traced.then_some(u64::MAX), ..RunOptions::default() };
@@ -217,7 +217,7 @@ impl Failure {
         Failure { seed: Some(seed), checks: Vec::new(), message }
     }
 
-    fn of_run(outcome: &Outcome, source: &ScenarioSource) -> Failure {
+    fn of_run(outcome: &RunOutcome, source: &ScenarioSource) -> Failure {
         let mut report = report(outcome, source);
         report.reproduce = Default::default();
         let (seed, run) = (report.seed.0, source.cli_args(report.seed));

@@ -96,7 +96,7 @@ impl AnomalyKind {
 
 /// A class of consumers that is affected by an anomaly or by its cause.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Reader {
+pub enum ReaderClass {
     /// Every consumer that is in no group.
     Standalone,
     /// One consumer that is in no group.
@@ -133,7 +133,7 @@ pub enum Subject {
     /// Offsets of batches whose sequence numbers the leader could not verify.
     Sequences(usize),
     /// Offsets that are not delivered to these readers.
-    Reads(usize, Reader),
+    Reads(usize, ReaderClass),
     /// Offsets that a group processes again.
     Input(usize, Arc<str>),
     /// Record identities ([`Value`]), in one partition or in any.
@@ -261,9 +261,9 @@ impl Scope {
     /// Returns the scopes of offsets that a reader did not receive.
     pub fn of_unread(log: usize, offsets: Range<Offset>, is_read_committed: bool) -> Vec<Scope> {
         let mut subjects =
-            vec![Subject::Log(log), Subject::Branch(log), Subject::Reads(log, Reader::Standalone)];
+            vec![Subject::Log(log), Subject::Branch(log), Subject::Reads(log, ReaderClass::Standalone)];
         if is_read_committed {
-            subjects.extend([Subject::Transactions(log), Subject::Reads(log, Reader::ReadCommitted)]);
+            subjects.extend([Subject::Transactions(log), Subject::Reads(log, ReaderClass::ReadCommitted)]);
         }
         subjects.into_iter().map(|subject| subject.over(offsets.clone())).collect()
     }
@@ -275,10 +275,10 @@ impl Scope {
         offsets: Range<Offset>,
         is_read_committed: bool,
     ) -> Vec<Scope> {
-        let own = [Subject::Reads(log, Reader::Group(group.into())), Subject::Group(group.into())];
+        let own = [Subject::Reads(log, ReaderClass::Group(group.into())), Subject::Group(group.into())];
         let own = own.map(|subject| subject.over(offsets.clone()));
         let all = Scope::of_unread(log, offsets, is_read_committed).into_iter();
-        all.filter(|scope| scope.subject != Subject::Reads(log, Reader::Standalone)).chain(own).collect()
+        all.filter(|scope| scope.subject != Subject::Reads(log, ReaderClass::Standalone)).chain(own).collect()
     }
 }
 

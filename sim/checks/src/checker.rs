@@ -6,7 +6,7 @@ use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::MetadataQuorum;
 use plan::trace::{Blocked, EventData, TraceEvent};
-use state::{CheckerConfig, EndOfRun, EventView, Model, Step};
+use state::{CheckerConfig, EndOfRun, EventView, Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::causes::{Causes, Observed};
@@ -47,7 +47,7 @@ pub trait Check: Send {
         Interest::ALL
     }
     /// Processes one event.
-    fn observe(&mut self, _event: &TraceEvent, _step: &Step, _model: &Model, _findings: &mut Findings) {}
+    fn observe(&mut self, _event: &TraceEvent, _step: &ModelStep, _model: &Model, _findings: &mut Findings) {}
     /// Evaluates time bounds. It is called about once a second, at an event in which the leader of the
     /// metadata quorum commits a record (KIP-835), and so only while the quorum works. In ZooKeeper mode it
     /// is called at any event of a node or server while the ensemble has a quorum.
@@ -161,7 +161,7 @@ impl Checker {
         if self.stopped_at.is_some() {
             return self.model.count_sends(event);
         }
-        let mut step = Step::default();
+        let mut step = ModelStep::default();
         self.model.observe(event, &mut step);
         if let Some((log, offset)) =
             step.log.zip(step.diverged_at).filter(|(log, _)| !self.model.log(*log).is_deleted)
@@ -191,7 +191,7 @@ impl Checker {
         }
     }
 
-    fn dispatch(&mut self, event: &TraceEvent, step: &Step, observer: &mut dyn MeterObserver) {
+    fn dispatch(&mut self, event: &TraceEvent, step: &ModelStep, observer: &mut dyn MeterObserver) {
         let kind = Interest::number(&event.data);
         if !Meter::IGNORED.contains(kind) || self.meter.is_sample_due(event.at) {
             self.coverage.observe(event, step, &self.model);

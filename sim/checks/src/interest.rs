@@ -105,7 +105,7 @@ impl Interest {
         self.0 >> number & 1 == 1
     }
 
-    /// The kinds of events that can set [`state::Step::started_serving`]. They include all metadata records.
+    /// The kinds of events that can set [`state::ModelStep::started_serving`]. They include all metadata records.
     pub const STARTED_SERVING: Interest = Interest::METADATA.and(Interest::OTHER_NODE);
 
     /// Returns the numbers of the kinds in this set, in ascending order.

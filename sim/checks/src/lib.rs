@@ -30,7 +30,7 @@
 //! ```
 //! use broker::trace::Observation::Truncated;
 //! use kafkasim_checks::{Check, Findings, Interest};
-//! use state::{Model, Step};
+//! use state::{Model, ModelStep};
 //! use plan::trace::{EventData, TraceEvent};
 //!
 //! struct TruncationShortens;
@@ -40,7 +40,7 @@
 //!         Interest::TRUNCATED
 //!     }
 //!
-//!     fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+//!     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
 //!         let EventData::Node(Truncated { log, from, to, .. }) = &event.data else { return };
 //!         findings.count_comparison(1);
 //!         if to > from {

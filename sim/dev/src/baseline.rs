@@ -6,7 +6,7 @@ use clap::Args;
 use kafkasim::cli::args::Jobs;
 use kafkasim::cli::screen::Screen;
 use kafkasim::cli::{Exit, Failure, findings, interrupt, select};
-use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate, suite};
+use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate, suite};
 use kafkasim::soak::{self, Kind};
 use scenarios::Overrides;
 use scenarios::shipped::ScenarioFile;
@@ -68,7 +68,7 @@ fn rows(file: &ScenarioFile) -> Result<String, Failure> {
     Ok(rows)
 }
 
-fn row(name: &str, outcome: &Outcome) -> String {
+fn row(name: &str, outcome: &RunOutcome) -> String {
     let mut anomalies = Vec::new();
     for finding in &outcome.check_results.findings {
         if finding.is_violated() {
@@ -78,7 +78,7 @@ fn row(name: &str, outcome: &Outcome) -> String {
             anomalies.push(format!("{}={}({})", finding.check, finding.count, causes.join(",")));
         }
     }
-    let Outcome { conclusion, events, fingerprint, .. } = outcome;
+    let RunOutcome { conclusion, events, fingerprint, .. } = outcome;
     format!(
         "{name}\t{}\t{:?}\t{events}\t{}\t{fingerprint}\n",
         conclusion.exit_code,

@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicBool;
 use broker::collections::sort;
 use broker::defects::Defect;
 use clap::Args;
-use reports::model::{DefectResult, ExploreResult, MuseumReport, Outcome as Word};
+use reports::model::{DefectResult, ExploreResult, MuseumReport, Outcome};
 use scenarios::Overrides;
 use scenarios::shipped::ScenarioFile;
 
@@ -143,7 +143,7 @@ impl Museum<'_> {
             self.args.seeds.seeds().map(|seed| select::plan(origin, seed)).collect::<Result<Vec<_>, _>>()?;
         let run = |index: usize| {
             let conclusion = simulate(&plans[index], &RunSetup::kafka(), RunOptions::default()).conclusion;
-            conclusion.outcome == Word::AsExpected && conclusion.exit_code == 0
+            conclusion.outcome == Outcome::AsExpected && conclusion.exit_code == 0
         };
         let results = suite::parallel_map(plans.len(), self.args.jobs.count(), self.interrupted, run);
         Ok(results.into_iter().all(|is_right| is_right == Some(true)))

@@ -3,7 +3,7 @@
 use broker::ids::{LeaderEpoch, TopicPartition};
 use broker::time::Instant;
 use checks::causes::Observed;
-use checks::measure::readers::{Reader, Stalled};
+use checks::measure::readers::{MeasuredReader, Stalled};
 use checks::measure::{Meter, MeterObserver, changed_log};
 use checks::{CheckResults, Checker, Measurements};
 use plan::HostId;
@@ -81,7 +81,7 @@ impl MeterObserver for Diagnoser {
         self.failovers.on_read(partition, epoch, now);
     }
 
-    fn on_stall(&mut self, reader: &Reader, stall: &Stalled, model: &Model) {
+    fn on_stall(&mut self, reader: &MeasuredReader, stall: &Stalled, model: &Model) {
         self.wait_reasons.on_stall(reader, stall, model);
     }
 }

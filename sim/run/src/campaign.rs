@@ -4,7 +4,7 @@ use broker::collections::sort_by_key;
 use checks::{CheckResults, Finding};
 use plan::Plan;
 
-use super::Outcome;
+use super::RunOutcome;
 use super::simulate::{RunOptions, RunSetup, simulate};
 
 /// The result of running consecutive seeds until one violates a check.
@@ -36,7 +36,7 @@ pub fn campaign(plans: impl Iterator<Item = Plan>, setup: &RunSetup<'_>) -> Camp
 }
 
 /// Returns the first violated check of a failing run, or `panic` if a broker broke one of its own invariants.
-fn failed_check(outcome: &Outcome) -> Option<String> {
+fn failed_check(outcome: &RunOutcome) -> Option<String> {
     let violated = first_violated(&outcome.check_results);
     violated.or_else(|| outcome.stats.panics.first().map(|_| "panic".to_owned()))
 }

@@ -3,7 +3,7 @@
 use plan::Plan;
 use plan::trace::{Checkpoint, Fingerprint};
 
-use super::outcome::Outcome;
+use super::outcome::RunOutcome;
 use super::recorder::EventLine;
 use super::simulate::{RunOptions, RunSetup, replay};
 
@@ -43,14 +43,14 @@ pub fn check(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> Comparis
     Comparison::Differs(Box::new(Divergence { fingerprints, agree_up_to, first }))
 }
 
-fn is_same(left: &Outcome, right: &Outcome) -> bool {
+fn is_same(left: &RunOutcome, right: &RunOutcome) -> bool {
     left.fingerprint == right.fingerprint
         && left.checkpoints == right.checkpoints
         && left.conclusion == right.conclusion
         && left.check_results == right.check_results
 }
 
-type RecordedRun = (Outcome, Vec<EventLine>);
+type RecordedRun = (RunOutcome, Vec<EventLine>);
 
 fn run_twice(
     plan: &Plan,

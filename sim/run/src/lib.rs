@@ -22,7 +22,7 @@
 //! | `network_limits.rs` | whether the network is fast enough for the cluster's timeouts |
 //! | `statistics.rs` | [`RunStats`]: statistics on faults, panics and clients |
 //! | `delays.rs`, `fault_latency.rs` | measure delays from data volumes, throttles and slow disks |
-//! | `outcome.rs` | [`Outcome`]: all the data that a report is built from |
+//! | `outcome.rs` | [`RunOutcome`]: all the data that a report is built from |
 //! | `verdict.rs` | [`check_run`]: compares results with expectations; exit codes |
 //! | `world_spec.rs` | builds the simulated world for a plan |
 //! | `idle_limits.rs` | when idle client connections are closed or dropped |
@@ -72,7 +72,7 @@ pub use factory::{KafkaPrograms, ProgramFactory, RunError};
 pub use idle_limits::idle_spec;
 pub use monitor::{bytes_in, next_progress_line, planned_length};
 pub use network_limits::is_network_steady;
-pub use outcome::{Outcome, run_key};
+pub use outcome::{RunOutcome, run_key};
 pub use programs::node_program;
 pub use recorder::{EventLine, Until};
 pub use serve::{ExternalIo, run_with_processes, serve};

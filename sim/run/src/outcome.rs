@@ -14,7 +14,7 @@ use super::{Conclusion, RunStats};
 
 /// The checked result of one run. It depends only on the plan and the binary, not on the wall clock.
 #[derive(Debug, Clone)]
-pub struct Outcome {
+pub struct RunOutcome {
     /// The plan that was run.
     pub plan: Plan,
     /// A hash of all events of the run. Identical runs have the same fingerprint.
@@ -67,26 +67,26 @@ pub struct Outcome {
     /// The network partitions of all clusters; empty while the run goes on.
     pub partitions: Vec<PartitionPeriod>,
     /// The outcome of each further cluster, with its own plan, trace and measurements. The other results include theirs.
-    pub other_clusters: Vec<Outcome>,
+    pub other_clusters: Vec<RunOutcome>,
 }
 
 /// The checks that count records lost by producers. With `acks=0` they know no offsets.
 const PRODUCER_LOSS_CHECKS: [&str; 2] = ["acked-writes-durable", "writes-succeed"];
 
-impl Outcome {
+impl RunOutcome {
     /// Returns the outcome of each cluster, beginning with this one.
-    pub fn clusters(&self) -> impl Iterator<Item = &Outcome> {
+    pub fn clusters(&self) -> impl Iterator<Item = &RunOutcome> {
         std::iter::once(self).chain(&self.other_clusters)
     }
 
-    /// Returns the measurements of each cluster, in the order of [`Outcome::clusters`].
+    /// Returns the measurements of each cluster, in the order of [`RunOutcome::clusters`].
     pub fn measurements(&self) -> impl Iterator<Item = &Measurements> {
         self.clusters().map(|cluster| &cluster.check_results.measurements)
     }
 
     /// Returns the outcome of the cluster that has made a finding. The first cluster makes those across clusters.
-    pub fn cluster_of(&self, query: &ExplainQuery<'_>) -> &Outcome {
-        let has_finding = |other: &&Outcome| {
+    pub fn cluster_of(&self, query: &ExplainQuery<'_>) -> &RunOutcome {
+        let has_finding = |other: &&RunOutcome| {
             let mut findings =
                 other.check_results.findings.iter().filter(|finding| finding.check == query.check);
             findings.any(|own| {

@@ -3,7 +3,7 @@
 use broker::io::{Effect, Input};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use engine::nemesis::{Change, ClusterView, Director, SuppressedFaults};
+use engine::nemesis::{ClusterView, Director, StateChanges, SuppressedFaults};
 use engine::world::{Control, Leaders, Observer, SkipWindow};
 use plan::history::{ExternalEvent, FrameDecoder, HistoryEvent, Value};
 use plan::trace::{EventData, Fingerprint, TraceEvent, WorldEvent};
@@ -280,7 +280,7 @@ impl Recorder {
     }
 
     /// Steps the nemesis until it produces no more events.
-    fn step_nemesis(&mut self, mut change: Change, control: &mut dyn Control) {
+    fn step_nemesis(&mut self, mut change: StateChanges, control: &mut dyn Control) {
         self.steer(control);
         loop {
             if let Some(branch_point) =
@@ -417,7 +417,7 @@ impl Observer for Recorder {
     }
 
     fn alarm(&mut self, control: &mut dyn Control) {
-        let change = self.view.state.take_change().union(Change::TIME);
+        let change = self.view.state.take_change().union(StateChanges::TIME);
         self.step_nemesis(change, control);
         self.stop_if_requested(control);
     }

@@ -16,7 +16,7 @@ use plan::trace::Fingerprint;
 use plan::{HostId, Plan};
 
 use super::monitor::Monitor;
-use super::outcome::Outcome;
+use super::outcome::RunOutcome;
 use super::programs::node_program;
 use super::recorder::{Recorder, RecorderOptions};
 use super::simulate::{SimulationEnd, build_outcome};
@@ -59,7 +59,7 @@ pub fn serve(
     plan: &Plan,
     external: ExternalIo<'_>,
     on_ready: impl FnOnce(bool),
-) -> Result<Outcome, RunError> {
+) -> Result<RunOutcome, RunError> {
     let readiness = |observer: &dyn Observer| {
         let director = &(observer as &dyn Any).downcast_ref::<Session>()?.recorder.nemesis;
         if !director.has_started() {
@@ -85,7 +85,7 @@ pub fn run_with_processes(
     external: ExternalIo<'_>,
     processes: &mut dyn Processes,
     shows_progress: bool,
-) -> Result<Outcome, RunError> {
+) -> Result<RunOutcome, RunError> {
     let (mut monitor, mut due) = (Monitor::new(plan, shows_progress), Instant::ZERO);
     let mut check = |now: Instant| {
         if now < due {
@@ -101,7 +101,7 @@ fn run_live(
     plan: &Plan,
     external: ExternalIo<'_>,
     run: impl FnOnce(Live<'_>) -> RunEnd,
-) -> Result<Outcome, RunError> {
+) -> Result<RunOutcome, RunError> {
     let trace_until = external.has_trace.then_some(u64::MAX);
     let options = RunOptions { trace_until, ..RunOptions::default() };
     let factory = ServedPrograms { advertised: &external.advertised, security: external.security.clone() };
@@ -141,7 +141,7 @@ fn run_live(
     };
     let partitions = std::mem::take(&mut run.partitions);
     let session = run.observer_as::<Session>().ok_or(RunError::NoRecorder)?;
-    Ok(Outcome { partitions, ..build_outcome(session.recorder, end, options).0 })
+    Ok(RunOutcome { partitions, ..build_outcome(session.recorder, end, options).0 })
 }
 
 /// A program factory whose nodes advertise external addresses.

@@ -16,7 +16,7 @@ use scenarios::model::Condition;
 
 use super::recorder::Recorder;
 use super::simulate::{FinalData, SimulationEnd, conclude};
-use super::{KafkaChecker, Outcome, PlanUpdate, RunChecker};
+use super::{KafkaChecker, PlanUpdate, RunChecker, RunOutcome};
 
 /// The firing of a fault that has been carried out, or the reason why it had no effect.
 pub type FaultResult = Result<Option<Fault>, String>;
@@ -149,7 +149,7 @@ impl Session {
 
     /// Returns the outcome that the run would have if it ended now, with its trace. The run must keep a trace,
     /// which a new checker goes through.
-    pub fn outcome_so_far(&mut self, now: Instant) -> Outcome {
+    pub fn outcome_so_far(&mut self, now: Instant) -> RunOutcome {
         self.recorder.check_pending();
         let recorder = &self.recorder;
         let mut checker = KafkaChecker::new(&recorder.plan);
@@ -158,7 +158,7 @@ impl Session {
         }
         let (reason, traffic, disks) = (EndReason::Ended, Vec::new(), Vec::new());
         let end = SimulationEnd { reason, at: now, skipped_us: 0, inputs: 0, frames: 0, traffic, disks };
-        Outcome {
+        RunOutcome {
             trace: Some(recorder.trace.clone()),
             ..conclude(recorder, &mut checker, recorder.stats.clone(), end, FinalData::default())
         }

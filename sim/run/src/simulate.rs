@@ -23,7 +23,7 @@ use state::{FinalLogs, SiteModel, StreamContents};
 use super::checking::{FinalState, NoChecker, RunChecker};
 use super::clusters::{self, ClusterSet};
 use super::monitor::Monitor;
-use super::outcome::Outcome;
+use super::outcome::RunOutcome;
 use super::recorder::{EventLine, Recorder, RecorderOptions, Until};
 use super::verdict::{Conclusion, Evidence, check_run};
 use super::world_spec::{approximation_warnings, world_spec};
@@ -98,13 +98,13 @@ impl RunSetup<'_> {
 
 /// Simulates and checks a plan (a scenario with its random values sampled) to its end, or to where the
 /// options stop it.
-pub fn simulate(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> Outcome {
+pub fn simulate(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> RunOutcome {
     replay(plan, setup, options, None).0
 }
 
 /// Like [`simulate`], but repeats a run that has a violation to record a trace up to the last event that the
 /// evidence needs. Adds a warning if the second run differs from the first.
-pub fn simulate_and_explain(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> Outcome {
+pub fn simulate_and_explain(plan: &Plan, setup: &RunSetup<'_>, options: RunOptions) -> RunOutcome {
     let outcome = simulate(plan, setup, options);
     let last = outcome.check_results.findings.iter().filter_map(Finding::last_event).max();
     let Some(last) = last else { return outcome };
@@ -125,7 +125,7 @@ pub fn replay(
     setup: &RunSetup<'_>,
     options: RunOptions,
     lines: Option<(u64, u64)>,
-) -> (Outcome, Vec<EventLine>) {
+) -> (RunOutcome, Vec<EventLine>) {
     let mut monitor = Monitor::new(plan, options.shows_progress);
     run_monitored(plan, setup, options, lines, &mut |now| monitor.check(now))
 }
@@ -138,7 +138,7 @@ pub fn simulate_cancellable(
     options: RunOptions,
     cancelled: &AtomicBool,
     on_progress: &dyn Fn(Instant),
-) -> Option<Outcome> {
+) -> Option<RunOutcome> {
     let mut monitor = Monitor::new(plan, options.shows_progress);
     let (outcome, _) = run_monitored(plan, setup, options, None, &mut |now| {
         if cancelled.load(Ordering::Relaxed) {
@@ -159,7 +159,7 @@ fn run_monitored(
     options: RunOptions,
     lines: Option<(u64, u64)>,
     monitor: &mut dyn FnMut(Instant) -> Option<host::EndReason>,
-) -> (Outcome, Vec<EventLine>) {
+) -> (RunOutcome, Vec<EventLine>) {
     let keep = RecorderOptions {
         trace_until: options.trace_until,
         lines,
@@ -176,7 +176,7 @@ fn run_recorded(
     setup: &RunSetup<'_>,
     options: RunOptions,
     run: impl FnOnce(WorldSpec, Box<dyn Observer>) -> host::RunEnd,
-) -> (Outcome, Vec<EventLine>) {
+) -> (RunOutcome, Vec<EventLine>) {
     let plan = recorder.plan.clone();
     let spec = match world_spec(&plan, setup.factory, options.wall_watchdog) {
         Ok(mut spec) => {
@@ -235,7 +235,7 @@ fn run_recorded(
                 )
             }
         };
-    (Outcome { metrics: run.metrics, partitions: run.partitions, ..outcome }, lines)
+    (RunOutcome { metrics: run.metrics, partitions: run.partitions, ..outcome }, lines)
 }
 
 fn hosts_by_cluster(plan: &Plan) -> Vec<Vec<HostId>> {
@@ -252,7 +252,7 @@ pub fn simulate_with_strategy(
     setup: &RunSetup<'_>,
     options: RunOptions,
     strategy: Box<dyn SearchStrategy>,
-) -> Outcome {
+) -> RunOutcome {
     let keep = RecorderOptions { until_violation: options.until_violation, ..RecorderOptions::default() };
     let recorder = Recorder::new(plan.clone(), false, (setup.checker)(plan), keep).with_strategy(strategy);
     run_recorded(recorder, setup, options, host::run_on_current_thread).0
@@ -296,7 +296,7 @@ pub(super) struct FinalData {
     pub sites: Option<Arc<SiteModel>>,
     /// The ids of the records of which no site that is left has a copy.
     pub lost_with_site: RangeSet,
-    pub other_clusters: Vec<Outcome>,
+    pub other_clusters: Vec<RunOutcome>,
 }
 
 impl FinalData {
@@ -311,7 +311,7 @@ pub(super) fn build_outcome(
     recorder: Recorder,
     mut end: SimulationEnd,
     options: RunOptions,
-) -> (Outcome, Vec<EventLine>) {
+) -> (RunOutcome, Vec<EventLine>) {
     let data = FinalData::read(&recorder, std::mem::take(&mut end.disks));
     build_outcome_with(recorder, end, data, options)
 }
@@ -322,12 +322,12 @@ pub(super) fn build_outcome_with(
     end: SimulationEnd,
     data: FinalData,
     options: RunOptions,
-) -> (Outcome, Vec<EventLine>) {
+) -> (RunOutcome, Vec<EventLine>) {
     recorder.check_pending();
     let mut checker = std::mem::replace(&mut recorder.checker, Box::new(NoChecker));
     let stats = std::mem::take(&mut recorder.stats);
     let outcome = conclude(&recorder, &mut *checker, stats, end, data);
-    (Outcome { trace: options.trace_until.map(|_| recorder.trace), ..outcome }, recorder.lines)
+    (RunOutcome { trace: options.trace_until.map(|_| recorder.trace), ..outcome }, recorder.lines)
 }
 
 /// Builds an outcome without a trace, from a checker and statistics that have seen every event of the recorder.
@@ -337,7 +337,7 @@ pub(super) fn conclude(
     mut stats: RunStats,
     end: SimulationEnd,
     mut data: FinalData,
-) -> Outcome {
+) -> RunOutcome {
     let (end_reason, failure) = end_reason(recorder, &end.reason);
     stats.finish(&data.logs);
     let other_clusters = std::mem::take(&mut data.other_clusters);
@@ -354,7 +354,7 @@ pub(super) fn conclude(
     if recorder.view.is_quorum_lost() {
         warnings.push(liveness_warning(&plan, unsettled.first()));
     }
-    let mut outcome = Outcome {
+    let mut outcome = RunOutcome {
         fingerprint: recorder.fingerprint.digest(),
         events: recorder.fingerprint.events(),
         checkpoints: recorder.fingerprint.checkpoints().to_vec(),
@@ -419,7 +419,7 @@ fn final_state(recorder: &Recorder, end: &SimulationEnd, data: FinalData) -> Fin
     }
 }
 
-fn decide(outcome: &Outcome, is_internal_error: bool) -> Conclusion {
+fn decide(outcome: &RunOutcome, is_internal_error: bool) -> Conclusion {
     let results = &outcome.check_results;
     check_run(&Evidence {
         expect: &outcome.plan.expect,

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use plan::Plan;
 
-use super::outcome::Outcome;
+use super::outcome::RunOutcome;
 use super::simulate::{RunOptions, RunSetup, simulate_and_explain};
 
 /// Options for running a suite.
@@ -25,7 +25,7 @@ pub fn run<T: Send>(
     plans: &[Plan],
     setup: &RunSetup<'_>,
     options: &SuiteOptions<'_>,
-    keep: impl Fn(usize, Outcome) -> T + Sync,
+    keep: impl Fn(usize, RunOutcome) -> T + Sync,
 ) -> Vec<Option<T>> {
     let work = |index: usize| keep(index, simulate_and_explain(&plans[index], setup, options.run));
     parallel_map(plans.len(), options.workers, options.interrupted, work)

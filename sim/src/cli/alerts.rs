@@ -10,7 +10,7 @@ use crate::alerts::{AlertError, AlertOptions, AlertRules, seconds};
 use crate::metrics::{Metrics, NameStyle, Naming};
 use crate::plan::Plan;
 use crate::report::quoted;
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 
 /// The default of both intervals, as in the sample configuration of Prometheus.
 const DEFAULT_INTERVAL: &str = "15s";
@@ -53,7 +53,12 @@ impl AlertArgs {
 }
 
 /// Adds the alerts of a run to its report, and the options that they depend on to the command that repeats it.
-pub fn add(rules: &AlertRules, plan: &Plan, outcome: &Outcome, report: &mut Report) -> Result<(), Failure> {
+pub fn add(
+    rules: &AlertRules,
+    plan: &Plan,
+    outcome: &RunOutcome,
+    report: &mut Report,
+) -> Result<(), Failure> {
     rules.add_to(report, &Metrics::of(outcome, &rules.options.naming), &plan.expect.alerts)?;
     report.plan_digest = plan.digest();
     report.reproduce.command += &arguments(rules);

@@ -18,7 +18,7 @@ use crate::plan::Plan;
 use crate::remedies::Candidate;
 use crate::report::{ScenarioSource, report_with_candidates, without_alerts};
 use crate::run::determinism::{self, Comparison, Divergence};
-use crate::run::{Outcome, RunOptions, RunSetup, simulate_and_explain, suite};
+use crate::run::{RunOptions, RunOutcome, RunSetup, simulate_and_explain, suite};
 use crate::suite::{Entry, Journal};
 
 /// One run of a batch.
@@ -156,7 +156,7 @@ impl Batch<'_> {
         })
     }
 
-    fn simulate(&self, item: &Item) -> Result<(Outcome, Report, Vec<Candidate>), Failure> {
+    fn simulate(&self, item: &Item) -> Result<(RunOutcome, Report, Vec<Candidate>), Failure> {
         let setup = RunSetup::kafka();
         let changed = self.alerts.map(|_| without_alerts(item.plan.clone()));
         let plan = changed.as_ref().unwrap_or(&item.plan);

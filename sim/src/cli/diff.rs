@@ -8,7 +8,7 @@ use super::screen::Screen;
 use super::select::{self, RunSelector};
 use super::{Exit, Failure, source};
 use crate::report::{ScenarioSource, report};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 use crate::triage;
 
 const HELP: &str = "\
@@ -48,7 +48,7 @@ pub fn diff(args: &DiffArgs, screen: &Screen) -> Result<Exit, Failure> {
     Ok(if diff.is_same() { Exit::AsExpected } else { Exit::Unexpected })
 }
 
-fn run(choice: &RunSelector) -> Result<(ScenarioSource, Outcome, Report), Failure> {
+fn run(choice: &RunSelector) -> Result<(ScenarioSource, RunOutcome, Report), Failure> {
     let (origin, seed, old) = source::find_complete(choice)?;
     let outcome = triage::run_traced(&select::plan(&origin, seed)?);
     let report = old.unwrap_or_else(|| report(&outcome, &origin));

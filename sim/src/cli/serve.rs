@@ -17,9 +17,9 @@ use super::{Exit, Failure, page, select};
 use crate::language::SERVED_LANGUAGE;
 use crate::plan::Plan;
 use crate::report::{ScenarioSource, report};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 use crate::serve::control::{self, ControlOptions};
-use crate::serve::{Cluster, DEFAULT_SCENARIO, Security, ServeOptions, remove_latency};
+use crate::serve::{DEFAULT_SCENARIO, Security, ServeOptions, ServedCluster, remove_latency};
 
 const HELP: &str = "\
 Prints bootstrap.servers when the brokers and the declared topics are ready; the times of faults count from then. \
@@ -107,11 +107,12 @@ pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
     page::validate_output("--html", args.page.html.as_deref())?;
     let (origin, seed) = origin(args)?;
     let security = args.security.load()?;
-    let mut cluster = Cluster::open(plan(args, &origin, seed)?, serve_options(args, security.as_ref()))?;
+    let mut cluster =
+        ServedCluster::open(plan(args, &origin, seed)?, serve_options(args, security.as_ref()))?;
     let mut addresses = format!("bootstrap.servers={}\n", cluster.servers().join(","));
     if let Some(address) = args.control {
         let (options, source) = (ControlOptions { address, token: args.token.clone() }, origin.clone());
-        let reporter = Box::new(move |outcome: &Outcome| served_report(outcome, &source));
+        let reporter = Box::new(move |outcome: &RunOutcome| served_report(outcome, &source));
         let address = cluster.open_control(options, origin.parsed.clone(), reporter)?;
         addresses.push_str(&format!("control.url=http://{address}\n"));
     }
@@ -141,7 +142,7 @@ pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
 }
 
 /// Builds the report of a run with real clients.
-pub(super) fn served_report(outcome: &Outcome, origin: &ScenarioSource) -> reports::Report {
+pub(super) fn served_report(outcome: &RunOutcome, origin: &ScenarioSource) -> reports::Report {
     let mut report = verify_consistency(report(outcome, origin));
     // Socket limits have an effect here, though not in other runs.
     let limits = broker::config::SocketLimits::ROWS;
@@ -153,7 +154,7 @@ pub(super) fn served_report(outcome: &Outcome, origin: &ScenarioSource) -> repor
 }
 
 /// Stops the cluster on Ctrl-C, and with `--watch-stdin` at the end of standard input.
-fn install_stoppers(args: &ServeArgs, cluster: &Cluster) {
+fn install_stoppers(args: &ServeArgs, cluster: &ServedCluster) {
     if let Err(error) = ctrlc::set_handler(cluster.stopper()) {
         eprintln!("kafkasim: failed to install the Ctrl-C handler, so there will be no report: {error}");
     }

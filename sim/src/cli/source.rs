@@ -13,7 +13,7 @@ use super::select::RunSelector;
 use super::{Exit, Failure, built_in, select};
 use crate::language::LANGUAGE;
 use crate::report::{ScenarioSource, tool};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 use crate::triage::{Symptom, run_traced};
 
 impl RunSource {
@@ -26,7 +26,7 @@ impl RunSource {
 /// A run with a violation, or with an anomaly (such as data loss) that its configuration permits.
 pub struct FailingRun {
     pub origin: ScenarioSource,
-    pub outcome: Outcome,
+    pub outcome: RunOutcome,
     pub symptom: Symptom,
 }
 
@@ -63,7 +63,7 @@ impl FailingRun {
 }
 
 /// Returns a line with the option that turns the longest outage or stall into a violation, if there was one.
-fn limit_hint(outcome: &Outcome, action: &str) -> Option<String> {
+fn limit_hint(outcome: &RunOutcome, action: &str) -> Option<String> {
     let longest_us = outcome.measurements().map(|measured| measured.longest_outage_us()).max()?;
     let half = Some(longest_us / 2_000_000).filter(|seconds| *seconds > 0)?;
     let longest = reports::time::seconds(longest_us);

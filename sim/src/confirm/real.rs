@@ -24,7 +24,7 @@ use super::topics::InitialTopics;
 use super::world::RealWorld;
 use super::{ConfirmError, Distribution, Network};
 use crate::drive::client_time;
-use crate::nemesis::{Change, ClusterView, Director};
+use crate::nemesis::{ClusterView, Director, StateChanges};
 use crate::plan::{HostId, Plan};
 use crate::remote::{VersionConverter, text};
 use crate::state::FinalLogs;
@@ -200,7 +200,7 @@ impl Run<'_> {
                 if self.director.is_settling() {
                     self.logs.read_offsets(&mut self.view.state);
                 }
-                change = Change::ALL;
+                change = StateChanges::ALL;
             }
             self.step_director(change)?;
             for (host, node) in &mut self.world.nodes {
@@ -229,7 +229,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn step_director(&mut self, mut change: Change) -> Result<(), ConfirmError> {
+    fn step_director(&mut self, mut change: StateChanges) -> Result<(), ConfirmError> {
         loop {
             let events = self.director.step(&self.view, change, &mut self.world);
             if events.is_empty() {

@@ -18,7 +18,7 @@ use crate::nemesis::SuppressedFaults;
 use crate::plan::{HostId, Plan};
 use crate::report::{ScenarioSource, report};
 use crate::run::{
-    BranchPoint, FinalState, KafkaChecker, Outcome, RunChecker, RunOptions, RunSetup, Until, simulate,
+    BranchPoint, FinalState, KafkaChecker, RunChecker, RunOptions, RunOutcome, RunSetup, Until, simulate,
 };
 use crate::seed::Seed;
 use crate::state::run_state::ClusterState;
@@ -112,7 +112,7 @@ impl<'a> Simulations<'a> {
         SimulatedRun { verdict, observed }
     }
 
-    fn simulate(&self, seed: Seed, until: Option<Until>) -> (Outcome, Observed) {
+    fn simulate(&self, seed: Seed, until: Option<Until>) -> (RunOutcome, Observed) {
         let (sender, result) = channel();
         let checker = |plan: &Plan| -> Box<dyn RunChecker> {
             Box::new(MeasuringChecker {

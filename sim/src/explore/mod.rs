@@ -37,7 +37,7 @@ use scenarios::model::Micros;
 use serde::{Deserialize, Serialize};
 
 use crate::plan::Plan;
-use crate::run::{Outcome, RunOptions, RunSetup, SearchStrategy, simulate, simulate_with_strategy};
+use crate::run::{RunOptions, RunOutcome, RunSetup, SearchStrategy, simulate, simulate_with_strategy};
 use crate::seed::Seed;
 use crate::soak::{Problem, permitted};
 pub use base::BaseScenarioError;
@@ -362,7 +362,7 @@ fn leaf(
 }
 
 impl Leaf {
-    fn of(outcome: Outcome, steps: Steps) -> Leaf {
+    fn of(outcome: RunOutcome, steps: Steps) -> Leaf {
         let (harm, internal) = harm(&outcome);
         Leaf {
             // A run that was stopped on purpose is notable only if it has a violation.
@@ -400,7 +400,7 @@ impl Leaf {
 
 /// Counts affected records as the run's report does: application records by anomaly, and records of internal
 /// topics.
-fn harm(outcome: &Outcome) -> (BTreeMap<Anomaly, u64>, u64) {
+fn harm(outcome: &RunOutcome) -> (BTreeMap<Anomaly, u64>, u64) {
     let (mut harm, mut internal) = (BTreeMap::new(), 0);
     for (_, loss) in outcome.losses() {
         match is_about_records(&loss.partition_label()) && !loss.is_written_by_mirror {
@@ -412,7 +412,7 @@ fn harm(outcome: &Outcome) -> (BTreeMap<Anomaly, u64>, u64) {
     (harm, internal)
 }
 
-fn unavailable_us(outcome: &Outcome) -> u64 {
+fn unavailable_us(outcome: &RunOutcome) -> u64 {
     let all = outcome
         .measurements()
         .flat_map(|measured| measured.availability.values())

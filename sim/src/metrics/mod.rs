@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use broker::metrics::{Metric, NAN, Subject};
 use broker::time::Instant;
 
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 use crate::world::{SAMPLE_INTERVAL, ScrapeTarget};
 pub use naming::{NameStyle, Naming};
 pub use plots::plots;
@@ -58,7 +58,7 @@ pub struct Metrics {
 
 impl Metrics {
     /// Returns the series of a run. There are none unless it [sampled them](crate::run::RunOptions::samples_metrics).
-    pub fn of(outcome: &Outcome, naming: &Naming) -> Metrics {
+    pub fn of(outcome: &RunOutcome, naming: &Naming) -> Metrics {
         let mut series = Vec::new();
         for metric in Metric::ALL {
             for (target, subject, changes) in sampled(outcome, *metric) {
@@ -76,7 +76,7 @@ impl Metrics {
 type Changes = [(Instant, Option<i64>)];
 
 /// Returns the series of a metric, apart from those of the consumers that the simulator has added.
-fn sampled(outcome: &Outcome, metric: Metric) -> Vec<(ScrapeTarget, &Subject, &Changes)> {
+fn sampled(outcome: &RunOutcome, metric: Metric) -> Vec<(ScrapeTarget, &Subject, &Changes)> {
     let consumers = outcome.clusters().flat_map(|cluster| &cluster.plan.consumers);
     let verifiers = Vec::from_iter(
         consumers.filter(|consumer| consumer.is_verifier).map(|consumer| ScrapeTarget::Client(consumer.host)),

@@ -4,7 +4,7 @@ use broker::metrics::Metric;
 use reports::page::Plot;
 
 use super::sampled;
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 
 /// The most changes of one plot. With more, each keeps the highest value of its period.
 const MAX_CHANGES: usize = 2_000;
@@ -27,7 +27,7 @@ const PLOTS: [(&str, Aggregation, Metric); 7] = [
 ];
 
 /// Returns the plots of the main metrics that a run has.
-pub fn plots(outcome: &Outcome) -> Vec<Plot> {
+pub fn plots(outcome: &RunOutcome) -> Vec<Plot> {
     let mut plots = Vec::new();
     for (name, aggregation, metric) in PLOTS {
         let changes = aggregate(outcome, aggregation, metric);
@@ -46,7 +46,7 @@ pub fn plots(outcome: &Outcome) -> Vec<Plot> {
     plots
 }
 
-fn aggregate(outcome: &Outcome, aggregation: Aggregation, metric: Metric) -> Vec<(u64, Option<i64>)> {
+fn aggregate(outcome: &RunOutcome, aggregation: Aggregation, metric: Metric) -> Vec<(u64, Option<i64>)> {
     let (mut all, mut values) = (Vec::new(), Vec::new());
     for (_, _, changes) in sampled(outcome, metric) {
         all.extend(changes.iter().map(|(at, value)| (at.0, values.len(), *value)));

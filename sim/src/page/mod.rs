@@ -16,7 +16,7 @@ use crate::history::{HistoryEvent, InFlightRecords, ShareMemberEvent, Value};
 use crate::nemesis::ClusterView;
 use crate::plan::{HostId, HostKind, Plan, PlannedHost};
 use crate::report::{TraceLevel, TracePrinter};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 use crate::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 use crate::world::{PartitionPeriod, TrafficClass};
 
@@ -37,7 +37,7 @@ pub fn record(
 }
 
 /// Returns the data for the HTML page of a run, or `None` if the run has no trace.
-pub fn recording(outcome: &Outcome) -> Option<Recording> {
+pub fn recording(outcome: &RunOutcome) -> Option<Recording> {
     let mut printer = TracePrinter::new(&outcome.plan, TraceLevel::Info);
     let trace = outcome.trace.as_deref()?;
     let recording = record(&outcome.plan, trace, |event| printer.describe(event)).downsampled();

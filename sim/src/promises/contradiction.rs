@@ -7,13 +7,13 @@ use reports::model::{Anomaly, CauseKind, FailureMode, Guarantee, GuaranteeSubjec
 use super::injected::injections;
 use crate::checks::{Cause, PermittedLoss};
 use crate::plan::PlannedMember;
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 
 /// Returns a guarantee that holds for the only fault of a run, and a permitted anomaly that contradicts it.
 ///
 /// Returns `None` if several faults have fired, or if the fault is no instance of a failure mode.
 pub fn contradiction<'a>(
-    outcome: &'a Outcome,
+    outcome: &'a RunOutcome,
     guarantees: &'a [Guarantee],
 ) -> Option<(&'a Guarantee, &'a PermittedLoss)> {
     let [injection] = &injections(outcome)[..] else { return None };
@@ -47,7 +47,7 @@ fn covering_mode(injected: FailureMode, loss: &PermittedLoss) -> Option<FailureM
 }
 
 /// Returns whether an anomaly is one of a guarantee's subject. If it names no group, all that it can be about count.
-fn is_affected(guarantee: &Guarantee, loss: &PermittedLoss, outcome: &Outcome) -> bool {
+fn is_affected(guarantee: &Guarantee, loss: &PermittedLoss, outcome: &RunOutcome) -> bool {
     let is_of_mirror = loss.is_written_by_mirror || matches!(loss.cause, Cause::Mirror(_));
     let is_of_reader = loss.group.is_some() || matches!(loss.anomaly, Anomaly::Unread | Anomaly::Aborted);
     let topic = &*loss.partition.topic;

@@ -10,13 +10,13 @@ use scenarios::model::{
 
 use crate::language::response;
 use crate::plan::{HostId, Plan, PlannedFault};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 
 /// Returns the failure modes of which a run has injected an instance, on any cluster.
 ///
 /// It errs towards more modes: a fault also counts as what it can bring about. An isolated broker can be replaced
 /// as leader like a crashed one, and its producers retry.
-pub fn injected_failures(outcome: &Outcome) -> BTreeSet<FailureMode> {
+pub fn injected_failures(outcome: &RunOutcome) -> BTreeSet<FailureMode> {
     let (mut modes, mut failed_brokers) = (BTreeSet::new(), 0);
     for injection in injections(outcome) {
         let possible = injection.possible_modes();
@@ -44,7 +44,7 @@ pub(super) struct Injection<'a> {
 }
 
 /// Returns the firings of all clusters. The kills of a liveness probe follow from the configuration, and are left out.
-pub(super) fn injections(outcome: &Outcome) -> Vec<Injection<'_>> {
+pub(super) fn injections(outcome: &RunOutcome) -> Vec<Injection<'_>> {
     let mirrors = outcome.plan.sites.iter().flat_map(|sites| &sites.mirrors);
     let mirror_nodes =
         Vec::from_iter(mirrors.flat_map(|mirror| &mirror.nodes).map(|node| outcome.plan.host_name(*node)));

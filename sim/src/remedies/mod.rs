@@ -30,7 +30,7 @@ use scenarios::draft::Draft;
 
 use crate::checks::{Cause, PermittedLoss};
 use crate::plan::{ClientNames, Plan};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 pub use change::Change;
 pub(crate) use clients::mirror_keys;
 use cluster::ClusterTables;
@@ -64,7 +64,7 @@ impl Candidate {
 
 /// Returns the candidates for the effects of a run, those for the worst first. No setting helps against a violation,
 /// except that of a limit.
-pub fn candidates(report: &Report, outcome: &Outcome, parsed: &Parsed) -> Vec<Candidate> {
+pub fn candidates(report: &Report, outcome: &RunOutcome, parsed: &Parsed) -> Vec<Candidate> {
     let count =
         report.effects.iter().take(MAX_EFFECTS).filter(|effect| effect.level < EffectLevel::Minor).count();
     if count == 0 || report.violated().any(|check| check.name != WITHIN_LIMITS) {
@@ -97,7 +97,7 @@ fn with_file<T>(parsed: &Parsed, plan: &Plan, work: impl FnOnce(editor::File<'_>
 fn of_effects(
     effects: &[RunEffect],
     report: &Report,
-    outcome: &Outcome,
+    outcome: &RunOutcome,
     file: editor::File<'_>,
 ) -> Vec<Candidate> {
     let losses = outcome.losses();
@@ -122,7 +122,7 @@ fn changes_for(
     effect: &RunEffect,
     losses: &[&PermittedLoss],
     report: &Report,
-    outcome: &Outcome,
+    outcome: &RunOutcome,
     file: editor::File<'_>,
 ) -> Vec<Change> {
     let mut editor = Editor::new(file, effect);

@@ -35,7 +35,7 @@ use super::editor::Value::{self, AtLeast, AtMost, Is};
 use super::procedures::wait_of;
 use crate::checks::Cause;
 use crate::plan::{Fix, PlannedMember, PlannedProducer};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 
 pub(super) type Options<'a> = Vec<Vec<Setting<'a>>>;
 
@@ -74,7 +74,7 @@ fn missing<const N: usize>(settings: [Setting<'_>; N]) -> Options<'_> {
 /// The options for one effect of the run of one cluster.
 pub(super) struct Table<'a> {
     pub report: &'a Report,
-    pub run: &'a Outcome,
+    pub run: &'a RunOutcome,
     pub effect: &'a RunEffect,
     pub topic: Option<&'a str>,
     pub group: Option<&'a str>,

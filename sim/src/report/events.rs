@@ -2,12 +2,12 @@
 
 use reports::model as m;
 
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 
 /// The fingerprint algorithm: BLAKE3 over all events in order. See [`crate::trace::Fingerprint`].
 const ALGORITHM: &str = "blake3-chain/1";
 
-pub(super) fn fingerprint(outcome: &Outcome) -> m::Fingerprint {
+pub(super) fn fingerprint(outcome: &RunOutcome) -> m::Fingerprint {
     let checkpoint = |checkpoint: &crate::trace::Checkpoint| m::Checkpoint {
         event: checkpoint.event,
         t_us: checkpoint.at.0,
@@ -21,7 +21,7 @@ pub(super) fn fingerprint(outcome: &Outcome) -> m::Fingerprint {
     }
 }
 
-pub(super) fn time(outcome: &Outcome) -> m::TimeSpan {
+pub(super) fn time(outcome: &RunOutcome) -> m::TimeSpan {
     let phases = outcome.phases.iter().map(|phase| m::Phase {
         name: phase.name.clone(),
         start_us: phase.start.0,
@@ -32,7 +32,7 @@ pub(super) fn time(outcome: &Outcome) -> m::TimeSpan {
 }
 
 /// Returns the counts of elections. Those of controllers are among the measurements.
-pub(super) fn elections(outcome: &Outcome) -> m::Elections {
+pub(super) fn elections(outcome: &RunOutcome) -> m::Elections {
     let coverage = &outcome.check_results.coverage;
     m::Elections {
         controller: Vec::new(),

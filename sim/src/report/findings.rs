@@ -8,17 +8,17 @@ use scenarios::model::Level;
 use crate::checks::{Finding, Violation};
 use crate::diagnosis::{ExplainQuery, Explanation, explain};
 use crate::plan::{HostId, Plan};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 use crate::state::EvidenceStep;
 
 /// The node name shown for events that belong to no machine.
 const WORLD: &str = "world";
 
-pub(super) fn checks(outcome: &Outcome) -> Vec<m::Check> {
+pub(super) fn checks(outcome: &RunOutcome) -> Vec<m::Check> {
     outcome.check_results.findings.iter().map(|finding| check(outcome, finding)).collect()
 }
 
-fn check(outcome: &Outcome, finding: &Finding) -> m::Check {
+fn check(outcome: &RunOutcome, finding: &Finding) -> m::Check {
     m::Check {
         name: finding.check.to_owned(),
         level: match finding.level {
@@ -44,7 +44,7 @@ fn check(outcome: &Outcome, finding: &Finding) -> m::Check {
 }
 
 /// Returns the summaries of a check's later violations, if the clients are real. Each of them may have its own bug.
-fn further_violations(outcome: &Outcome, finding: &Finding) -> Vec<String> {
+fn further_violations(outcome: &RunOutcome, finding: &Finding) -> Vec<String> {
     let is_of_clients = checks::CHECKS.iter().any(|row| row.name == finding.check && row.external.is_some());
     if outcome.plan.served.is_none() || !is_of_clients {
         return Vec::new();
@@ -54,7 +54,7 @@ fn further_violations(outcome: &Outcome, finding: &Finding) -> Vec<String> {
 
 /// Builds the witness of a violation. Only a check's first violation gets one, since later ones usually
 /// follow from it.
-fn witness(outcome: &Outcome, check: &str, violation: &Violation) -> m::Witness {
+fn witness(outcome: &RunOutcome, check: &str, violation: &Violation) -> m::Witness {
     let plan = &outcome.plan;
     let explained = explanation(outcome, &ExplainQuery::of_violation(check, violation));
     let Explanation { steps, records } =
@@ -94,7 +94,7 @@ pub(crate) fn step(plan: &Plan, step: &EvidenceStep) -> m::Step {
 }
 
 /// Returns the events that explain a finding, if the trace was kept and includes the finding.
-fn explanation(outcome: &Outcome, query: &ExplainQuery<'_>) -> Option<Explanation> {
+fn explanation(outcome: &RunOutcome, query: &ExplainQuery<'_>) -> Option<Explanation> {
     let cluster = outcome.cluster_of(query);
     explain(&cluster.plan, cluster.trace.as_deref()?, query)
 }
@@ -105,7 +105,7 @@ pub(crate) fn node(plan: &Plan, host: Option<HostId>) -> String {
 }
 
 /// Returns the permitted losses, each with the events responsible.
-pub(super) fn permitted_losses(outcome: &Outcome) -> Vec<m::PermittedAnomaly> {
+pub(super) fn permitted_losses(outcome: &RunOutcome) -> Vec<m::PermittedAnomaly> {
     let losses = outcome.losses().into_iter().enumerate();
     losses
         .map(|(index, (check, loss))| permitted_loss(outcome, (index < MAX_EXPLAINED).then_some(check), loss))
@@ -118,7 +118,7 @@ const MAX_EXPLAINED: usize = 64;
 
 /// Converts a permitted loss. If `check` is given, the loss is also explained from the trace.
 fn permitted_loss(
-    outcome: &Outcome,
+    outcome: &RunOutcome,
     check: Option<&str>,
     loss: &checks::PermittedLoss,
 ) -> m::PermittedAnomaly {
@@ -171,7 +171,7 @@ fn cause(plan: &Plan, step: &EvidenceStep) -> m::ResponsibleEvent {
 }
 
 /// Returns the coverage of a run. The probes are the counters that `[expect] reach` can name.
-pub(super) fn coverage(outcome: &Outcome) -> m::Coverage {
+pub(super) fn coverage(outcome: &RunOutcome) -> m::Coverage {
     let counts = outcome.check_results.coverage.all();
     let missed = counts.iter().filter(|(_, count)| *count == 0).map(|(name, _)| (*name).to_owned());
     let mut missed: Vec<String> = missed.collect();

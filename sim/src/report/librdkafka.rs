@@ -5,11 +5,11 @@ use broker::wire::ClientError;
 
 use crate::checks::Cause;
 use crate::plan::ClientNames;
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 
 /// Returns a sentence with librdkafka's names for the errors and limits of failed sends,
 /// where those have Java's. Source of the errors: `rd_kafka_err2str`.
-pub(super) fn own_names(outcome: &Outcome) -> Option<String> {
+pub(super) fn own_names(outcome: &RunOutcome) -> Option<String> {
     if !outcome.plan.uses_librdkafka() {
         return None;
     }

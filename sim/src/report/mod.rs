@@ -1,4 +1,4 @@
-//! Converts the outcome of a run ([`crate::run::Outcome`]) to its report ([`reports::Report`]).
+//! Converts the outcome of a run ([`crate::run::RunOutcome`]) to its report ([`reports::Report`]).
 //!
 //! This module makes no decisions. Every field is a function of the outcome and the scenario file, so the
 //! same build, scenario and seed always give the same report.
@@ -41,7 +41,7 @@ pub use trace::{TraceLevel, TracePrinter};
 use crate::checks::Measurements;
 use crate::plan::Plan;
 use crate::remedies::{self, Candidate};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 
 /// Returns the name, version and source digest of this build.
 pub fn tool() -> Tool {
@@ -59,12 +59,12 @@ pub fn without_alerts(mut plan: Plan) -> Plan {
 }
 
 /// Builds the report of one run. Its changes are untested.
-pub fn report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
+pub fn report(outcome: &RunOutcome, origin: &ScenarioSource) -> Report {
     report_with_candidates(outcome, origin).0
 }
 
 /// Like [`report`], and also returns the edits behind each of its changes.
-pub fn report_with_candidates(outcome: &Outcome, origin: &ScenarioSource) -> (Report, Vec<Candidate>) {
+pub fn report_with_candidates(outcome: &RunOutcome, origin: &ScenarioSource) -> (Report, Vec<Candidate>) {
     let mut report = measured_report(outcome, origin);
     let limit = |name| outcome.plan.checks.bounds.get(WITHIN_LIMITS)?.get(name);
     let limits = Limits {
@@ -80,7 +80,7 @@ pub fn report_with_candidates(outcome: &Outcome, origin: &ScenarioSource) -> (Re
     (report, candidates)
 }
 
-fn measured_report(outcome: &Outcome, origin: &ScenarioSource) -> Report {
+fn measured_report(outcome: &RunOutcome, origin: &ScenarioSource) -> Report {
     let plan = &outcome.plan;
     let seed = Seed(plan.seed.0);
     let mut report = Report::without_results(tool(), origin.scenario(), seed, expected(outcome));
@@ -193,7 +193,7 @@ fn with_suffix<T>(by_name: BTreeMap<String, T>, suffix: &str) -> impl Iterator<I
     by_name.into_iter().map(move |(name, value)| (name + suffix, value))
 }
 
-fn expected(outcome: &Outcome) -> Expected {
+fn expected(outcome: &RunOutcome) -> Expected {
     let expect = &outcome.plan.expect;
     let verdict = match expect.verdict {
         ExpectedVerdict::Pass => Verdict::Pass,
@@ -232,7 +232,7 @@ fn stop_event(report: &Report) -> Option<u64> {
     seen.into_iter().chain(panic).min().or(lost)
 }
 
-fn clients(outcome: &Outcome) -> Clients {
+fn clients(outcome: &RunOutcome) -> Clients {
     let tally = &outcome.stats;
     Clients {
         produced: tally.produced,

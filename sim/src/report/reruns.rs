@@ -18,7 +18,7 @@ use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::remedies::{Candidate, Change};
 use crate::run::suite::parallel_map;
-use crate::run::{Outcome, RunOptions, RunSetup, simulate_cancellable};
+use crate::run::{RunOptions, RunOutcome, RunSetup, simulate_cancellable};
 use crate::seed::Seed;
 
 /// The most reruns by default.
@@ -54,7 +54,7 @@ pub enum RerunEvent {
 }
 
 /// Returns the risk of a run that has passed a failure against which its configuration gives no guarantee.
-pub(super) fn risk(report: &Report, outcome: &Outcome) -> Option<Risk> {
+pub(super) fn risk(report: &Report, outcome: &RunOutcome) -> Option<Risk> {
     let is_realised = report.effects.iter().any(|effect| effect.wait == Some(WaitReason::OffsetsGone));
     if is_realised || report.verdict != Verdict::Pass || !report.permitted_anomalies.is_empty() {
         return None;

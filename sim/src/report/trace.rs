@@ -16,7 +16,7 @@ use state::cluster::{Commit, CommittedMetadata};
 
 use crate::diagnosis::record_name;
 use crate::history::{
-    Acks, HistoryEvent, MirrorEvent, Outcome, PositionReason, ShareMemberEvent, StreamEvent, Value,
+    Acks, HistoryEvent, MirrorEvent, PositionReason, ProcessingOutcome, ShareMemberEvent, StreamEvent, Value,
 };
 use crate::plan::{HostId, NodeMode, Plan};
 use crate::trace::{
@@ -609,7 +609,7 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
         HistoryEvent::Share(
             event @ (ShareMemberEvent::Polled { .. }
             | ShareMemberEvent::Acknowledged { .. }
-            | ShareMemberEvent::Processed { outcome: Outcome::Accepted, .. }),
+            | ShareMemberEvent::Processed { outcome: ProcessingOutcome::Accepted, .. }),
         ) => (Debug, describe_share_member(event)),
         HistoryEvent::Share(event) => (Info, describe_share_member(event)),
         HistoryEvent::Mirror(

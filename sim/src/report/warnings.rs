@@ -7,9 +7,9 @@ use scenarios::model::{DiskMode, FaultAction, Measure, Target};
 
 use super::ScenarioSource;
 use crate::plan::{FaultScope, PlannedTrigger};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 
-pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
+pub(super) fn of(outcome: &RunOutcome, origin: &ScenarioSource) -> Vec<String> {
     let findings = &origin.parsed.warnings;
     // Configs that are not simulated are in `config.unmodelled`, and are shown below the verdict.
     let of_file = findings.diagnostics.iter().filter(|finding| finding.code != "scn::unmodelled_config").map(
@@ -44,7 +44,7 @@ pub(super) fn of(outcome: &Outcome, origin: &ScenarioSource) -> Vec<String> {
 }
 
 /// Returns the notes of each SQL script about what is not simulated.
-fn sql_notes(outcome: &Outcome) -> Vec<String> {
+fn sql_notes(outcome: &RunOutcome) -> Vec<String> {
     let scripts: VecSet<&String> =
         outcome.plan.members.iter().filter_map(|member| Some(&member.stream.as_ref()?.sql)).collect();
     scripts.into_iter().flat_map(|sql| streams::compile(sql, &[])).flat_map(|script| script.notes).collect()
@@ -52,7 +52,7 @@ fn sql_notes(outcome: &Outcome) -> Vec<String> {
 
 /// Names the first scripted fault that was due at least a second before the cluster had started. `at = "0s"` asks
 /// for the earliest time, and needs no warning.
-fn postponed_fault_hint(outcome: &Outcome) -> Option<String> {
+fn postponed_fault_hint(outcome: &RunOutcome) -> Option<String> {
     let started_us = outcome.phases.first()?.end?.0;
     let mut scripted =
         outcome.plan.faults.iter().filter(|fault| !fault.is_chaos && fault.scope == FaultScope::Run);
@@ -69,7 +69,7 @@ fn postponed_fault_hint(outcome: &Outcome) -> Option<String> {
 }
 
 /// Points to `mode = "slow"` if a scripted stall of a disk has delayed no write.
-fn stall_hint(outcome: &Outcome) -> Option<String> {
+fn stall_hint(outcome: &RunOutcome) -> Option<String> {
     let mut scripted = outcome.plan.faults.iter().filter(|fault| !fault.is_chaos);
     let has_stall = scripted
         .any(|fault| matches!(&fault.action, FaultAction::Disk(disk) if disk.mode == DiskMode::Stall));
@@ -83,7 +83,7 @@ fn stall_hint(outcome: &Outcome) -> Option<String> {
 }
 
 /// Names the first request that `idle_timeout` has lost, unless an outage or a loss already has that reason.
-fn dropped_connection_hint(outcome: &Outcome) -> Option<String> {
+fn dropped_connection_hint(outcome: &RunOutcome) -> Option<String> {
     let (host, at) = outcome.stats.first_dropped_connection?;
     let cause = WaitReason::IdleConnection;
     let is_named = has_outage(outcome, cause)
@@ -100,7 +100,7 @@ fn dropped_connection_hint(outcome: &Outcome) -> Option<String> {
 }
 
 /// Names each `client.id` of which several clients were throttled.
-fn shared_quota_hints(outcome: &Outcome) -> Vec<String> {
+fn shared_quota_hints(outcome: &RunOutcome) -> Vec<String> {
     let mut by_id: VecMap<(String, bool), Vec<&str>> = VecMap::new();
     for (host, id) in outcome.plan.client_ids().filter(|(host, _)| outcome.stats.throttled.contains(host)) {
         // Producers and consumers have separate quotas.
@@ -132,7 +132,7 @@ fn reads_broker_state(trigger: &PlannedTrigger) -> bool {
 }
 
 /// Points to `[data] unflushed` if a trigger or a probe depends on how long a crashed broker takes to return.
-fn recovery_hint(outcome: &Outcome) -> Option<String> {
+fn recovery_hint(outcome: &RunOutcome) -> Option<String> {
     let is_unmet = |id: &str| {
         outcome.unfired.iter().any(|fault| fault.id == id && fault.reason == UnfiredReason::ConditionUnmet)
     };
@@ -151,7 +151,7 @@ fn recovery_hint(outcome: &Outcome) -> Option<String> {
     Some(hint.to_owned())
 }
 
-fn has_outage(outcome: &Outcome, reason: WaitReason) -> bool {
+fn has_outage(outcome: &RunOutcome, reason: WaitReason) -> bool {
     let partitions = outcome.measurements().flat_map(|measured| measured.availability.values());
     partitions.flat_map(|partition| &partition.windows).any(|window| window.cause == Some(reason))
 }

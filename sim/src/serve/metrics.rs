@@ -7,13 +7,13 @@ use axum::Router;
 use axum::http::StatusCode;
 use tokio::sync::mpsc::unbounded_channel;
 
-use super::{Cluster, ServeError, listen};
+use super::{ServeError, ServedCluster, listen};
 use crate::host::ExternalInput;
 use crate::http::{self, Reply};
 use crate::metrics::{Naming, exposition};
 use crate::plan::HostId;
 
-impl Cluster {
+impl ServedCluster {
     /// Opens an endpoint for each broker and controller, on consecutive ports of the address `bind`, and returns their
     /// addresses. Port 0 selects free ports.
     ///

@@ -41,7 +41,7 @@ use scenarios::model::{Distribution, Micros};
 
 use crate::host::{ExternalInput, PersistentDisk, Processes};
 use crate::plan::{HostId, Plan};
-use crate::run::{ExternalIo, Outcome, RunError, run_with_processes, serve};
+use crate::run::{ExternalIo, RunError, RunOutcome, run_with_processes, serve};
 use crate::seed::Seed;
 use control::{Api, ControlOptions, Reporter};
 use data_dir::DataDir;
@@ -107,7 +107,7 @@ impl ServeError {
 }
 
 /// A cluster whose listeners are bound and that has not started yet.
-pub struct Cluster {
+pub struct ServedCluster {
     plan: Plan,
     advertised: BTreeMap<HostId, Address>,
     bound: Option<IpAddr>,
@@ -120,9 +120,9 @@ pub struct Cluster {
     data: Option<DataDir>,
 }
 
-impl Cluster {
+impl ServedCluster {
     /// Binds the ports and locks the data directory. The plan must have external hosts.
-    pub fn open(plan: Plan, options: ServeOptions<'_>) -> Result<Cluster, ServeError> {
+    pub fn open(plan: Plan, options: ServeOptions<'_>) -> Result<ServedCluster, ServeError> {
         let security = options.security.cloned();
         if let Some(security) = &security {
             security.check(&plan, options.data_dir.is_some_and(DataDir::is_formatted))?;
@@ -139,7 +139,18 @@ impl Cluster {
         let sockets = sockets::open(endpoints, &arrivals)
             .map_err(|error| ServeError::Socket(format!("failed to serve: {error}")))?;
         let disks = disks.into_iter().flatten().collect();
-        Ok(Cluster { plan, advertised, bound, security, disks, arrivals, inbox, api: None, sockets, data })
+        Ok(ServedCluster {
+            plan,
+            advertised,
+            bound,
+            security,
+            disks,
+            arrivals,
+            inbox,
+            api: None,
+            sockets,
+            data,
+        })
     }
 
     /// Opens the control port for the scenario of the plan, and returns its address. The cluster then keeps all
@@ -179,7 +190,7 @@ impl Cluster {
     /// Runs the cluster until it is stopped, and returns the outcome since the last reset. Brokers with
     /// persistent disks then shut down cleanly. With `has_trace`, all events are kept in memory. Calls `on_ready`
     /// when the first cluster accepts clients.
-    pub fn run(mut self, has_trace: bool, on_ready: impl FnOnce()) -> Result<Outcome, ServeError> {
+    pub fn run(mut self, has_trace: bool, on_ready: impl FnOnce()) -> Result<RunOutcome, ServeError> {
         let mut outcome = self.run_once(has_trace, on_ready)?;
         while let Some(on_ready) = self.api.as_ref().and_then(|api| api.take_reset()) {
             drop(outcome);
@@ -193,7 +204,7 @@ impl Cluster {
         mut self,
         processes: &mut dyn Processes,
         shows_progress: bool,
-    ) -> Result<Outcome, ServeError> {
+    ) -> Result<RunOutcome, ServeError> {
         self.with_io(true, |plan, io| {
             run_with_processes(plan, ExternalIo { entropy: plan.seed, ..io }, processes, shows_progress)
         })
@@ -208,7 +219,7 @@ impl Cluster {
         runtime.block_on(runtime.spawn(async { function() })).ok()
     }
 
-    fn run_once(&mut self, has_trace: bool, on_ready: impl FnOnce()) -> Result<Outcome, ServeError> {
+    fn run_once(&mut self, has_trace: bool, on_ready: impl FnOnce()) -> Result<RunOutcome, ServeError> {
         let announce = |is_ready: bool| {
             if !is_ready {
                 tracing::warn!("the brokers or the declared topics did not become ready in the start phase");
@@ -221,8 +232,8 @@ impl Cluster {
     fn with_io(
         &mut self,
         has_trace: bool,
-        run: impl FnOnce(&Plan, ExternalIo<'_>) -> Result<Outcome, RunError>,
-    ) -> Result<Outcome, ServeError> {
+        run: impl FnOnce(&Plan, ExternalIo<'_>) -> Result<RunOutcome, RunError>,
+    ) -> Result<RunOutcome, ServeError> {
         let io = ExternalIo {
             advertised: self.advertised.clone(),
             disks: std::mem::take(&mut self.disks),

@@ -28,7 +28,7 @@ use crate::checks::CheckResults;
 use crate::diagnosis::Diagnosis;
 use crate::history::UnansweredRequest;
 use crate::plan::{HostId, Plan};
-use crate::run::{FinalState, KafkaChecker, Outcome, RunChecker, RunOptions, RunSetup, simulate};
+use crate::run::{FinalState, KafkaChecker, RunChecker, RunOptions, RunOutcome, RunSetup, simulate};
 use crate::trace::{Blocked, TraceEvent};
 use collector::{Collector, Send};
 use keys::Key;
@@ -54,14 +54,14 @@ struct Recorded {
 }
 
 /// Runs a plan under both checkers. Returns its outcome and their first disagreement, if there is one.
-pub(super) fn run(plan: &Plan) -> (Outcome, Option<Problem>) {
+pub(super) fn run(plan: &Plan) -> (RunOutcome, Option<Problem>) {
     let (outcome, history) = record(plan);
     let find = disagreement(&history, &outcome.check_results);
     (outcome, find)
 }
 
 /// Runs a plan. Returns its outcome and its client history.
-fn record(plan: &Plan) -> (Outcome, Recorded) {
+fn record(plan: &Plan) -> (RunOutcome, Recorded) {
     let (sender, receiver) = mpsc::channel();
     let checker = move |plan: &Plan| -> Box<dyn RunChecker> {
         let (checker, collector) = (KafkaChecker::new(plan), Collector::new(plan));

@@ -9,7 +9,7 @@ use crate::checks::Cause;
 use crate::language::{LANGUAGE, ScenarioError};
 use crate::plan::Plan;
 use crate::promises::{contradiction, promises};
-use crate::run::{Outcome, RunOptions, RunSetup, simulate};
+use crate::run::{RunOptions, RunOutcome, RunSetup, simulate};
 use crate::seed::Seed;
 
 /// The result of running one random plan.
@@ -45,7 +45,7 @@ pub struct Problem {
 
 impl Problem {
     /// Returns the problem with this run, or `None` if it passed.
-    pub fn of(outcome: &Outcome) -> Option<Problem> {
+    pub fn of(outcome: &RunOutcome) -> Option<Problem> {
         let reasons = || outcome.conclusion.reasons.join("; ");
         match outcome.conclusion.verdict {
             Verdict::Pass => None,
@@ -60,7 +60,7 @@ impl Problem {
     }
 
     /// Returns the problem of a run whose only fault has broken one of these guarantees.
-    pub fn of_guarantees(outcome: &Outcome, guarantees: &[Guarantee]) -> Option<Problem> {
+    pub fn of_guarantees(outcome: &RunOutcome, guarantees: &[Guarantee]) -> Option<Problem> {
         let (Guarantee { subject, failure_mode, .. }, loss) = contradiction(outcome, guarantees)?;
         let summary = format!(
             "{subject} is said to survive {failure_mode}, but got {} ({}): {}",
@@ -92,7 +92,7 @@ impl Problem {
 
 /// Returns whether a run in ZooKeeper mode is inconclusive because all checks stopped, as they do once
 /// committed metadata is lost, before they had compared anything.
-fn has_stopped_early(outcome: &Outcome) -> bool {
+fn has_stopped_early(outcome: &RunOutcome) -> bool {
     outcome.conclusion.verdict == Verdict::Inconclusive
         && outcome.plan.is_zookeeper_mode()
         && outcome.check_results.stopped_at.is_some()
@@ -100,8 +100,8 @@ fn has_stopped_early(outcome: &Outcome) -> bool {
 
 /// Returns whether the only anomaly that a plan does not accept is a breakdown of its migration that neither a config
 /// nor the operator can avoid. Accepting its cause, `metadata-lost`, would cover every other loss of metadata too.
-fn has_only_broken_down(outcome: &Outcome) -> bool {
-    // Not `Outcome::losses`, which omits a loss that another check reports with another cause.
+fn has_only_broken_down(outcome: &RunOutcome) -> bool {
+    // Not `RunOutcome::losses`, which omits a loss that another check reports with another cause.
     let losses = outcome.check_results.findings.iter().flat_map(|finding| &finding.permitted);
     let mut unaccepted = losses.filter(|loss| !loss.is_accepted(&outcome.plan.expect.accept)).peekable();
     outcome.conclusion.verdict == Verdict::PermittedLoss
@@ -136,7 +136,7 @@ impl Trial {
 }
 
 /// Returns each anomaly that one of the wanted causes explains, with its reason, once.
-pub fn permitted(outcome: &Outcome, is_wanted: impl Fn(CauseKind) -> bool) -> Vec<String> {
+pub fn permitted(outcome: &RunOutcome, is_wanted: impl Fn(CauseKind) -> bool) -> Vec<String> {
     let losses =
         outcome.losses().into_iter().map(|(_, loss)| loss).filter(|loss| is_wanted(loss.cause.kind()));
     let mut permitted: Vec<String> =
@@ -147,7 +147,7 @@ pub fn permitted(outcome: &Outcome, is_wanted: impl Fn(CauseKind) -> bool) -> Ve
 }
 
 /// Returns the earliest violation of any check; `None` if there is none, as when the run only had a panic.
-fn violated(outcome: &Outcome) -> Option<Problem> {
+fn violated(outcome: &RunOutcome) -> Option<Problem> {
     let violated = outcome.check_results.findings.iter().filter(|finding| finding.is_violated());
     let first = violated
         .filter_map(|finding| Some((finding.check, finding.violations.first()?)))

@@ -2,21 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use reports::model::{ItemKind, Outcome as Word, Report, SuiteItem, SuiteReport};
+use reports::model::{ItemKind, Outcome, Report, SuiteItem, SuiteReport};
 use scenarios::Parsed;
 use scenarios::model::SeedQuantifier;
 
 use super::SuiteHeader;
-use crate::run::{Outcome, worst_exit_code};
+use crate::run::{RunOutcome, worst_exit_code};
 
 /// Builds the suite's summary of one run. `digest` is the digest of its `report.json`.
-pub fn item(parsed: &Parsed, outcome: &Outcome, report: &Report, digest: String) -> SuiteItem {
+pub fn item(parsed: &Parsed, outcome: &RunOutcome, report: &Report, digest: String) -> SuiteItem {
     let complaint = || Box::new(reports::render::failure_details(report, line(parsed, report)));
     let mut expected_alerts = report.alerts.iter().flat_map(|alerts| &alerts.expectations);
     SuiteItem {
         lacks_expected_finding: outcome.plan.expect.seeds == SeedQuantifier::Some
             && outcome.conclusion.lacks_expected_finding
-            && expected_alerts.all(|alert| alert.outcome == Word::AsExpected),
+            && expected_alerts.all(|alert| alert.outcome == Outcome::AsExpected),
         failure: (report.exit_code != 0).then(complaint),
         ..SuiteItem::of(report, digest)
     }
@@ -29,7 +29,7 @@ fn line(parsed: &Parsed, report: &Report) -> u64 {
     let unfired = report.unfired_faults.iter().find_map(|fault| scenario.fault(&fault.id));
     let variant = scenario.variants.iter().find(|variant| scenario.variant.as_ref() == Some(&variant.name));
     let trigger =
-        if report.outcome == Word::Inconclusive { unfired.map(|fault| fault.trigger_span) } else { None };
+        if report.outcome == Outcome::Inconclusive { unfired.map(|fault| fault.trigger_span) } else { None };
     let place = (trigger)
         .or_else(|| parsed.span_of("expect"))
         .or(variant.map(|variant| variant.span))
@@ -43,7 +43,7 @@ fn line(parsed: &Parsed, report: &Report) -> u64 {
 /// same scenario and variant shows it. A shard cannot know that, and leaves it to the merge.
 pub fn report(head: &SuiteHeader, is_complete: bool, mut items: Vec<SuiteItem>) -> SuiteReport {
     let shown: BTreeSet<String> =
-        items.iter().filter(|item| item.outcome == Word::AsExpected).map(SuiteItem::name).collect();
+        items.iter().filter(|item| item.outcome == Outcome::AsExpected).map(SuiteItem::name).collect();
     let has_others = head.shard.is_some_and(|shard| shard.count > 1);
     for item in &mut items {
         item.found_by_other_seed =
@@ -66,12 +66,12 @@ mod tests {
     use super::*;
 
     fn shows(name: &str) -> SuiteItem {
-        SuiteItem { outcome: Word::AsExpected, exit_code: 0, ..SuiteItem::new(name, None, Seed(1)) }
+        SuiteItem { outcome: Outcome::AsExpected, exit_code: 0, ..SuiteItem::new(name, None, Seed(1)) }
     }
 
     fn lacks(forgivable: bool) -> SuiteItem {
         SuiteItem {
-            outcome: Word::Unexpected,
+            outcome: Outcome::Unexpected,
             exit_code: 1,
             lacks_expected_finding: forgivable,
             ..SuiteItem::new("m", None, Seed(2))

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::plan::{HostId, Plan};
 use crate::report::{ScenarioSource, report};
-use crate::run::{Outcome, RunOptions, RunSetup, simulate};
+use crate::run::{RunOptions, RunOutcome, RunSetup, simulate};
 use crate::seed::Seed;
 
 /// The measurements from running one seed with one of a sweep's combinations of settings.
@@ -76,7 +76,7 @@ pub(super) struct Row {
     title: &'static str,
     definition: &'static str,
     unit: Unit,
-    value: fn(&Report, &Outcome) -> Option<u64>,
+    value: fn(&Report, &RunOutcome) -> Option<u64>,
 }
 
 impl Row {
@@ -318,7 +318,7 @@ fn records(report: &Report, anomaly: Anomaly) -> Option<u64> {
 }
 
 /// Counts lost records of internal topics. A lost quorum has no record count, so it counts as one.
-fn internal(report: &Report, _: &Outcome) -> Option<u64> {
+fn internal(report: &Report, _: &RunOutcome) -> Option<u64> {
     Some(
         report
             .permitted_anomalies
@@ -331,7 +331,7 @@ fn internal(report: &Report, _: &Outcome) -> Option<u64> {
 
 /// Returns the longest write unavailability. `None` with `acks=0`, where it cannot be observed, or if no
 /// write ever succeeded.
-fn writes_unavailable(report: &Report, outcome: &Outcome) -> Option<u64> {
+fn writes_unavailable(report: &Report, outcome: &RunOutcome) -> Option<u64> {
     let producers = &outcome.plan.producers;
     let has_acks =
         producers.iter().any(|producer| producer.config.get("acks").is_none_or(|acks| acks != "0"));
@@ -342,11 +342,11 @@ fn writes_unavailable(report: &Report, outcome: &Outcome) -> Option<u64> {
     Some(windows.map(|window| window.to_us - window.from_us).max().unwrap_or(0))
 }
 
-fn reads_unavailable(report: &Report, _: &Outcome) -> Option<u64> {
+fn reads_unavailable(report: &Report, _: &RunOutcome) -> Option<u64> {
     report.longest_read_outage_us()
 }
 
-fn throughput(report: &Report, outcome: &Outcome) -> Option<u64> {
+fn throughput(report: &Report, outcome: &RunOutcome) -> Option<u64> {
     let settling = report.time.phases.get(outcome.plan.phases.len() - 1);
     let time_us = settling
         .map_or(report.time.end_us, |phase| phase.start_us)
@@ -356,7 +356,7 @@ fn throughput(report: &Report, outcome: &Outcome) -> Option<u64> {
 
 /// Returns the cross-rack bytes per acknowledged record. Producers and dedicated controllers are left out,
 /// because a scenario cannot give them a rack.
-fn cross_zone_bytes(report: &Report, outcome: &Outcome) -> Option<u64> {
+fn cross_zone_bytes(report: &Report, outcome: &RunOutcome) -> Option<u64> {
     let plan = &outcome.plan;
     let consumers = plan.consumers.iter().map(|consumer| (consumer.host, &*consumer.config));
     let readers = consumers.chain(plan.members.iter().map(|member| (member.host, &*member.config)));

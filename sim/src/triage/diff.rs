@@ -9,16 +9,16 @@ use reports::model::{Difference, RunDiff, Step};
 
 use super::{clients_start_event, without_labels};
 use crate::report::{ScenarioSource, TraceLevel, TracePrinter, metadata_record};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 use crate::trace::{EventData, TraceEvent};
 
 /// Compares two runs, each given as its scenario, its current outcome from [`run_traced`](super::run_traced),
 /// and its report. If a report does not match the replayed outcome, its events are unavailable and only the
 /// results are compared.
-pub fn diff(runs: [(&ScenarioSource, &Outcome, &Report); 2]) -> RunDiff {
+pub fn diff(runs: [(&ScenarioSource, &RunOutcome, &Report); 2]) -> RunDiff {
     let reports = runs.map(|(_, _, report)| report);
     let is_replayed = runs.iter().all(|(_, outcome, report)| outcome.fingerprint == report.fingerprint.last);
-    let first_difference = |steps: fn(&Outcome) -> Vec<Step>, is_same: fn(&Step, &Step) -> bool| {
+    let first_difference = |steps: fn(&RunOutcome) -> Vec<Step>, is_same: fn(&Step, &Step) -> bool| {
         let [left, right] = runs.map(|(_, outcome, _)| {
             let mut all = Vec::from_iter(outcome.clusters().flat_map(steps));
             all.sort_by_key(|step| step.event);
@@ -60,14 +60,14 @@ fn inputs(origin: &ScenarioSource, report: &Report, is_replayed: bool) -> Vec<(S
     inputs.into_iter().collect()
 }
 
-fn steps(outcome: &Outcome) -> Vec<Step> {
+fn steps(outcome: &RunOutcome) -> Vec<Step> {
     let mut printer = TracePrinter::new(&outcome.plan, TraceLevel::Debug);
     outcome.trace.iter().flatten().filter_map(|event| printer.step(event)).collect()
 }
 
 /// Returns the info-level events of nodes after the cluster is up. The offset of a metadata record, and the
 /// node that saw it first, are removed as irrelevant.
-fn state_changes(outcome: &Outcome) -> Vec<Step> {
+fn state_changes(outcome: &RunOutcome) -> Vec<Step> {
     let begin = clients_start_event(outcome);
     let mut printer = TracePrinter::new(&outcome.plan, TraceLevel::Info);
     let change = |event: &TraceEvent| {

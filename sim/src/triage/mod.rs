@@ -31,7 +31,7 @@ pub use symptom::Symptom;
 
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
-use crate::run::{Outcome, RunOptions, RunSetup, simulate};
+use crate::run::{RunOptions, RunOutcome, RunSetup, simulate};
 use crate::seed::Seed;
 use crate::trace::{EventData, WorldEvent};
 
@@ -39,17 +39,17 @@ use crate::trace::{EventData, WorldEvent};
 const LABELS: [&str; 9] = ["about", "allow", "expect", "format", "name", "refs", "seed", "sweep", "tags"];
 
 /// Runs a plan and keeps a trace of all events.
-pub fn run_traced(plan: &Plan) -> Outcome {
+pub fn run_traced(plan: &Plan) -> RunOutcome {
     simulate(plan, &RunSetup::kafka(), RunOptions { trace_until: Some(u64::MAX), ..RunOptions::default() })
 }
 
-fn run(plan: &Plan) -> Outcome {
+fn run(plan: &Plan) -> RunOutcome {
     simulate(plan, &RunSetup::kafka(), RunOptions::default())
 }
 
 /// Returns the number of the event in a [`run_traced`] run at which the cluster is up and the clients start;
 /// 0 if they never do.
-fn clients_start_event(outcome: &Outcome) -> u64 {
+fn clients_start_event(outcome: &RunOutcome) -> u64 {
     let events = outcome.trace.iter().flatten();
     let mut phases =
         events.filter(|event| matches!(event.data, EventData::World(WorldEvent::PhaseStarted { .. })));

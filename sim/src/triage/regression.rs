@@ -1,6 +1,6 @@
 //! Regression scenarios: saves a shrunk scenario with its expectation, and checks that it still reproduces.
 
-use reports::model::{Outcome as Word, Verdict};
+use reports::model::{Outcome, Verdict};
 use scenarios::Parsed;
 use scenarios::model::{ExpectedVerdict, Scenario};
 
@@ -8,7 +8,7 @@ use super::shrink::OTHER_SEEDS;
 use super::{Shrinker, Symptom, read, run};
 use crate::plan::{Plan, PlanError};
 use crate::remedies::cluster::quoted;
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 use crate::seed::Seed;
 
 /// Returns the file of a regression scenario with this name. It passes as long as the shrunk failure
@@ -78,11 +78,11 @@ impl RegressionStatus {
             let is_expected =
                 |symptom: &Symptom| parsed.scenario.expect.check.as_deref() == Some(symptom.check);
             match outcome.conclusion.outcome {
-                Word::AsExpected if expects_no_failure => return Ok(RegressionStatus::Passes),
-                Word::AsExpected if has_another_reason(&parsed.scenario, &outcome) => {
+                Outcome::AsExpected if expects_no_failure => return Ok(RegressionStatus::Passes),
+                Outcome::AsExpected if has_another_reason(&parsed.scenario, &outcome) => {
                     problem = problem.or(Some(format!("reproduces, but not for the cause in `tags`; {why}")));
                 }
-                Word::AsExpected => {
+                Outcome::AsExpected => {
                     return Ok(if seed == own {
                         RegressionStatus::Reproduces
                     } else {
@@ -101,7 +101,7 @@ impl RegressionStatus {
     }
 }
 
-fn still_violated(outcome: &Outcome) -> Option<String> {
+fn still_violated(outcome: &RunOutcome) -> Option<String> {
     let violated = outcome.check_results.findings.iter().find(|finding| !finding.violations.is_empty())?;
     Some(format!(
         "seed {}: the expected finding does not occur, but {} is violated",
@@ -111,7 +111,7 @@ fn still_violated(outcome: &Outcome) -> Option<String> {
 
 /// Returns whether the symptom has another cause than the one in a shrunk file's `tags`. The expectation
 /// itself names only the check.
-fn has_another_reason(scenario: &Scenario, outcome: &Outcome) -> bool {
+fn has_another_reason(scenario: &Scenario, outcome: &RunOutcome) -> bool {
     let has_reason = scenario.expect.check.as_ref().is_some_and(|check| scenario.tags.contains(check));
     has_reason && !Symptom::all(outcome).iter().any(|symptom| symptom.is_named_by(scenario))
 }

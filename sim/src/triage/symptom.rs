@@ -9,7 +9,7 @@ use scenarios::model::{Level, Scenario};
 
 use crate::checks::{CHECKS, CheckKind, Finding, PermittedLoss, Violation};
 use crate::diagnosis::ExplainQuery;
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 
 /// One thing that went wrong in a run: a violated check, or an anomaly (such as data loss) that the
 /// configuration permits.
@@ -32,7 +32,7 @@ impl Symptom {
     /// Returns the symptoms of the checks that decide the verdict, most significant first: violations visible
     /// to clients, other violations in time order, permitted anomalies that are not accepted, and accepted
     /// ones. Among anomalies, losses come first.
-    pub fn all(outcome: &Outcome) -> Vec<Symptom> {
+    pub fn all(outcome: &RunOutcome) -> Vec<Symptom> {
         let deciding = outcome.check_results.findings.iter().filter(|finding| finding.level == Level::Error);
         let mut all: Vec<Symptom> = deciding.flat_map(Symptom::of_finding).collect();
         sort_by_key(&mut all, |symptom| {
@@ -45,7 +45,7 @@ impl Symptom {
 
     /// Returns a run's main violation or anomaly: the one that the scenario's `tags` name, else the
     /// expected one, else the most significant.
-    pub fn main(scenario: &Scenario, outcome: &Outcome) -> Option<Symptom> {
+    pub fn main(scenario: &Scenario, outcome: &RunOutcome) -> Option<Symptom> {
         let is_expected = |symptom: &Symptom| scenario.expect.check.as_deref() == Some(symptom.check);
         let rank = |symptom: &Symptom| {
             (symptom.anomaly().is_some(), !symptom.is_named_by(scenario), !is_expected(symptom))
@@ -99,13 +99,13 @@ impl Symptom {
 
     /// Returns the symptom with the same check and reason in another run. Hosts, partitions and counts may
     /// differ.
-    pub fn find_in(&self, outcome: &Outcome) -> Option<Symptom> {
+    pub fn find_in(&self, outcome: &RunOutcome) -> Option<Symptom> {
         Symptom::all(outcome).into_iter().find(|other| self.is_similar_to(other))
     }
 
     /// Returns whether another run has the same anomaly or violated check, for any reason. Records lost in
     /// another way are still lost.
-    pub(super) fn has_same_effect_in(&self, outcome: &Outcome) -> bool {
+    pub(super) fn has_same_effect_in(&self, outcome: &RunOutcome) -> bool {
         Symptom::all(outcome).iter().any(|other| match (self.anomaly(), other.anomaly()) {
             (Some(own), Some(others)) => own == others,
             _ => self.check == other.check,

@@ -7,7 +7,7 @@ use plan::history::HistoryEvent;
 use plan::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 use scenarios::model::FaultType;
 
-use crate::{Model, Step};
+use crate::{Model, ModelStep};
 
 /// The coverage counters of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -108,7 +108,7 @@ impl Coverage {
         ]
     }
 
-    pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
+    pub fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model) {
         match &event.data {
             EventData::Node(Observation::ControllerActive { epoch, active: true }) => {
                 self.controller_elections += u64::from(self.controller_epochs.insert(*epoch));
@@ -163,7 +163,7 @@ impl Coverage {
         self.partition(step, model);
     }
 
-    fn partition(&mut self, step: &Step, model: &Model) {
+    fn partition(&mut self, step: &ModelStep, model: &Model) {
         let Some(change) = &step.partition else { return };
         let Some(now) = model.log(change.log).partition.as_ref() else { return };
         let Some(before) = &change.before else { return };

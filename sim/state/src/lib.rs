@@ -7,7 +7,7 @@
 //! |---|---|
 //! | [`cluster`] | hosts, brokers and controllers; the model and the run state each own an instance |
 //! | [`run_state`] | what faults and phases wait for: offsets and counts, without the contents of any log |
-//! | `model/` | [`Model`]: hosts, faults, logs and clients; [`Step`]: the effect of one event on them |
+//! | `model/` | [`Model`]: hosts, faults, logs and clients; [`ModelStep`]: the effect of one event on them |
 //! | `config.rs`, `stream_spec.rs` | [`CheckerConfig`]: the settings, which come from the plan |
 //! | `firings.rs` | [`Firings`]: the faults that have fired, and their ends |
 //! | [`ledger`] | the outcome of every record, and what each reader has processed |

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::member::{Assignment, CurrentAssignment, MemberState, Subscription};
 use crate::collections::VecSet;
 use crate::ids::{Offset, TopicId};
-use crate::records::{Field, Malformed, Reader, Writer, coded, coordinator_records, record};
+use crate::records::{Field, FieldReader, FieldWriter, Malformed, coded, coordinator_records, record};
 use crate::time::{Duration, Instant};
 
 coordinator_records! {
@@ -86,7 +86,7 @@ record! {
 /// Encodes a `ConsumerGroupCurrentMemberAssignmentValue`. Missing assignment epochs default to the member
 /// epoch.
 impl Field for CurrentAssignment {
-    fn write(&self, out: &mut Writer) {
+    fn write(&self, out: &mut FieldWriter) {
         out.put(&self.epoch).put(&self.previous_epoch).put(&self.state);
         for held in [&self.assigned, &self.revoking] {
             let all: Vec<_> = held.iter().collect();
@@ -102,7 +102,7 @@ impl Field for CurrentAssignment {
         }
     }
 
-    fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+    fn read(from: &mut FieldReader<'_>) -> Result<Self, Malformed> {
         let (epoch, previous_epoch, state): (i32, _, _) = (from.get()?, from.get()?, from.get()?);
         let mut current = CurrentAssignment { epoch, previous_epoch, state, ..Default::default() };
         for held in [&mut current.assigned, &mut current.revoking] {

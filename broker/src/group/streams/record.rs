@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::collections::VecMap;
 use crate::group::consumer::{MemberState, TargetEpoch};
-use crate::records::{Field, Malformed, Reader, Writer, coordinator_records, record};
+use crate::records::{Field, FieldReader, FieldWriter, Malformed, coordinator_records, record};
 use crate::wire::streams::{Endpoint, Pairs, Task, TaskAssignment, Tasks, Topology};
 
 coordinator_records! {
@@ -47,11 +47,11 @@ record! {
 pub struct ValidatedEpoch(pub Option<i32>);
 
 impl Field for ValidatedEpoch {
-    fn write(&self, out: &mut Writer) {
+    fn write(&self, out: &mut FieldWriter) {
         out.put(&self.0.unwrap_or(-1));
     }
 
-    fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+    fn read(from: &mut FieldReader<'_>) -> Result<Self, Malformed> {
         Ok(ValidatedEpoch(Some(from.get()?).filter(|epoch| *epoch != -1)))
     }
 }
@@ -115,7 +115,7 @@ record! {
 
 /// In this record the state codes start at 1. Missing assignment epochs default to the member epoch.
 impl Field for CurrentTasks {
-    fn write(&self, out: &mut Writer) {
+    fn write(&self, out: &mut FieldWriter) {
         out.put(&self.epoch).put(&self.previous_epoch).put(&(self.state.code() + 1));
         for assignment in [&self.assigned, &self.revoking] {
             let all: Vec<_> = assignment.active.iter().collect();
@@ -131,7 +131,7 @@ impl Field for CurrentTasks {
         }
     }
 
-    fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+    fn read(from: &mut FieldReader<'_>) -> Result<Self, Malformed> {
         let (epoch, previous_epoch, state): (i32, _, i8) = (from.get()?, from.get()?, from.get()?);
         let state =
             MemberState::from_code(state.wrapping_sub(1)).ok_or(Malformed("a member in an unknown state"))?;

@@ -10,20 +10,20 @@ use kafkasim_broker::time::Duration;
 use kafkasim_broker::wire::Response;
 
 use crate::harness::net::{
-    self, Cluster, create_topic, fetch, init_producer_id, list_end_offset, metadata, produce, reassign,
+    self, TestCluster, create_topic, fetch, init_producer_id, list_end_offset, metadata, produce, reassign,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Polls broker `via` for metadata until `topic` has a leader.
-fn leader_of(cluster: &mut Cluster, via: NodeId, topic: &str) -> Option<NodeId> {
+fn leader_of(cluster: &mut TestCluster, via: NodeId, topic: &str) -> Option<NodeId> {
     let Response::Metadata(response) = cluster.call(via, metadata(topic))? else { return None };
     let leader = response.topics.first()?.partitions.first()?.leader_id.0;
     (leader >= 0).then_some(NodeId(leader))
 }
 
-fn booted(brokers: i32, controllers: i32) -> Cluster {
-    let mut cluster = Cluster::new(brokers, controllers);
+fn booted(brokers: i32, controllers: i32) -> TestCluster {
+    let mut cluster = TestCluster::new(brokers, controllers);
     cluster.run_for(SECOND * 10);
     cluster
 }
@@ -161,7 +161,7 @@ fn a_partition_is_reassigned_to_newly_added_brokers() {
 }
 
 /// Produces with acks=all and returns the response's error code.
-fn acknowledged(cluster: &mut Cluster, leader: NodeId, topic_id: kafkasim_broker::ids::TopicId) -> i16 {
+fn acknowledged(cluster: &mut TestCluster, leader: NodeId, topic_id: kafkasim_broker::ids::TopicId) -> i16 {
     match cluster.call(leader, produce(topic_id, -1, b"x")) {
         Some(Response::Produce(response)) => response.responses[0].partition_responses[0].error_code,
         other => panic!("no response to a produce: {other:?}"),

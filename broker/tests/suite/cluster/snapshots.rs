@@ -7,21 +7,21 @@ use kafkasim_broker::time::Duration;
 use kafkasim_broker::wire::Response;
 
 use super::leader_of;
-use crate::harness::net::{Cluster, create_topic, metadata};
+use crate::harness::net::{TestCluster, create_topic, metadata};
 
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Returns three combined broker/controller nodes and one more broker, with frequent snapshots and small
 /// segments.
-fn cluster() -> Cluster {
+fn cluster() -> TestCluster {
     let settings =
         BrokerConfig { snapshot_max_bytes: 600, metadata_segment_bytes: 2_000, ..BrokerConfig::default() };
-    let mut cluster = Cluster::configured(4, 3, &settings);
+    let mut cluster = TestCluster::configured(4, 3, &settings);
     cluster.run_for(SECOND * 10);
     cluster
 }
 
-fn create(cluster: &mut Cluster, topics: std::ops::Range<usize>) {
+fn create(cluster: &mut TestCluster, topics: std::ops::Range<usize>) {
     for number in topics {
         let Some(Response::CreateTopics(created)) =
             cluster.call(NodeId(0), create_topic(&format!("topic-{number}"), 3, 2))
@@ -33,7 +33,7 @@ fn create(cluster: &mut Cluster, topics: std::ops::Range<usize>) {
     }
 }
 
-fn snapshots(cluster: &Cluster, node: NodeId) -> usize {
+fn snapshots(cluster: &TestCluster, node: NodeId) -> usize {
     cluster
         .metadata_files(node)
         .iter()
@@ -42,7 +42,7 @@ fn snapshots(cluster: &Cluster, node: NodeId) -> usize {
 }
 
 /// Asserts Q-17: all nodes report the same metadata digest at the same offset.
-fn assert_same_metadata(cluster: &Cluster) {
+fn assert_same_metadata(cluster: &TestCluster) {
     assert!(cluster.digests.len() >= 3, "{:?}", cluster.digests);
     for (offset, digests) in &cluster.digests {
         assert_eq!(digests.len(), 1, "states at {offset}");

@@ -9,7 +9,7 @@ use kafkasim_broker::time::Duration;
 use kafkasim_broker::wire::messages::*;
 use kafkasim_broker::wire::{self, ApiKey, Request, Response};
 
-use crate::harness::net::{self, Cluster, create_topic, metadata};
+use crate::harness::net::{self, TestCluster, create_topic, metadata};
 
 pub const LISTENERS: [Listener; 3] = [Listener::Client, Listener::Replication, Listener::Controller];
 pub const TIMEOUT: Duration = Duration::from_secs(40);
@@ -20,7 +20,7 @@ const STALE_BROKER_EPOCH: i64 = 0;
 
 /// A booted three-node test cluster with one replicated topic.
 pub struct Fixture {
-    pub cluster: Cluster,
+    pub cluster: TestCluster,
     pub topic_id: TopicId,
     pub leader: NodeId,
     pub follower: NodeId,
@@ -34,11 +34,11 @@ pub fn topic_name(s: &str) -> TopicName {
 
 impl Fixture {
     pub fn new() -> Fixture {
-        Fixture::of(Cluster::new(3, 3))
+        Fixture::of(TestCluster::new(3, 3))
     }
 
     /// Creates the topic in a new cluster of three nodes.
-    pub fn of(mut cluster: Cluster) -> Fixture {
+    pub fn of(mut cluster: TestCluster) -> Fixture {
         cluster.run_for(Duration::from_secs(10));
         cluster.call(NodeId(0), create_topic(TOPIC, 3, 2)).expect("the topic is created");
         cluster.run_for(Duration::from_secs(1));

@@ -19,7 +19,7 @@ use kafkasim_broker::wire::{self, ApiKey, ErrorCode, NO_ERROR, Request, Response
 
 use super::samples::{Fixture, TIMEOUT, TOPIC, all_on, encode, sample};
 use super::versions::error_of;
-use crate::harness::net::{Cluster, metadata};
+use crate::harness::net::{TestCluster, metadata};
 
 const PASSWORD: &str = "right";
 const ITERATIONS: i32 = 4_096;
@@ -47,7 +47,7 @@ pub fn secured(session_lifetime: Option<Duration>) -> Fixture {
         initial_credentials: [Mechanism::Sha256, Mechanism::Sha512].map(credential).into(),
         ..SecurityConfig::default()
     };
-    Fixture::of(Cluster::secured(3, 3, &BrokerConfig::default(), Some(security)))
+    Fixture::of(TestCluster::secured(3, 3, &BrokerConfig::default(), Some(security)))
 }
 
 /// The connection of an external client.
@@ -55,36 +55,36 @@ pub fn secured(session_lifetime: Option<Duration>) -> Fixture {
 pub struct Client(ConnectionId);
 
 impl Client {
-    fn connect(cluster: &mut Cluster, node: NodeId) -> Client {
+    fn connect(cluster: &mut TestCluster, node: NodeId) -> Client {
         Client(cluster.dial_external(node))
     }
 
     /// Connects and authenticates with PLAIN.
-    pub fn of(cluster: &mut Cluster, node: NodeId, user: &str) -> Client {
+    pub fn of(cluster: &mut TestCluster, node: NodeId, user: &str) -> Client {
         let client = Client::connect(cluster, node);
         assert!(client.log_in(cluster, ("PLAIN", 1), user, PASSWORD), "{user} cannot authenticate");
         client
     }
 
     /// Returns the response to a request, or `None` if the connection is closed.
-    pub fn call(self, cluster: &mut Cluster, request: &Request, version: i16) -> Option<Response> {
+    pub fn call(self, cluster: &mut TestCluster, request: &Request, version: i16) -> Option<Response> {
         cluster.send(self.0, encode(request, version));
         let frame = cluster.receive(self.0, TIMEOUT)?;
         Some(wire::decode_response(request.api_key(), version, frame).expect("readable in its version").1)
     }
 
-    pub fn is_closed(self, cluster: &mut Cluster) -> bool {
+    pub fn is_closed(self, cluster: &mut TestCluster) -> bool {
         cluster.run_for(Duration::from_millis(2));
         cluster.closed.contains(&self.0)
     }
 
-    fn handshake(self, cluster: &mut Cluster, mechanism: &str, version: i16) -> Option<i16> {
+    fn handshake(self, cluster: &mut TestCluster, mechanism: &str, version: i16) -> Option<i16> {
         let request = SaslHandshakeRequest::default().with_mechanism(text(mechanism));
         self.call(cluster, &request.into(), version).map(|response| error_of(&response))
     }
 
     /// Sends a SASL message as the handshake of this version requires. Returns `None` if it is refused.
-    fn exchange(self, cluster: &mut Cluster, version: i16, message: &str) -> Option<String> {
+    fn exchange(self, cluster: &mut TestCluster, version: i16, message: &str) -> Option<String> {
         let response = if version == 0 {
             cluster.send(self.0, [&(message.len() as u32).to_be_bytes(), message.as_bytes()].concat().into());
             cluster.receive(self.0, TIMEOUT)?.slice(4..)
@@ -105,7 +105,7 @@ impl Client {
     /// Authenticates with a mechanism and a version of the handshake, and returns whether that succeeds.
     fn log_in(
         self,
-        cluster: &mut Cluster,
+        cluster: &mut TestCluster,
         (mechanism, version): (&str, i16),
         user: &str,
         password: &str,

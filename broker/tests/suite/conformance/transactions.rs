@@ -19,7 +19,7 @@ use kafkasim_broker::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 
 use super::samples::{Fixture, TOPIC, produce_request, topic_name};
 use super::versions::error_of;
-use crate::harness::net::Cluster;
+use crate::harness::net::TestCluster;
 
 /// The first AddPartitionsToTxn version that is sent by partition leaders.
 const LEADERS_VERSION: i16 = 4;
@@ -173,7 +173,7 @@ fn the_leader_retries_while_the_previous_transaction_is_ending() {
     for (retry_max_ms, expected) in [(0, ErrorCode::ConcurrentTransactions.code()), (100, NO_ERROR)] {
         let add_partitions_retry_max = Duration::from_millis(retry_max_ms);
         let config = BrokerConfig { add_partitions_retry_max, ..BrokerConfig::default() };
-        let mut fixture = Fixture::of(Cluster::configured(3, 3, &config));
+        let mut fixture = Fixture::of(TestCluster::configured(3, 3, &config));
         let (node, leader) = (coordinator(&mut fixture, "t"), fixture.leader);
         let mut call = |node, request: Request, version| {
             fixture.cluster.run_for(Duration::from_millis(if request.api_key() == ApiKey::Produce {

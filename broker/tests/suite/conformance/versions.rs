@@ -249,7 +249,7 @@ fn api_versions_refuses_a_client_that_expects_another_node() {
         (Some(CLUSTER_ID), -1, Some(InvalidRequest)),
         (None, 0, Some(InvalidRequest)),
     ] {
-        let mut fields = kafkasim_broker::testing::Writer::flexible();
+        let mut fields = kafkasim_broker::testing::FieldWriter::flexible();
         fields.text(cluster);
         fields.put(&NodeId(node));
         let request =

@@ -31,7 +31,7 @@ const CLIENT: NodeId = NodeId(-1);
 
 type End = (NodeId, ConnectionId);
 
-pub struct Cluster {
+pub struct TestCluster {
     machines: BTreeMap<NodeId, Machine<Node>>,
     now: Instant,
     queue: BTreeMap<(Instant, u64), (NodeId, u64, Input)>,
@@ -58,25 +58,25 @@ pub struct Cluster {
     pub store: Shared<MemoryStore>,
 }
 
-impl Cluster {
+impl TestCluster {
     /// Creates a cluster in combined mode, in which the first `controllers` brokers are voters.
-    pub fn new(brokers: i32, controllers: i32) -> Cluster {
-        Cluster::configured(brokers, controllers, &BrokerConfig::default())
+    pub fn new(brokers: i32, controllers: i32) -> TestCluster {
+        TestCluster::configured(brokers, controllers, &BrokerConfig::default())
     }
 
     /// Creates a cluster in combined mode with the given broker config.
-    pub fn configured(brokers: i32, controllers: i32, settings: &BrokerConfig) -> Cluster {
-        Cluster::secured(brokers, controllers, settings, None)
+    pub fn configured(brokers: i32, controllers: i32, settings: &BrokerConfig) -> TestCluster {
+        TestCluster::secured(brokers, controllers, settings, None)
     }
 
-    /// Like [`Cluster::configured`], with security settings for the clients of [`Cluster::dial_external`].
+    /// Like [`TestCluster::configured`], with security settings for the clients of [`TestCluster::dial_external`].
     pub fn secured(
         brokers: i32,
         controllers: i32,
         settings: &BrokerConfig,
         security: Option<SecurityConfig>,
-    ) -> Cluster {
-        let mut cluster = Cluster {
+    ) -> TestCluster {
+        let mut cluster = TestCluster {
             machines: BTreeMap::new(),
             now: Instant(0),
             queue: BTreeMap::new(),
@@ -153,7 +153,7 @@ impl Cluster {
         }
     }
 
-    /// Suspends a process, which receives nothing until it is passed to [`Cluster::thaw`].
+    /// Suspends a process, which receives nothing until it is passed to [`TestCluster::thaw`].
     pub fn freeze(&mut self, id: NodeId) -> Node {
         self.machines.get_mut(&id).and_then(|machine| machine.process.take()).expect("the node runs")
     }
@@ -321,7 +321,7 @@ impl Cluster {
         self.call_in(wire::sent_version(request.api_key()), broker, request)
     }
 
-    /// Like [`Cluster::call`], in this version of the API.
+    /// Like [`TestCluster::call`], in this version of the API.
     pub fn call_in(&mut self, version: i16, broker: NodeId, request: Request) -> Option<Response> {
         let connection = self.dial(broker, Listener::Client);
         let api_key = request.api_key();
@@ -372,7 +372,7 @@ impl Cluster {
     /// expires.
     pub fn receive(&mut self, connection: ConnectionId, timeout: Duration) -> Option<Bytes> {
         let until = self.now + timeout;
-        let is_over = |cluster: &Cluster| {
+        let is_over = |cluster: &TestCluster| {
             cluster.responses.contains_key(&connection) || cluster.closed.contains(&connection)
         };
         while !is_over(self) && self.advance(until) {}

@@ -24,7 +24,7 @@ use kafkasim_broker::wire::share::*;
 use kafkasim_broker::wire::{self, ErrorCode, Request, Response};
 
 use crate::conformance::samples::{TIMEOUT, encode, produce_request};
-use crate::harness::net::{self, Cluster};
+use crate::harness::net::{self, TestCluster};
 
 pub const SECOND: Duration = Duration::from_secs(1);
 /// The broker with the controller and the group coordinator.
@@ -52,7 +52,7 @@ pub struct Session {
 }
 
 pub struct Queue {
-    pub cluster: Cluster,
+    pub cluster: TestCluster,
     pub topic: TopicId,
     /// The broker to which members open their next connections.
     pub leader: NodeId,
@@ -85,7 +85,7 @@ impl Queue {
     /// Starts three brokers, with `t` and the state topic on the given replicas, and lets the member A join.
     pub fn new(broker: Configs<'_>, group: Configs<'_>, [replicas, state_replicas]: [&[i32]; 2]) -> Queue {
         let values = broker.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
-        let mut cluster = Cluster::configured(3, 1, &BrokerConfig::from_map(&values).unwrap());
+        let mut cluster = TestCluster::configured(3, 1, &BrokerConfig::from_map(&values).unwrap());
         cluster.run_for(SECOND * 10);
         let mut queue =
             Queue { cluster, topic: TopicId::nil(), leader: NodeId(replicas[0]), sessions: BTreeMap::new() };

@@ -11,7 +11,7 @@ use kafkasim_broker::wire::messages::delete_records_request::{DeleteRecordsParti
 use kafkasim_broker::wire::messages::*;
 use kafkasim_broker::wire::{Request, Response, StrBytes};
 
-use crate::harness::net::{self, Cluster};
+use crate::harness::net::{self, TestCluster};
 
 pub const NODE: NodeId = NodeId(0);
 pub const TOPIC: &str = "t";
@@ -20,7 +20,7 @@ const X: &str = "X";
 const MINUTE_MS: i64 = 60_000;
 
 pub struct Node {
-    pub cluster: Cluster,
+    pub cluster: TestCluster,
     pub topic_id: TopicId,
     /// The timestamp that the test case calls T.
     pub t_ms: i64,
@@ -51,7 +51,7 @@ impl Node {
         for (name, value) in broker {
             assert_eq!(config.set(name, value), Ok(true));
         }
-        let mut cluster = Cluster::configured(1, 1, &config);
+        let mut cluster = TestCluster::configured(1, 1, &config);
         cluster.run_for(Duration::from_secs(10));
         let Request::CreateTopics(mut create) = net::create_topic(TOPIC, 1, 1) else { unreachable!() };
         let own = topic.iter().map(|(name, value)| {

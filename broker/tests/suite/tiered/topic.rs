@@ -8,7 +8,7 @@ use kafkasim_broker::time::Duration;
 use kafkasim_broker::wire::messages::*;
 use kafkasim_broker::wire::{ApiKey, ErrorCode, Request, Response, StrBytes, versions};
 
-use crate::harness::net::{self, Cluster};
+use crate::harness::net::{self, TestCluster};
 
 const CONTROLLER: NodeId = NodeId(0);
 
@@ -36,7 +36,7 @@ fn result(code: i16) -> Result<(), ErrorCode> {
 }
 
 pub struct Topic {
-    pub cluster: Cluster,
+    pub cluster: TestCluster,
     id: TopicId,
     /// The broker that gets the requests.
     pub leader: NodeId,
@@ -59,7 +59,7 @@ impl Topic {
                       rlmm.config.remote.log.metadata.topic.num.partitions=2 \
                       rlmm.config.remote.log.metadata.topic.replication.factor=1";
         let values = pairs(common).chain(pairs(broker)).map(|(name, value)| (name.into(), value.into()));
-        let cluster = Cluster::configured(1, 1, &BrokerConfig::from_map(&values.collect()).unwrap());
+        let cluster = TestCluster::configured(1, 1, &BrokerConfig::from_map(&values.collect()).unwrap());
         let mut topic = Topic { cluster, id: TopicId::nil(), leader: NodeId(1), partition: 0 };
         topic.wait(5).cluster.add_broker();
         topic.cluster.add_broker();

@@ -7,7 +7,7 @@ use ahash::AHashMap;
 use super::HistoryError;
 use super::names::Interner;
 use super::tape::Item;
-use crate::model::{Event, Function, History, Name, Observation, Op, Outcome};
+use crate::model::{Event, Function, History, Name, Observation, Op, OperationOutcome};
 
 const NO_OPERATION: &str = "not a history operation: expected a map with :process, :type and :f (in JSON: p, ty and f); \
                             from a Jepsen run, use history.edn";
@@ -178,9 +178,9 @@ impl Reader {
         }
         let outcome = match outcome.text() {
             Some("invoke") => None,
-            Some("ok") => Some(Outcome::Ok),
-            Some("fail") => Some(Outcome::Fail),
-            Some("info") => Some(Outcome::Info),
+            Some("ok") => Some(OperationOutcome::Ok),
+            Some("fail") => Some(OperationOutcome::Fail),
+            Some("info") => Some(OperationOutcome::Info),
             _ => return Err("the type of an operation must be invoke, ok, fail or info".into()),
         };
         self.check_time(fields.time, line)?;
@@ -200,7 +200,7 @@ impl Reader {
         let mut op = Op {
             process: self.names.name(process)?,
             function,
-            outcome: outcome.unwrap_or(Outcome::Info),
+            outcome: outcome.unwrap_or(OperationOutcome::Info),
             invoked: if outcome.is_none() { event } else { None },
             completed: if outcome.is_some() { event } else { None },
             is_pipelined: call.is_some(),

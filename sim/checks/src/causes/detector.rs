@@ -3,7 +3,7 @@
 use broker::collections::VecMap;
 use broker::ids::Offset;
 use plan::trace::TraceEvent;
-use state::{CheckerConfig, EndOfRun, GroupPartition, Model, Step};
+use state::{CheckerConfig, EndOfRun, GroupPartition, Model, ModelStep};
 
 use crate::causes::blocked::fencing::Fencings;
 use crate::causes::blocked::quotas::Quotas;
@@ -19,7 +19,7 @@ use crate::causes::{Blocking, Cause, Taints};
 #[derive(Clone, Copy)]
 pub struct Observed<'a> {
     pub event: &'a TraceEvent,
-    pub step: &'a Step,
+    pub step: &'a ModelStep,
     pub model: &'a Model,
 }
 

@@ -5,7 +5,7 @@ use plan::trace::EventData;
 use reports::model::CauseKind;
 use state::{ContributingEvent, EndOfRun, Model, NotIdempotent};
 
-use crate::anomaly::{AnomalyKind, Reader, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ReaderClass, Scope, Subject};
 use crate::causes::behaviour::{Explains, FAILED};
 use crate::causes::client_setting::ClientSetting;
 use crate::causes::sequence_reset::ResetTrigger;
@@ -107,7 +107,7 @@ impl Detector for ExternalClients {
         }
         for ((log, id), progress) in &external.reads.groups {
             let (reads, topic) =
-                (Subject::Reads(*log, Reader::Group(id.clone())), &model.log(*log).id.partition.topic);
+                (Subject::Reads(*log, ReaderClass::Group(id.clone())), &model.log(*log).id.partition.topic);
             if let Some(end) = progress.former_position.max(progress.refused_to)
                 && let Some((event, at)) = model.last_deletion(topic)
             {

@@ -50,7 +50,7 @@ use plan::history::Acks;
 use plan::trace::{Blocked, EventData, TraceEvent};
 use reports::model::{CauseKind, WaitReason};
 use state::cluster::MigrationBreakdown;
-use state::{CheckerConfig, EndOfRun, Model, Step};
+use state::{CheckerConfig, EndOfRun, Model, ModelStep};
 
 use crate::anomaly::{AnomalyKind, QueryRule};
 use crate::causes::blocked::BlockReason;
@@ -205,7 +205,7 @@ impl Causes {
     }
 
     /// Processes one event. Call it after the model is updated and before the checks run.
-    pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
+    pub fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model) {
         let (observed, taints) = (Observed { event, step, model }, &mut self.taints);
         taints.next_event();
         self.context.outages.observe(observed);

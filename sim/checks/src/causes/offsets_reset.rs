@@ -10,7 +10,7 @@ use reports::model::CauseKind;
 use scenarios::model::{OnFailure, ResetTo};
 use state::{GroupRequest, OffsetMove};
 
-use crate::anomaly::{AnomalyKind, Reader, Scope, Subject};
+use crate::anomaly::{AnomalyKind, ReaderClass, Scope, Subject};
 use crate::causes::behaviour::{DUPLICATED, Explains, LOST, OFFSETS_REMOVED, UNREAD, same_variant};
 use crate::causes::blocked::BlockReason;
 use crate::causes::taint::TaintId;
@@ -31,7 +31,7 @@ impl From<&GroupRequest> for Cause {
 }
 
 fn reads(moved: &OffsetMove) -> Subject {
-    Subject::Reads(moved.log, Reader::Group(moved.request.group.clone()))
+    Subject::Reads(moved.log, ReaderClass::Group(moved.request.group.clone()))
 }
 
 impl Detector for OffsetResets {

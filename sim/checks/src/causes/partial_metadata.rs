@@ -9,7 +9,7 @@ use plan::trace::EventData;
 use reports::model::CauseKind;
 use state::Model;
 
-use crate::anomaly::{AnomalyKind, Reader, Subject};
+use crate::anomaly::{AnomalyKind, ReaderClass, Subject};
 use crate::causes::behaviour::{Explains, NO_PROGRESS, REORDERED};
 use crate::causes::repartitioned::repartition;
 use crate::causes::scopes::records_of;
@@ -55,7 +55,7 @@ impl Detector for PartialTopics {
             {
                 if partial.ended_at.is_none_or(|ended| model.now() <= ended + group.partition_discovery_time)
                 {
-                    let scope = Subject::Reads(index, Reader::Group(name.as_str().into())).whole();
+                    let scope = Subject::Reads(index, ReaderClass::Group(name.as_str().into())).whole();
                     let cause = Cause::PartialMetadata(PartialTopic(topic.clone()));
                     let taint = Taint::caused_by(cause, scope, partial.since.clone());
                     all.push(Blocking { taint, is_permanent: log.is_unannounced() });

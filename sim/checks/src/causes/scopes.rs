@@ -7,11 +7,11 @@ use broker::ids::{Offset, TopicPartition};
 use plan::history::Value;
 use state::{Model, ProducerSpec};
 
-use crate::anomaly::{Reader, Scope, Subject};
+use crate::anomaly::{ReaderClass, Scope, Subject};
 
 /// Returns the offsets of a log that a group does not receive.
 pub fn group_reads(group: &Arc<str>, log: usize) -> Subject {
-    Subject::Reads(log, Reader::Group(group.clone()))
+    Subject::Reads(log, ReaderClass::Group(group.clone()))
 }
 
 /// Returns the scope of the input from `offset` on that a group has received so far.

@@ -11,7 +11,7 @@ use plan::trace::{EventData, WorldEvent};
 use reports::model::CauseKind;
 use state::{ContributingEvent, EndOfRun, EventView, GroupPartition, LogModel, Model};
 
-use crate::anomaly::{AnomalyKind, Reader, Subject};
+use crate::anomaly::{AnomalyKind, ReaderClass, Subject};
 use crate::causes::behaviour::{DUPLICATED, Explains, LOST, NO_PROGRESS, REORDERED};
 use crate::causes::deleted_by_request::DeletedTopic;
 use crate::causes::repartitioned::repartition;
@@ -158,7 +158,7 @@ impl Detector for ReplacedTopics {
             let reader = model
                 .config()
                 .group_of(*host)
-                .map_or(Reader::Standalone, |group| Reader::Group(group.into()));
+                .map_or(ReaderClass::Standalone, |group| ReaderClass::Group(group.into()));
             // A position also passes the markers and aborted records after the last delivered one.
             let unread = |old: &LogModel| {
                 old.first_readable(*position, old.committed.end(), true).unwrap_or(Offset::MAX)

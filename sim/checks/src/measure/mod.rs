@@ -34,13 +34,13 @@ pub mod mirrors;
 mod producer_waits;
 pub mod readers;
 
-use state::{EndOfRun, Model, PartitionStep, Step};
+use state::{EndOfRun, Model, ModelStep, PartitionStep};
 
 use crate::Interest;
 use crate::causes::Observed;
 use availability::AvailabilityTracker;
 use cause::FailoverCauses;
-use readers::{Reader, ReaderProgress, Readers, Stalled};
+use readers::{MeasuredReader, ReaderProgress, Readers, Stalled};
 
 /// All measurements of a run, in the form that reports use. The checker leaves those empty that no limit needs, and
 /// the crate `diagnosis` adds them once all checks have finished.
@@ -83,7 +83,7 @@ pub trait MeterObserver {
     /// Processes an event. The model has seen it, and the meter has not.
     fn observe(&mut self, _observed: Observed<'_>, _meter: &Meter) {}
     /// Processes a stall that has just ended.
-    fn on_stall(&mut self, _reader: &Reader, _stall: &Stalled, _model: &Model) {}
+    fn on_stall(&mut self, _reader: &MeasuredReader, _stall: &Stalled, _model: &Model) {}
     /// Processes a write that the leader of an epoch has acknowledged, with the time since which writes had waited.
     fn on_write(&mut self, _: &TopicPartition, _: LeaderEpoch, _since: Option<Instant>, _now: Instant) {}
     /// Processes a delivery of records by the leader of an epoch.
@@ -188,7 +188,13 @@ impl Meter {
         }
     }
 
-    fn on_metadata_record(&mut self, event: &TraceEvent, data: &MetadataEvent, step: &Step, model: &Model) {
+    fn on_metadata_record(
+        &mut self,
+        event: &TraceEvent,
+        data: &MetadataEvent,
+        step: &ModelStep,
+        model: &Model,
+    ) {
         match data {
             MetadataEvent::BrokerUnfenced { broker } => {
                 if let Some(host) = model.host_of(*broker) {

@@ -1,7 +1,7 @@
 //! The `broker-invariants` check: no internal assertion fails on any host.
 
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -15,7 +15,7 @@ impl Check for BrokerInvariants {
         Interest::STARTED.and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         match &event.data {
             EventData::World(WorldEvent::Started { .. }) => {
                 findings.count_comparison(1);

@@ -9,7 +9,7 @@ use broker::ids::{LeaderEpoch, Offset};
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, TruncationReason};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -53,7 +53,7 @@ impl Check for SnapshotAtLogStart {
         Interest::SNAPSHOT.and(Interest::LOG_START).and(Interest::LOG_OPENED).and(Interest::TRUNCATED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         let key = (host, model.metadata_log_generation(host));
         let problem = match observation {
@@ -145,7 +145,7 @@ impl Check for MetadataLogMatching {
         Interest::METADATA.and(Interest::METADATA_APPLIED).and(Interest::SNAPSHOT)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         let (offset, compared, description) = match observation {
             Observation::MetadataCommitted { offset, record: data } if model.node_of(host).is_some() => (

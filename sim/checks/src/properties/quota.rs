@@ -9,7 +9,7 @@ use broker::trace::Observation;
 use plan::HostId;
 use plan::history::Value;
 use plan::trace::{EventData, TraceEvent};
-use state::{CheckerConfig, Model, Step};
+use state::{CheckerConfig, Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -128,7 +128,7 @@ impl Check for ThrottlingLegal {
         Interest::THROTTLED
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, found: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, found: &mut Findings) {
         // Outside clients may set quotas that the plan does not know.
         let Some(host) = event.host else { return };
         if model.config().has_external_clients {

@@ -9,7 +9,7 @@ use broker::tiered::{PrefixSource, RemoteSegment, SegmentState, TieredChange};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{EndOfRun, LogModel, Model, Replica, Step, agreeing, upload_settings};
+use state::{EndOfRun, LogModel, Model, ModelStep, Replica, agreeing, upload_settings};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
@@ -23,7 +23,11 @@ struct Place<'a> {
 }
 
 /// Returns the change in an event of a tiered partition, unless its topic is deleted.
-fn change<'a>(event: &'a TraceEvent, step: &Step, model: &'a Model) -> Option<(&'a TieredChange, Place<'a>)> {
+fn change<'a>(
+    event: &'a TraceEvent,
+    step: &ModelStep,
+    model: &'a Model,
+) -> Option<(&'a TieredChange, Place<'a>)> {
     let EventData::Node(Observation::Tiered(tiered)) = &event.data else { return None };
     let (index, host) = step.log.zip(event.host)?;
     let log = Some(model.log(index)).filter(|log| !log.is_deleted)?;
@@ -132,7 +136,7 @@ impl Check for LogComplete {
         Interest::TIERED.and(Interest::BECAME_LEADER)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let has_deleted = matches!(
             change(event, step, model),
             Some((TieredChange::LocalDeleted { .. } | TieredChange::Removed(_), _))
@@ -161,7 +165,7 @@ impl Check for LocalDeletionSafe {
         Interest::TIERED
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((TieredChange::LocalDeleted { offsets }, at)) = change(event, step, model) else { return };
         findings.count_comparison((offsets.end - offsets.start).unsigned_abs());
         let retention = |tiering: Tiering| (tiering.local_retention_ms, tiering.local_retention_bytes);
@@ -196,7 +200,7 @@ impl Check for ReadsMatch {
         Interest::TIERED
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((TieredChange::Read { segment, offsets }, at)) = change(event, step, model) else { return };
         findings.count_comparison((offsets.end - offsets.start).unsigned_abs());
         let divergence = agreeing(segment, &at.replica.chain).end;
@@ -244,7 +248,7 @@ impl Check for UploadsStable {
         Interest::TIERED
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((change, at)) = change(event, step, model) else { return };
         if let TieredChange::Recorded(segment, SegmentState::CopyFinished) = change
             && at.replica.led_until != u64::MAX
@@ -278,7 +282,7 @@ impl Check for RemoteDeletionLegal {
         Interest::TIERED
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Node(Observation::Tiered(tiered)), Some(index)) = (&event.data, step.log) else {
             return;
         };
@@ -307,7 +311,7 @@ impl Check for StateMatches {
         Interest::TIERED
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((
             TieredChange::PrefixLoaded { source: PrefixSource::Store, offsets, epochs, producers },
             at,

@@ -12,7 +12,7 @@ use kafkasim::checks::CHECKS;
 use kafkasim::explore::{BranchMode, EnumerationQuery, ExploreError, Merging, With};
 use kafkasim::host::bench::{bare_loop, messages};
 use kafkasim::plan::Plan;
-use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
+use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate};
 use kafkasim::seed::Seed;
 
 /// Number of messages in the bare-loop and network benchmarks, which run no Kafka code.
@@ -294,7 +294,7 @@ fn seeds() -> Result<u64, BenchError> {
 
 /// Runs a plan. Prints a warning if the verdict is not the expected one, because the measurement is then less
 /// meaningful.
-pub fn run_plan(plan: &Plan) -> Outcome {
+pub fn run_plan(plan: &Plan) -> RunOutcome {
     let outcome = simulate(plan, &RunSetup::kafka(), RunOptions::default());
     if outcome.conclusion.exit_code != 0 {
         let reasons = outcome.conclusion.reasons.join("; ");

@@ -13,7 +13,7 @@ use broker::trace::{Observation, TransactionState};
 use kafkasim::checks::CheckResults;
 use kafkasim::nemesis::SuppressedFaults;
 use kafkasim::plan::Plan;
-use kafkasim::run::{BranchPoint, Outcome, RunOptions, RunSetup, simulate};
+use kafkasim::run::{BranchPoint, RunOptions, RunOutcome, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use kafkasim::soak::permitted;
 use kafkasim::trace::{EventData, TraceEvent};
@@ -64,7 +64,7 @@ pub fn compare(plan: &Plan) -> Comparison {
 ///
 /// The reruns have the same seed until the clients start, so that the same brokers are leaders and coordinators. They
 /// draw other latencies, and most give the heartbeats another phase, as skipping does.
-fn differences(own: &BTreeSet<String>, without: &Outcome) -> Vec<String> {
+fn differences(own: &BTreeSet<String>, without: &RunOutcome) -> Vec<String> {
     let mut open = own ^ &results(without);
     let clients_start =
         without.trace.iter().flatten().find(|event| matches!(event.data, EventData::Client(_)));
@@ -98,7 +98,7 @@ fn with_shorter_heartbeats(plan: &Plan, ms: u64) -> Plan {
     plan
 }
 
-fn run(plan: &Plan, branch_point: Option<BranchPoint>) -> Outcome {
+fn run(plan: &Plan, branch_point: Option<BranchPoint>) -> RunOutcome {
     simulate(
         plan,
         &RunSetup::kafka(),
@@ -107,13 +107,13 @@ fn run(plan: &Plan, branch_point: Option<BranchPoint>) -> Outcome {
 }
 
 /// Returns what must not depend on skipping: the conclusions, and what was deleted or has expired.
-fn results(outcome: &Outcome) -> BTreeSet<String> {
+fn results(outcome: &RunOutcome) -> BTreeSet<String> {
     let removals = outcome.trace.iter().flatten().filter_map(|event| removal(event, &outcome.plan));
     conclusions(outcome).into_iter().chain(removals).collect()
 }
 
 /// Returns the verdict, the violated checks and the causes.
-fn conclusions(outcome: &Outcome) -> Vec<String> {
+fn conclusions(outcome: &RunOutcome) -> Vec<String> {
     let violated = outcome.check_results.findings.iter().filter(|finding| finding.is_violated());
     let mut all = vec![format!("the verdict is {}", outcome.conclusion.verdict)];
     all.extend(violated.map(|finding| format!("{} is violated", finding.check)));

@@ -12,7 +12,7 @@ use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::Group;
-use state::ledger::Reader;
+use state::ledger::LedgerReader;
 use state::{Model, PartitionKey};
 
 use super::redeliveries::Redeliveries;
@@ -73,7 +73,7 @@ fn is_same(left: &[TopicPartition], right: &[TopicPartition]) -> bool {
 /// Returns how many records a group has left out between its start and the last one that it has processed.
 fn skipped_records(id: &str, model: &Model) -> u64 {
     let mut count = 0;
-    for (log, read) in model.ledger().reads_of(&Reader::Group(id.into())) {
+    for (log, read) in model.ledger().reads_of(&LedgerReader::Group(id.into())) {
         for (from, to) in read.done.gaps(read.start, read.done.end()) {
             count += model.log(log).readable_between(from, to, model.config().groups[id].is_read_committed);
         }

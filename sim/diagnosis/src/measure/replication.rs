@@ -6,7 +6,7 @@ use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, Tru
 use checks::causes::Observed;
 use plan::trace::{EventData, TraceEvent};
 use reports::model::{ControllerElection, IsrChange, Truncation};
-use state::{Model, PartitionStep, Step, node_ids};
+use state::{Model, ModelStep, PartitionStep, node_ids};
 
 /// The changes so far, each in order of time.
 #[derive(Debug, Default)]
@@ -43,7 +43,13 @@ impl ReplicationMeter {
         }
     }
 
-    fn on_metadata_record(&mut self, event: &TraceEvent, record: &MetadataEvent, step: &Step, model: &Model) {
+    fn on_metadata_record(
+        &mut self,
+        event: &TraceEvent,
+        record: &MetadataEvent,
+        step: &ModelStep,
+        model: &Model,
+    ) {
         if let MetadataEvent::TopicDeleted { topic, .. } = record {
             self.proposed.retain(|partition, _| *partition.topic != **topic);
         }
@@ -74,7 +80,7 @@ impl ReplicationMeter {
         event: &TraceEvent,
         index: usize,
         observation: &Observation,
-        step: &Step,
+        step: &ModelStep,
         model: &Model,
     ) {
         let log = model.log(index);

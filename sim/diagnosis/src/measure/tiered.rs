@@ -11,7 +11,7 @@ use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use reports::model::{RemoteReadStall, TieredTopic};
-use state::{Model, Step, agreeing};
+use state::{Model, ModelStep, agreeing};
 
 /// The shortest stall that is reported, in microseconds.
 const MIN_STALL_US: u64 = 1_000_000;
@@ -35,7 +35,7 @@ pub struct TieredMeter(VecMap<Arc<str>, TopicMeter>);
 
 impl TieredMeter {
     #[inline]
-    pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
+    pub fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model) {
         if let (EventData::Node(Observation::Tiered(tiered)), Some(log), Some(host)) =
             (&event.data, step.log, event.host)
         {

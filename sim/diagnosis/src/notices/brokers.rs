@@ -18,7 +18,7 @@ use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, MetadataQuorum};
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 /// The time within which a broker exits after the failure of a directory that it needs. Source: ours.
 const EXIT_DELAY: Duration = Duration::from_secs(1);
@@ -97,7 +97,7 @@ fn refused_replica(host: HostId, log: &LogId, now: Instant, model: &Model) -> No
 
 impl BrokerNotices {
     /// Processes one event.
-    pub fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
+    pub fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model) {
         let Some(host) = event.host else { return };
         if matches!(event.data, EventData::World(_)) {
             self.track_quorum(event, model);

@@ -17,7 +17,7 @@ use reports::model::{Notice, NoticeKind};
 use scenarios::model::ResetTo;
 use state::Model;
 use state::commit_times::CommitTimes;
-use state::ledger::Reader;
+use state::ledger::LedgerReader;
 use state::ranges::RangeSet;
 
 /// Why a reader needs old records.
@@ -37,14 +37,14 @@ enum Need {
 #[derive(Debug, Clone, Default)]
 pub(super) struct DeletedRecords {
     /// The offsets that were needed and deleted, by log.
-    missed: VecMap<(Reader, Need), VecMap<usize, RangeSet>>,
+    missed: VecMap<(LedgerReader, Need), VecMap<usize, RangeSet>>,
     started_groups: VecSet<String>,
     /// The logs in which each reader has had a position.
-    positioned: VecSet<(Reader, usize)>,
+    positioned: VecSet<(LedgerReader, usize)>,
     /// The time and the log start offset at each of [`Model::offset_moves`].
     moves: Vec<(Instant, Offset)>,
     /// The offsets of a log that a rewound group has yet to read again.
-    replays: VecMap<(Reader, usize), Range<Offset>>,
+    replays: VecMap<(LedgerReader, usize), Range<Offset>>,
 }
 
 impl DeletedRecords {
@@ -53,8 +53,10 @@ impl DeletedRecords {
         for moved in &model.offset_moves()[self.moves.len()..] {
             self.moves.push((event.at, model.log(moved.log).start));
             if moved.offset.is_some() {
-                self.replays
-                    .insert((Reader::Group(moved.request.group.clone()), moved.log), moved.repeated.clone());
+                self.replays.insert(
+                    (LedgerReader::Group(moved.request.group.clone()), moved.log),
+                    moved.repeated.clone(),
+                );
             }
         }
         match (&event.data, event.host) {
@@ -74,14 +76,14 @@ impl DeletedRecords {
         }
         for (index, log) in model.logs() {
             if !log.is_deleted && spec.topics.iter().any(|topic| **topic == *log.id.partition.topic) {
-                self.miss((Reader::Group(group.into()), index), Need::FirstStart, 0..log.start);
+                self.miss((LedgerReader::Group(group.into()), index), Need::FirstStart, 0..log.start);
             }
         }
     }
 
     fn on_client_event(&mut self, host: HostId, event: &HistoryEvent, model: &Model) -> Option<()> {
         let key = |partition: &TopicPartition| {
-            Some((Reader::of(model.config().plan.process_of(host), model)?, model.log_of(partition)?))
+            Some((LedgerReader::of(model.config().plan.process_of(host), model)?, model.log_of(partition)?))
         };
         match event {
             HistoryEvent::Stream(StreamEvent::RestoreSkipped { changelog, log_start }) => {
@@ -107,7 +109,7 @@ impl DeletedRecords {
         Some(())
     }
 
-    fn miss(&mut self, (reader, log): (Reader, usize), need: Need, offsets: Range<Offset>) {
+    fn miss(&mut self, (reader, log): (LedgerReader, usize), need: Need, offsets: Range<Offset>) {
         if !offsets.is_empty() {
             let logs = self.missed.entry((reader, need)).or_default();
             logs.entry(log).or_default().insert_range(offsets.start, offsets.end);
@@ -139,7 +141,7 @@ impl DeletedRecords {
                     first.map_or(log_start, |(offset, _)| offset)
                 }
             };
-            let reader = Reader::Group(moved.request.group.clone());
+            let reader = LedgerReader::Group(moved.request.group.clone());
             self.miss((reader, moved.log), Need::Replay, wanted.max(0)..log_start.min(previous));
         }
     }
@@ -151,7 +153,7 @@ fn starts_at_beginning(host: HostId, model: &Model) -> bool {
     configs.any(|(own, config)| own == host && config.auto_offset_reset == OffsetReset::Earliest)
 }
 
-fn notice(reader: &Reader, need: &Need, count: u64, model: &Model) -> Notice {
+fn notice(reader: &LedgerReader, need: &Need, count: u64, model: &Model) -> Notice {
     const EARLIEST: &str = "auto.offset.reset=earliest begins at the log start offset";
     let (action, reason) = match need {
         Need::FirstStart => ("started".to_owned(), EARLIEST),
@@ -162,8 +164,8 @@ fn notice(reader: &Reader, need: &Need, count: u64, model: &Model) -> Notice {
         }
     };
     let reader = match reader {
-        Reader::Consumer(host) => format!("consumer {}", model.name(*host)),
-        Reader::Group(id) | Reader::ShareGroup(id) => format!("group {id}"),
+        LedgerReader::Consumer(host) => format!("consumer {}", model.name(*host)),
+        LedgerReader::Group(id) | LedgerReader::ShareGroup(id) => format!("group {id}"),
     };
     let records = if count == 1 { "record was" } else { "records were" };
     Notice {

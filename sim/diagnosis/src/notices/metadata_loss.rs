@@ -5,7 +5,7 @@ use broker::time::Instant;
 use plan::MetadataQuorum;
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
-use state::cluster::Cluster;
+use state::cluster::ClusterNodes;
 
 /// Returns the notice that the replicas of a partition diverged.
 pub(crate) fn of_divergence(at: Instant, partition: &TopicPartition, offset: Offset) -> Notice {
@@ -22,7 +22,7 @@ pub(crate) fn of_divergence(at: Instant, partition: &TopicPartition, offset: Off
 }
 
 /// Returns the notice that the metadata was lost.
-pub(crate) fn of_lost_metadata(at: Instant, cluster: &Cluster) -> Notice {
+pub(crate) fn of_lost_metadata(at: Instant, cluster: &ClusterNodes) -> Notice {
     let quorum =
         if cluster.ensemble().has_lost_commits() { MetadataQuorum::ZooKeeper } else { MetadataQuorum::KRaft };
     let (description, effect) = match quorum {

@@ -55,7 +55,7 @@ impl WaitReasons {
     }
 
     /// Records a stall that has just ended.
-    pub fn on_stall(&mut self, progress: &readers::Reader, stall: &Stalled, model: &Model) {
+    pub fn on_stall(&mut self, progress: &readers::MeasuredReader, stall: &Stalled, model: &Model) {
         if let Some(reader) = self.readers.get_mut(progress.index) {
             reader.record(stall, true, model);
         }

@@ -264,7 +264,7 @@ impl Reader {
         log: usize,
         client_id: &str,
         timeout: Option<Duration>,
-        progress: &readers::Reader,
+        progress: &readers::MeasuredReader,
         model: &Model,
     ) {
         let owner = self.partitions.get(&log).and_then(|partition| self.owner(partition));
@@ -281,7 +281,7 @@ impl Reader {
         &mut self,
         host: HostId,
         request: &UnansweredRequest,
-        progress: &readers::Reader,
+        progress: &readers::MeasuredReader,
         model: &Model,
     ) {
         let observed = Condition::unanswered(host, request, self.spec(model), model);
@@ -309,7 +309,7 @@ impl Reader {
         event: u64,
         host: HostId,
         data: &HistoryEvent,
-        progress: &readers::Reader,
+        progress: &readers::MeasuredReader,
         model: &Model,
     ) -> Option<()> {
         match data {
@@ -420,7 +420,7 @@ impl Reader {
     /// the age of the oldest record that waits.
     pub fn sample(
         &mut self,
-        progress: &readers::Reader,
+        progress: &readers::MeasuredReader,
         elapsed: Duration,
         times: &CommitTimes,
         model: &Model,
@@ -470,7 +470,12 @@ impl Reader {
             && self.spec(model).is_some_and(|spec| spec.stream_commit_interval.is_some())
     }
 
-    fn reason(&mut self, progress: &readers::Reader, stall: &Stalled, model: &Model) -> Option<Condition> {
+    fn reason(
+        &mut self,
+        progress: &readers::MeasuredReader,
+        stall: &Stalled,
+        model: &Model,
+    ) -> Option<Condition> {
         let log = self.partition(stall.log).log;
         let (partition, processed) = (&self.partitions[&log], progress.processed(log));
         Diagnosis { reader: self, partition, processed, model }.reason(stall.kind)
@@ -507,7 +512,13 @@ impl Reader {
     }
 
     /// Ends the run and writes the stalls, the delay and the lag to `group`.
-    pub fn finish(mut self, progress: &readers::Reader, group: &mut Group, now: Instant, model: &Model) {
+    pub fn finish(
+        mut self,
+        progress: &readers::MeasuredReader,
+        group: &mut Group,
+        now: Instant,
+        model: &Model,
+    ) {
         // A member that leaves the group during every poll never commits, although it may finish all records.
         let spec = self.spec(model);
         let is_looping = spec.and_then(|spec| model.slow_poll(spec)).is_some_and(|slow| slow.repeats)

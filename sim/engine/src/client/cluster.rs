@@ -81,7 +81,7 @@ enum MetadataMode {
 
 /// Connections and metadata of one client.
 #[derive(Debug)]
-pub struct Cluster<T> {
+pub struct ClusterClient<T> {
     network: Network<Tag<T>>,
     metadata: Metadata,
     metadata_mode: MetadataMode,
@@ -94,7 +94,7 @@ pub struct Cluster<T> {
     now: Instant,
 }
 
-impl<T> Cluster<T> {
+impl<T> ClusterClient<T> {
     /// Creates a cluster handle from `bootstrap` (`bootstrap.servers`). As in the Java client, bootstrap
     /// nodes have negative ids until metadata provides the real ones.
     pub fn new(settings: ClusterSettings, bootstrap: &[Address], seed: u64) -> Self {
@@ -106,7 +106,7 @@ impl<T> Cluster<T> {
         }
         let metadata = Metadata::new(settings.metadata_max_age, settings.retry, ids);
         let rng = Seed(seed).stream("client/metadata");
-        Cluster {
+        ClusterClient {
             network,
             metadata,
             metadata_mode: MetadataMode::Standalone,
@@ -148,8 +148,8 @@ impl<T> Cluster<T> {
         }
     }
 
-    /// Makes [`Cluster::take_metadata_response`] return each Metadata response, to be [passed
-    /// on](Cluster::update_metadata) to other components.
+    /// Makes [`ClusterClient::take_metadata_response`] return each Metadata response, to be [passed
+    /// on](ClusterClient::update_metadata) to other components.
     pub fn provide_metadata(&mut self) {
         self.metadata_mode = MetadataMode::Provider(None);
     }
@@ -257,7 +257,7 @@ impl<T> Cluster<T> {
         if self.network.ready(node, now, out) { Some(node) } else { None }
     }
 
-    /// Like [`Cluster::any_ready`], but skips the `avoided` node if there are others.
+    /// Like [`ClusterClient::any_ready`], but skips the `avoided` node if there are others.
     pub fn any_ready_except(
         &mut self,
         avoided: Option<NodeId>,
@@ -284,7 +284,7 @@ impl<T> Cluster<T> {
         self.network.send(node, &request.into(), Tag::Own(tag), now, out);
     }
 
-    /// Like [`Cluster::send`], with an explicit timeout.
+    /// Like [`ClusterClient::send`], with an explicit timeout.
     pub fn send_with_timeout(
         &mut self,
         timeout: Duration,

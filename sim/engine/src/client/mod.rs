@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `network.rs` | [`Network`]: connections, correlation ids, timeouts |
 //! | `metadata.rs` | [`Metadata`]: brokers, topics, leaders; epochs never decrease (KIP-320) |
-//! | `cluster.rs` | [`Cluster`]: connections plus metadata, used by all clients |
+//! | `cluster.rs` | [`ClusterClient`]: connections plus metadata, used by all clients |
 //! | `errors.rs` | classification of error codes |
 //! | `reactions/` | each library's measured reaction to each error code |
 //! | `producer/` | [`Producer`]: batching, ordered retries, idempotence, transactions |
@@ -45,7 +45,7 @@ pub use admin::{
     Admin, AdminStep, AdminTask, ConfigTarget, GroupAction, NewTopic, Operator,
     commit as offset_commit_request,
 };
-pub use cluster::{ClientResponse, Cluster, ClusterSettings};
+pub use cluster::{ClientResponse, ClusterClient, ClusterSettings};
 pub use consumer::{Consumer, Polled};
 pub use errors::{is_rejected_before_append, means_stale_metadata};
 pub use group::{Assignor, GroupConsumer, GroupMember, GroupMetadata};

@@ -7,7 +7,7 @@ use scenarios::model::{Compare, Condition, Measure, NodeState, Operand, Partitio
 use state::run_state::ClusterState;
 
 use super::target::{Bindings, partitions, resolve};
-use super::{Change, ClusterView};
+use super::{ClusterView, StateChanges};
 
 /// The value of one operand of a scenario condition, such as `isr_size(orders/0)`. The parser ensures that
 /// only values of the same kind are compared.
@@ -31,21 +31,23 @@ pub struct ConditionContext<'a> {
 }
 
 /// Returns the kinds of change that can affect a condition's value.
-pub(super) fn depends_on(condition: &Condition) -> Change {
+pub(super) fn depends_on(condition: &Condition) -> StateChanges {
     match condition {
-        Condition::Drained => Change::CLIENTS.union(Change::OFFSETS).union(Change::METADATA),
-        Condition::AllIsrFull => Change::METADATA,
+        Condition::Drained => {
+            StateChanges::CLIENTS.union(StateChanges::OFFSETS).union(StateChanges::METADATA)
+        }
+        Condition::AllIsrFull => StateChanges::METADATA,
         // The director re-evaluates conditions whenever such an event occurs.
-        Condition::Event(_) => Change::NONE,
+        Condition::Event(_) => StateChanges::NONE,
         Condition::And(parts) | Condition::Or(parts) => {
-            parts.iter().map(depends_on).fold(Change::NONE, Change::union)
+            parts.iter().map(depends_on).fold(StateChanges::NONE, StateChanges::union)
         }
         Condition::Not(inner) => depends_on(inner),
         Condition::Compare { left, right, .. } => of_operand(left).union(of_operand(right)),
     }
 }
 
-fn of_operand(operand: &Operand) -> Change {
+fn of_operand(operand: &Operand) -> StateChanges {
     match operand {
         Operand::Measure(measure) => match measure {
             Measure::IsrSize(_)
@@ -53,18 +55,20 @@ fn of_operand(operand: &Operand) -> Change {
             | Measure::Elr(_)
             | Measure::Leader(_)
             | Measure::LeaderEpoch(_)
-            | Measure::Voters => Change::METADATA,
+            | Measure::Voters => StateChanges::METADATA,
             Measure::HighWatermark(..) | Measure::LogEndOffset(..) | Measure::LastStableOffset(..) => {
-                Change::OFFSETS.union(Change::METADATA)
+                StateChanges::OFFSETS.union(StateChanges::METADATA)
             }
-            Measure::State(_) => Change::HOSTS.union(Change::METADATA),
-            Measure::Caught(_) => Change::HOSTS,
-            Measure::Acked(_) | Measure::AckedSince(_) => Change::CLIENTS,
-            Measure::Lag(_) => Change::CLIENTS.union(Change::OFFSETS).union(Change::METADATA),
-            Measure::Committed(..) | Measure::GroupSize(_) => Change::CLIENTS,
-            Measure::Time => Change::ALL,
+            Measure::State(_) => StateChanges::HOSTS.union(StateChanges::METADATA),
+            Measure::Caught(_) => StateChanges::HOSTS,
+            Measure::Acked(_) | Measure::AckedSince(_) => StateChanges::CLIENTS,
+            Measure::Lag(_) => {
+                StateChanges::CLIENTS.union(StateChanges::OFFSETS).union(StateChanges::METADATA)
+            }
+            Measure::Committed(..) | Measure::GroupSize(_) => StateChanges::CLIENTS,
+            Measure::Time => StateChanges::ALL,
         },
-        _ => Change::NONE,
+        _ => StateChanges::NONE,
     }
 }
 

@@ -40,7 +40,7 @@ use super::points::ObservedEvent;
 use super::rolling::RollingRestart;
 use super::supervisor::Supervisor;
 use super::trigger::{TriggerInput, TriggerState};
-use super::{Bindings, Change, ClusterView, PhaseRecord, heal, resolve};
+use super::{Bindings, ClusterView, PhaseRecord, StateChanges, heal, resolve};
 use crate::world::Control;
 
 /// The fault scheduler: advances a run through its phases, and injects and heals the planned faults.
@@ -156,7 +156,12 @@ impl Director {
 
     /// Performs the actions that are due and returns the resulting events for recording. Apply them to the
     /// view and call again until none are returned.
-    pub fn step(&mut self, view: &ClusterView, change: Change, control: &mut dyn Control) -> Vec<WorldEvent> {
+    pub fn step(
+        &mut self,
+        view: &ClusterView,
+        change: StateChanges,
+        control: &mut dyn Control,
+    ) -> Vec<WorldEvent> {
         let now = control.now();
         let is_due = self.alarm.take_due(now, change);
         if self.ending.is_ended || !is_due {
@@ -548,7 +553,7 @@ impl Director {
         if self.ending.is_ended {
             return;
         }
-        let mut interest = Change::NONE;
+        let mut interest = StateChanges::NONE;
         let mut wakes = vec![Instant(self.plan.time_limit_us)];
         wakes.extend(self.alarm.extra_wake);
         wakes.extend(self.awaits_producers_until);
@@ -561,7 +566,7 @@ impl Director {
             || !self.supervisors.is_empty()
             || self.active_faults.has_pending_restart()
         {
-            interest = interest.union(Change::HOSTS).union(Change::METADATA);
+            interest = interest.union(StateChanges::HOSTS).union(StateChanges::METADATA);
             wakes.extend(self.rolling.iter().filter_map(RollingRestart::wake));
         }
         for (fault, watch) in self.plan.faults.iter().zip(&self.triggers) {
@@ -570,12 +575,12 @@ impl Director {
         }
         let awaits_readiness = self.rolling.iter().any(|rolling| rolling.awaited().is_some());
         if self.is_operator_busy() || self.awaits_producers_until.is_some() || awaits_readiness {
-            interest = interest.union(Change::CLIENTS);
+            interest = interest.union(StateChanges::CLIENTS);
         }
         if (self.plan.served.is_some() || !self.plan.groups_with_offsets.is_empty())
             && self.first_run.is_none()
         {
-            interest = Change::ALL;
+            interest = StateChanges::ALL;
         }
         wakes.extend(self.expiries.iter().map(|(at, _, _)| *at));
         if let (Some(phase), Some(record)) = (self.current(), self.phases.last()) {
@@ -583,7 +588,7 @@ impl Director {
             match &phase.end {
                 PhaseEnd::For { length } => wakes.push(from(record.start, length.0)),
                 PhaseEnd::Until { condition, within } => {
-                    interest = interest.union(depends_on(condition)).union(Change::METADATA);
+                    interest = interest.union(depends_on(condition)).union(StateChanges::METADATA);
                     let mut marks = Vec::new();
                     time_marks(condition, &mut marks);
                     wakes.extend(marks.into_iter().map(Instant).filter(|at| *at > now));
@@ -599,7 +604,7 @@ impl Director {
         }
         // Events of this step may complete what another fault waits for.
         self.alarm.interest =
-            if self.pending_events.is_empty() { interest } else { interest.union(Change::HOSTS) };
+            if self.pending_events.is_empty() { interest } else { interest.union(StateChanges::HOSTS) };
         let next = wakes.into_iter().filter(|at| *at > now).min();
         if next != self.alarm.wake {
             if let Some(at) = next {

@@ -64,7 +64,7 @@ pub use injection::SuppressedFaults;
 pub use network::random_sides;
 pub use points::{POINTS, TRANSITION_POINTS, point_of, target_of};
 pub use record::PhaseRecord;
-pub use state::run_state::{Change, GroupState};
+pub use state::run_state::{GroupState, StateChanges};
 pub use target::{Bindings, resolve};
 pub use view::ClusterView;
 pub use zookeeper::requested_expiry;

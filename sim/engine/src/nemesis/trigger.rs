@@ -5,7 +5,7 @@ use plan::seed::ChaCha8Rng;
 use plan::{FaultScope, Plan, PlannedFault, PlannedTrigger, below};
 use reports::model::UnfiredReason;
 
-use super::Change;
+use super::StateChanges;
 use super::condition::{ConditionContext, depends_on, time_marks};
 use super::points::ObservedEvent;
 
@@ -202,7 +202,7 @@ impl TriggerState {
     }
 
     /// Returns the kinds of change, other than time, that can make the fault due.
-    pub fn interest(&self, fault: &PlannedFault) -> Change {
+    pub fn interest(&self, fault: &PlannedFault) -> StateChanges {
         match &fault.trigger {
             PlannedTrigger::When { condition, .. }
             | PlannedTrigger::After { condition: Some(condition), .. }
@@ -210,7 +210,7 @@ impl TriggerState {
             {
                 depends_on(condition)
             }
-            _ => Change::NONE,
+            _ => StateChanges::NONE,
         }
     }
 

@@ -7,7 +7,7 @@ use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::share::acknowledge_type::{ACCEPT, REJECT, RELEASE, RENEW};
 use plan::config::ShareConsumerConfig;
-use plan::history::{HistoryEvent, Outcome, ShareMemberEvent, Value};
+use plan::history::{HistoryEvent, ProcessingOutcome, ShareMemberEvent, Value};
 use plan::seed::{ChaCha8Rng, Seed};
 use plan::{ShareWork, below, sample};
 use scenarios::model::{OnPoison, Ppm};
@@ -55,7 +55,7 @@ struct Job {
     partition: usize,
     record: (Offset, Value),
     done_at: Instant,
-    outcome: Outcome,
+    outcome: ProcessingOutcome,
 }
 
 struct ShareMachine {
@@ -126,13 +126,13 @@ impl ShareMachine {
                     work.per_record.0.saturating_add(slow.map_or(0, |(_, time, _)| time.0)),
                 );
                 let outcome = if is_poison(value) {
-                    Outcome::Poison
+                    ProcessingOutcome::Poison
                 } else if fails_all || happens(work.releases) {
-                    Outcome::Released
+                    ProcessingOutcome::Released
                 } else if happens(work.rejects) {
-                    Outcome::Rejected
+                    ProcessingOutcome::Rejected
                 } else {
-                    Outcome::Accepted
+                    ProcessingOutcome::Accepted
                 };
                 self.jobs.push_back(Job { partition, record, done_at, outcome });
             }
@@ -153,12 +153,13 @@ impl ShareMachine {
                 outcome,
             }));
             let kind = match (outcome, self.load.work.poison) {
-                (Outcome::Accepted, _) => ACCEPT,
-                (Outcome::Poison, Some((_, OnPoison::Crash))) => {
+                (ProcessingOutcome::Accepted, _) => ACCEPT,
+                (ProcessingOutcome::Poison, Some((_, OnPoison::Crash))) => {
                     return Some(crash_at(&log.partition, jobs[0].record.0));
                 }
-                (Outcome::Rejected, _) | (Outcome::Poison, Some((_, OnPoison::Reject))) => REJECT,
-                (Outcome::Released | Outcome::Poison, _) => RELEASE,
+                (ProcessingOutcome::Rejected, _)
+                | (ProcessingOutcome::Poison, Some((_, OnPoison::Reject))) => REJECT,
+                (ProcessingOutcome::Released | ProcessingOutcome::Poison, _) => RELEASE,
             };
             for job in jobs.iter() {
                 self.consumer.acknowledge(log, job.record.0, kind);

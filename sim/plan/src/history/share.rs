@@ -15,7 +15,7 @@ pub enum ShareMemberEvent {
     /// A poll has returned these records.
     Polled { log: LogId, records: Vec<(Offset, Value)> },
     /// The application has finished with these records of a poll.
-    Processed { log: LogId, records: Vec<(Offset, Value)>, outcome: Outcome },
+    Processed { log: LogId, records: Vec<(Offset, Value)>, outcome: ProcessingOutcome },
     /// The client has acquired these offsets, and does not return them while the application renews other records. Both
     /// ends are included.
     Hidden { log: LogId, offsets: (Offset, Offset) },
@@ -43,7 +43,7 @@ impl ShareMemberEvent {
 
 /// The result of processing a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Outcome {
+pub enum ProcessingOutcome {
     /// The application has processed it, and accepts it.
     Accepted,
     /// This attempt has failed, and the application releases it.

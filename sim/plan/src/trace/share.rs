@@ -6,7 +6,7 @@ use broker::ids::Offset;
 use broker::share::{DeadLetterDrop, ShareChange, ShareEvent};
 use broker::wire::share::StateBatch;
 
-use crate::history::{Outcome, ShareMemberEvent, Value, error_name};
+use crate::history::{ProcessingOutcome, ShareMemberEvent, Value, error_name};
 
 fn offsets(first: Offset, last: Offset) -> String {
     if first == last { first.to_string() } else { format!("{first}-{last}") }
@@ -109,10 +109,10 @@ pub fn describe_share_member(event: &ShareMemberEvent) -> String {
         }
         ShareMemberEvent::Processed { log, records, outcome } => {
             let verb = match outcome {
-                Outcome::Accepted => "has processed",
-                Outcome::Released => "fails to process",
-                Outcome::Rejected => "rejects",
-                Outcome::Poison => "fails to process the poison record",
+                ProcessingOutcome::Accepted => "has processed",
+                ProcessingOutcome::Released => "fails to process",
+                ProcessingOutcome::Rejected => "rejects",
+                ProcessingOutcome::Poison => "fails to process the poison record",
             };
             format!("{verb} {} of {}", runs(records), log.partition)
         }

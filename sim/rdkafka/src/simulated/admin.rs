@@ -8,7 +8,7 @@ use broker::io::Input;
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::messages::CreateTopicsRequest;
 use broker::wire::{NO_ERROR, Response};
-use engine::client::{Cluster, ClusterSettings, ConsumerConfig, RequestFailure};
+use engine::client::{ClusterClient, ClusterSettings, ConsumerConfig, RequestFailure};
 use engine::world::Outputs;
 use scenarios::catalogue::Section;
 use scenarios::model::ClientLibrary;
@@ -128,8 +128,11 @@ impl<C: ClientContext> FromClientConfigAndContext<C> for AdminClient<C> {
         // All clients of librdkafka have the same settings for connections and metadata.
         let config = ConsumerConfig::from_map(&ClientLibrary::Librdkafka.member_config(&given));
         let requests = Handle::new(|name, seed, _| {
-            let cluster =
-                Cluster::new(ClusterSettings::of_consumer(&config.map_err(invalid)?, name), &bootstrap, seed);
+            let cluster = ClusterClient::new(
+                ClusterSettings::of_consumer(&config.map_err(invalid)?, name),
+                &bootstrap,
+                seed,
+            );
             KafkaResult::Ok(Requests { cluster, calls: BTreeMap::new(), next_id: 0 })
         })?;
         Ok(AdminClient { requests, _context: context })
@@ -166,7 +169,7 @@ impl<C: ClientContext> AdminClient<C> {
 
 /// The state of an [`AdminClient`]. As in librdkafka, a request is sent only once.
 struct Requests {
-    cluster: Cluster<u64>,
+    cluster: ClusterClient<u64>,
     calls: BTreeMap<u64, Call>,
     next_id: u64,
 }

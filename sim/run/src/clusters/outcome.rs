@@ -13,7 +13,7 @@ use state::FinalCluster;
 use super::{Cluster, ClusterSet};
 use crate::recorder::{EventLine, Recorder};
 use crate::simulate::{FinalData, SimulationEnd, build_outcome_with, end_reason};
-use crate::{Outcome, RunOptions, final_logs};
+use crate::{RunOptions, RunOutcome, final_logs};
 
 impl ClusterSet {
     /// Builds the outcome of the finished run.
@@ -21,7 +21,7 @@ impl ClusterSet {
         mut self,
         mut end: SimulationEnd,
         options: RunOptions,
-    ) -> (Outcome, Vec<EventLine>) {
+    ) -> (RunOutcome, Vec<EventLine>) {
         self.cluster(0).recorder.stopped_early =
             self.clusters.iter().any(|cluster| cluster.recorder.stopped_early);
         let (stopped_early, mut disks) =
@@ -97,7 +97,7 @@ fn impairment(recorder: &Recorder, name: &str) -> Option<String> {
 
 /// Adds the findings of the further clusters to those of the first, before the verdict is decided.
 /// Measurements stay with their cluster.
-pub(crate) fn merge(outcome: &mut Outcome) {
+pub(crate) fn merge(outcome: &mut RunOutcome) {
     let Some(sites) = &outcome.plan.sites else { return };
     mark_mirror_writes(&mut outcome.check_results.findings, &outcome.plan);
     for other in &mut outcome.other_clusters {

@@ -23,12 +23,12 @@ use broker::zk::znodes::{self, EntityConfig, NO_LEADER, PartitionState, Producer
 use broker::zookeeper::{Stat, Zxid};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
-use zookeeper::{Change, DataTree};
+use zookeeper::{DataTree, ZnodeChange};
 
 /// Returns the events of one change. `tree` is the state after its transaction, and `broker` has the defaults
 /// of topics.
 pub(super) fn events(
-    change: &Change,
+    change: &ZnodeChange,
     tree: &DataTree,
     broker: &BrokerConfig,
     cache: &mut Cache,
@@ -63,7 +63,7 @@ fn features() -> Vec<MetadataEvent> {
     names.map(|name| MetadataEvent::FeatureChanged { name: name.to_owned(), level: 0 }).into()
 }
 
-fn registration(broker: NodeId, change: &Change) -> Vec<MetadataEvent> {
+fn registration(broker: NodeId, change: &ZnodeChange) -> Vec<MetadataEvent> {
     let [before, after] = [&change.before, &change.after].map(|znode| Some(znode.as_ref()?.1.czxid));
     let mut events = Vec::new();
     if before != after {
@@ -157,7 +157,7 @@ impl Znodes<'_> {
 
     /// Reports a topic's config only while the topic exists, although its znode is written before and removed
     /// after that of the topic.
-    fn config_changed(&mut self, change: &Change) -> Option<Vec<MetadataEvent>> {
+    fn config_changed(&mut self, change: &ZnodeChange) -> Option<Vec<MetadataEvent>> {
         let entity = Entity::at(&change.path)?;
         if let Entity::Resource(ResourceType::Topic, topic) = &entity {
             self.assignment(topic)?;
@@ -166,7 +166,7 @@ impl Znodes<'_> {
         Some(configs(&entity, &before, &after))
     }
 
-    fn assignment_changed(&mut self, topic: &str, change: &Change) -> Option<Vec<MetadataEvent>> {
+    fn assignment_changed(&mut self, topic: &str, change: &ZnodeChange) -> Option<Vec<MetadataEvent>> {
         if change.before.as_ref().is_some_and(|(_, stat)| self.is_marked(topic, stat)) {
             return None;
         }
@@ -196,7 +196,11 @@ impl Znodes<'_> {
         }
     }
 
-    fn state_changed(&mut self, partition: TopicPartition, change: &Change) -> Option<Vec<MetadataEvent>> {
+    fn state_changed(
+        &mut self,
+        partition: TopicPartition,
+        change: &ZnodeChange,
+    ) -> Option<Vec<MetadataEvent>> {
         let (assignment, state) = (self.assignment(&partition.topic)?, decode(&change.after)?);
         let election = election(decode(&change.before).as_ref(), &state);
         Some(vec![self.partition(partition, &assignment, (state, &change.after.as_ref()?.1), election)])

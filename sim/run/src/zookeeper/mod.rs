@@ -13,7 +13,7 @@ use engine::nemesis::requested_expiry;
 use engine::world::{Boot, Machine, Outputs, Program, StartError};
 use plan::{HostId, Plan, ZOOKEEPER_TICK};
 use state::cluster::first_offset_of;
-use zookeeper::{Change, DataTree, Server, ServerConfig};
+use zookeeper::{DataTree, Server, ServerConfig, ZnodeChange};
 
 struct ServerProgram {
     config: ServerConfig,
@@ -26,22 +26,23 @@ struct ServerMachine(Server);
 impl Program for ServerProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let (broker, mut cache) = (self.broker.clone(), metadata::Cache::default());
-        let listener = Box::new(move |zxid: Zxid, changes: &[Change], tree: &DataTree, out: &mut Effects| {
-            let records =
-                changes.iter().flat_map(|change| metadata::events(change, tree, &broker, &mut cache));
-            for (record, offset) in records.zip(first_offset_of(zxid)..) {
-                out.observe(Observation::MetadataCommitted { offset, record });
-            }
-            // A KRaft controller deletes `/controller` and creates it again in one transaction.
-            let is_last = |(at, change): &(usize, &Change)| {
-                changes.get(at + 1).is_none_or(|next| next.path != change.path)
-            };
-            let writes = (changes.iter().enumerate().filter(is_last).map(|(_, change)| change))
-                .filter_map(|it| ZnodeWrite::of(&it.path, it.before.as_ref(), it.after.as_ref()));
-            for write in writes {
-                out.observe(Observation::ZkMode(ZkModeEvent::Committed { zxid, write }));
-            }
-        });
+        let listener =
+            Box::new(move |zxid: Zxid, changes: &[ZnodeChange], tree: &DataTree, out: &mut Effects| {
+                let records =
+                    changes.iter().flat_map(|change| metadata::events(change, tree, &broker, &mut cache));
+                for (record, offset) in records.zip(first_offset_of(zxid)..) {
+                    out.observe(Observation::MetadataCommitted { offset, record });
+                }
+                // A KRaft controller deletes `/controller` and creates it again in one transaction.
+                let is_last = |(at, change): &(usize, &ZnodeChange)| {
+                    changes.get(at + 1).is_none_or(|next| next.path != change.path)
+                };
+                let writes = (changes.iter().enumerate().filter(is_last).map(|(_, change)| change))
+                    .filter_map(|it| ZnodeWrite::of(&it.path, it.before.as_ref(), it.after.as_ref()));
+                for write in writes {
+                    out.observe(Observation::ZkMode(ZkModeEvent::Committed { zxid, write }));
+                }
+            });
         let server = Server::boot(
             self.config.clone(),
             listener,

@@ -22,9 +22,9 @@ use crate::cli::{Exit, Failure, Stopwatch, interrupt, page};
 use crate::harness::{Instances, StandardScenario, TestCommand, current_thread};
 use crate::plan::Plan;
 use crate::report::{ScenarioSource, quoted, tool};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 use crate::serve::control::ControlOptions;
-use crate::serve::{Cluster, ServeOptions};
+use crate::serve::{ServeOptions, ServedCluster};
 use crate::suite::{self, Entry, SuiteHeader, keys_digest};
 
 /// The warning of every report.
@@ -144,7 +144,11 @@ fn clear_output(directory: &Path, plan: &Plan) -> Result<(), WriteError> {
 }
 
 /// Runs the cluster and the command. Also returns the program that kept the run in real time, if one did.
-fn run_command(item: &Item, args: &TestArgs, directory: &Path) -> Result<(Outcome, Option<String>), Failure> {
+fn run_command(
+    item: &Item,
+    args: &TestArgs,
+    directory: &Path,
+) -> Result<(RunOutcome, Option<String>), Failure> {
     let options = ServeOptions {
         bind: "127.0.0.1",
         port: 0,
@@ -153,9 +157,9 @@ fn run_command(item: &Item, args: &TestArgs, directory: &Path) -> Result<(Outcom
         data_dir: None,
         security: None,
     };
-    let mut cluster = Cluster::open(item.plan.clone().with_command(), options)?;
+    let mut cluster = ServedCluster::open(item.plan.clone().with_command(), options)?;
     let (address, origin) = (SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), item.origin.clone());
-    let reporter = Box::new(move |outcome: &Outcome| served_report(outcome, &origin));
+    let reporter = Box::new(move |outcome: &RunOutcome| served_report(outcome, &origin));
     let control = cluster.open_control(
         ControlOptions { address, token: None },
         item.origin.parsed.clone(),

@@ -24,7 +24,7 @@ use super::state;
 use crate::history::ExternalEvent;
 use crate::host::ExternalInput;
 use crate::http::{Reply, Text};
-use crate::run::{FaultResult, Outcome, Session};
+use crate::run::{FaultResult, RunOutcome, Session};
 use crate::world::Control;
 
 /// The description of the API.
@@ -37,7 +37,7 @@ const WAIT_MS: (u64, u64) = (30_000, 86_400_000);
 const WIDTH: usize = 100;
 
 /// A function that builds the report of an outcome.
-pub type Reporter = Box<dyn Fn(&Outcome) -> Report + Send + Sync>;
+pub type Reporter = Box<dyn Fn(&RunOutcome) -> Report + Send + Sync>;
 
 /// The channel on which the cluster's thread sends the result of a call.
 type Responder<T> = UnboundedSender<T>;
@@ -323,7 +323,7 @@ impl Api {
         Ok(ok(&state.await?))
     }
 
-    async fn outcome(&self) -> Result<Outcome, Reply> {
+    async fn outcome(&self) -> Result<RunOutcome, Reply> {
         self.call(|session, control, responder| _ = responder.send(session.outcome_so_far(control.now())))
             .await
     }

@@ -22,7 +22,7 @@ use reports::model::{Explanation, Fault, Sample, Step, StopReason};
 
 use super::Symptom;
 use crate::report::{ScenarioSource, TraceLevel, TracePrinter, report};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 use crate::trace::TraceEvent;
 
 /// Options for how much work an explanation does. Only `runs` affects the result.
@@ -42,7 +42,7 @@ pub struct ExplainOptions<'a> {
 /// [`run_traced`](super::run_traced) run: the events that led to it.
 pub fn chain_of_events(
     origin: &ScenarioSource,
-    outcome: &Outcome,
+    outcome: &RunOutcome,
     symptom: &Symptom,
     effort: &ExplainOptions<'_>,
 ) -> Explanation {
@@ -71,7 +71,7 @@ pub fn chain_of_events(
 /// interrupt, the explanation has the results until then.
 pub fn explain(
     origin: &ScenarioSource,
-    outcome: &Outcome,
+    outcome: &RunOutcome,
     symptom: &Symptom,
     effort: &ExplainOptions<'_>,
 ) -> Explanation {
@@ -98,7 +98,7 @@ pub fn explain(
 
 /// The run and symptom that are being explained.
 struct ExplainContext<'a> {
-    outcome: &'a Outcome,
+    outcome: &'a RunOutcome,
     symptom: &'a Symptom,
     effort: &'a ExplainOptions<'a>,
     /// The number of events of all reruns so far.
@@ -108,7 +108,7 @@ struct ExplainContext<'a> {
 }
 
 impl<'a> ExplainContext<'a> {
-    fn new(outcome: &'a Outcome, symptom: &'a Symptom, effort: &'a ExplainOptions<'a>) -> Self {
+    fn new(outcome: &'a RunOutcome, symptom: &'a Symptom, effort: &'a ExplainOptions<'a>) -> Self {
         ExplainContext { outcome, symptom, effort, spent_events: 0.into(), is_over_budget: false.into() }
     }
 
@@ -120,7 +120,7 @@ impl<'a> ExplainContext<'a> {
     }
 
     /// Returns the events of one cluster up to the symptom.
-    fn trace_of(&self, cluster: &'a Outcome) -> &[TraceEvent] {
+    fn trace_of(&self, cluster: &'a RunOutcome) -> &[TraceEvent] {
         let trace = cluster.trace.as_deref().unwrap_or_default();
         &trace[..trace.partition_point(|event| event.event <= self.symptom.event())]
     }

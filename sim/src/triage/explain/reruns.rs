@@ -9,7 +9,7 @@ use reports::model::{EndReason, Fault, Sample, UnfiredReason};
 use super::ExplainContext;
 use crate::nemesis::SuppressedFaults;
 use crate::plan::Plan;
-use crate::run::{BranchPoint, Outcome, RunOptions, RunSetup, Until, simulate, suite};
+use crate::run::{BranchPoint, RunOptions, RunOutcome, RunSetup, Until, simulate, suite};
 use crate::seed::Seed;
 use crate::triage::Symptom;
 
@@ -59,14 +59,14 @@ impl ExplainContext<'_> {
     }
 
     /// Runs a plan, and counts it against the budget.
-    pub(super) fn simulate(&self, plan: &Plan, options: RunOptions) -> Outcome {
+    pub(super) fn simulate(&self, plan: &Plan, options: RunOptions) -> RunOutcome {
         let outcome = simulate(plan, &RunSetup::kafka(), options);
         self.spent_events.fetch_add(outcome.events, Ordering::Relaxed);
         outcome
     }
 
     /// Runs the `n`-th rerun of a continuation. It stops at the symptom if that was the first violation.
-    pub(super) fn rerun(&self, continuation: Continuation<'_>, n: u32) -> Outcome {
+    pub(super) fn rerun(&self, continuation: Continuation<'_>, n: u32) -> RunOutcome {
         let Continuation { plan, after, left_out, until } = continuation;
         let seed = Seed(plan.seed.derive(&format!("continuation/{n}")));
         let branch_point = Some(BranchPoint { after, seed, left_out });
@@ -82,7 +82,7 @@ impl ExplainContext<'_> {
     }
 
     /// Returns the results of a single rerun.
-    pub(super) fn evaluate(&self, outcome: &Outcome) -> Reruns {
+    pub(super) fn evaluate(&self, outcome: &RunOutcome) -> Reruns {
         match self.symptom.has_same_effect_in(outcome) {
             true => Reruns { sample: Sample { failed: 1, runs: 1 }, ..Reruns::default() },
             false => Reruns {
@@ -118,7 +118,7 @@ impl ExplainContext<'_> {
 
     /// Returns whether a continuation is inconclusive. A fault that matched no target or had no effect still
     /// counts as having been tried.
-    fn is_inconclusive(&self, outcome: &Outcome) -> bool {
+    fn is_inconclusive(&self, outcome: &RunOutcome) -> bool {
         let mut waiting = outcome
             .unfired
             .iter()
@@ -131,7 +131,7 @@ impl ExplainContext<'_> {
     }
 
     /// Describes what else went wrong in a rerun that avoided the original failure.
-    fn side_effects(&self, outcome: &Outcome) -> Vec<String> {
+    fn side_effects(&self, outcome: &RunOutcome) -> Vec<String> {
         let worst = Symptom::all(outcome).into_iter().next().map(|symptom| match symptom.anomaly() {
             Some(anomaly) => format!("records {anomaly}"),
             None => format!("{} violated", symptom.check),
@@ -152,7 +152,7 @@ impl ExplainContext<'_> {
     }
 }
 
-fn first_violated_check(outcome: &Outcome) -> Option<&'static str> {
+fn first_violated_check(outcome: &RunOutcome) -> Option<&'static str> {
     let violations = Symptom::all(outcome).into_iter().filter(|symptom| symptom.anomaly().is_none());
     violations.min_by_key(Symptom::event).map(|first| first.check)
 }

@@ -11,7 +11,7 @@ use scenarios::model::Micros;
 use crate::plan::{Plan, PlannedFault};
 use crate::promises::promises;
 use crate::remedies::cluster::{ClusterTables, quoted};
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 use crate::seed::Seed;
 use crate::triage::Symptom;
 
@@ -30,7 +30,7 @@ pub struct Size {
 pub(in crate::triage) struct Case {
     pub draft: Draft,
     pub parsed: Parsed,
-    pub outcome: Outcome,
+    pub outcome: RunOutcome,
     pub symptom: Symptom,
 }
 

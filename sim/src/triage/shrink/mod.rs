@@ -27,7 +27,7 @@ pub use self::case::Size;
 use self::passes::{PASSES, Pass};
 use super::{Symptom, read, run, without_labels};
 use crate::plan::Plan;
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 use crate::seed::Seed;
 
 /// The other seeds on which the shrunk scenario is tried.
@@ -62,7 +62,7 @@ pub struct Shrinker {
 
 impl Shrinker {
     /// Creates a shrinker for a scenario, a run of it, and one of that run's symptoms.
-    pub fn new(parsed: &Parsed, outcome: &Outcome, symptom: &Symptom) -> Shrinker {
+    pub fn new(parsed: &Parsed, outcome: &RunOutcome, symptom: &Symptom) -> Shrinker {
         let violated = outcome.check_results.findings.iter().filter(|finding| finding.is_violated());
         let draft = without_labels(parsed);
         let (bare, plan) = read(&draft, outcome.plan.seed).expect("a scenario is valid without its labels");
@@ -203,7 +203,7 @@ impl Shrinker {
         None
     }
 
-    fn run(&mut self, plan: &Plan, watcher: Watcher<'_>) -> Option<Outcome> {
+    fn run(&mut self, plan: &Plan, watcher: Watcher<'_>) -> Option<RunOutcome> {
         self.is_stopped = self.is_stopped || !watcher(self);
         self.runs += u64::from(!self.is_stopped);
         if self.is_stopped {
@@ -214,7 +214,7 @@ impl Shrinker {
 
     /// Returns the symptom if this run reproduces it with a matching verdict. A permitted loss must not be
     /// masked by a violation or an inconclusive run.
-    fn symptom_in(&self, outcome: &Outcome) -> Option<Symptom> {
+    fn symptom_in(&self, outcome: &RunOutcome) -> Option<Symptom> {
         let verdicts = [self.best.symptom.verdict(), self.best.outcome.conclusion.verdict];
         let symptom = self.best.symptom.find_in(outcome)?;
         if verdicts.contains(&outcome.conclusion.verdict) { Some(symptom) } else { None }

@@ -10,7 +10,7 @@ use super::case::{Case, Edit, time};
 use crate::nemesis::{ClusterView, point_of, random_sides, target_of};
 use crate::plan::{HostId, Plan, PlannedFault, PlannedTrigger};
 use crate::remedies::cluster::quoted;
-use crate::run::Outcome;
+use crate::run::RunOutcome;
 use crate::trace::EventData;
 use crate::triage::{clients_start_event, run_traced};
 
@@ -171,7 +171,7 @@ fn planned_fault<'a>(plan: &'a Plan, firing: &Firing) -> Option<&'a PlannedFault
 
 /// Returns each occurrence of these injection points in a fault's cluster before it fired: its time in microseconds,
 /// and the `on` trigger that matches it.
-pub(super) fn points_before(names: &[&str], firing: &Firing, outcome: &Outcome) -> Vec<(u64, Point)> {
+pub(super) fn points_before(names: &[&str], firing: &Firing, outcome: &RunOutcome) -> Vec<(u64, Point)> {
     let outcome =
         outcome.clusters().find(|cluster| planned_fault(&cluster.plan, firing).is_some()).unwrap_or(outcome);
     let (mut view, begin) = (ClusterView::new(&outcome.plan), clients_start_event(outcome));

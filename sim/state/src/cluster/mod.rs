@@ -42,7 +42,7 @@ struct Host {
     state: HostState,
     /// The current or last incarnation; `None` if the machine has never booted.
     incarnation: Option<u32>,
-    /// See [`Cluster::needs_restart`].
+    /// See [`ClusterNodes::needs_restart`].
     needs_restart: bool,
     /// Whether its broker process has completed its startup.
     has_started: bool,
@@ -92,7 +92,7 @@ impl ControlPlane {
 
 /// The state of machines, brokers, features and the active controller.
 #[derive(Debug, Clone)]
-pub struct Cluster {
+pub struct ClusterNodes {
     /// The offset of the last committed record that changed the metadata.
     pub last_change: Offset,
     nodes: Vec<Option<NodeId>>,
@@ -114,16 +114,16 @@ pub struct Cluster {
     ensemble: Ensemble,
     /// In a run that migrates, the partitions that have had a state.
     stateful: VecSet<LogId>,
-    /// See [`Cluster::refused_logs`].
+    /// See [`ClusterNodes::refused_logs`].
     refused_logs: VecSet<(HostId, LogId)>,
 }
 
-impl Cluster {
+impl ClusterNodes {
     /// Creates the initial state of these hosts.
-    pub fn new<'a>(kinds: impl Iterator<Item = &'a HostKind> + Clone) -> Cluster {
+    pub fn new<'a>(kinds: impl Iterator<Item = &'a HostKind> + Clone) -> ClusterNodes {
         let nodes: Vec<Option<NodeId>> = kinds.clone().map(HostKind::node_id).collect();
         let hosts = nodes.iter().enumerate();
-        Cluster {
+        ClusterNodes {
             host_of: hosts.filter_map(|(host, node)| Some(((*node)?, HostId(host as u32)))).collect(),
             hosts: vec![Host::NEW; nodes.len()],
             nodes,

@@ -10,7 +10,7 @@ use plan::history::{Acks, Value};
 use plan::trace::TraceEvent;
 
 use super::id_ranges;
-use crate::{FinalLog, HashChain, LogModel, Model, Step};
+use crate::{FinalLog, HashChain, LogModel, Model, ModelStep};
 
 /// One acknowledged batch, a part of one, or several old adjacent ones that were merged to save memory.
 #[derive(Debug, Clone)]
@@ -45,7 +45,7 @@ impl AckedBatch {
         (base, values, acks): (Offset, &[Value], Acks),
         log: &LogModel,
         event: &TraceEvent,
-        step: &Step,
+        step: &ModelStep,
         model: &Model,
     ) -> AckedBatch {
         let end = base + values.len() as Offset;

@@ -27,11 +27,11 @@ use plan::trace::{EventData, TraceEvent, WorldEvent};
 use reports::model::RecordOutcome;
 
 pub use batches::{AckedBatch, Departure};
-pub use reads::{Reader, ReaderProgress};
+pub use reads::{LedgerReader, ReaderProgress};
 pub use unplaced::{Absence, UnplacedRecords};
 
 use crate::ranges::{RangeSet, RangeUnion};
-use crate::{EndOfRun, EventView, FinalLog, Model, Step};
+use crate::{EndOfRun, EventView, FinalLog, Model, ModelStep};
 
 /// The records and the readers of one cluster.
 #[derive(Debug, Clone, Default)]
@@ -66,7 +66,10 @@ fn id_ranges(values: &[Value]) -> impl Iterator<Item = Range<i64>> {
 
 impl Ledger {
     /// Returns the progress of a reader in each log, with the index of the log.
-    pub fn reads_of(&self, reader: &Reader) -> impl Iterator<Item = (usize, &ReaderProgress)> + use<'_> {
+    pub fn reads_of(
+        &self,
+        reader: &LedgerReader,
+    ) -> impl Iterator<Item = (usize, &ReaderProgress)> + use<'_> {
         self.reads
             .all
             .range((reader.clone(), 0)..=(reader.clone(), usize::MAX))
@@ -84,7 +87,7 @@ impl Ledger {
         }
     }
 
-    fn on_client_event(&mut self, event: &TraceEvent, step: &mut Step, model: &Model) {
+    fn on_client_event(&mut self, event: &TraceEvent, step: &mut ModelStep, model: &Model) {
         let (EventData::Client(data), Some(host)) = (&event.data, event.host) else { return };
         self.unplaced.observe(event, model);
         let HistoryEvent::Acked { partition, acks, base_offset: Some(base), values, .. } = data else {
@@ -105,7 +108,7 @@ impl Ledger {
         }
     }
 
-    fn on_log_changed(&mut self, index: usize, host: HostId, step: &mut Step, model: &Model) {
+    fn on_log_changed(&mut self, index: usize, host: HostId, step: &mut ModelStep, model: &Model) {
         let log = model.log(index);
         if step.is_summarised {
             self.acked.entry(index).or_default().summarise(log, model);
@@ -133,7 +136,7 @@ impl Ledger {
     }
 
     /// Enters batches whose offsets were deleted. The deletion does not account for those that were lost before.
-    fn delete(&mut self, index: usize, mut batches: Vec<AckedBatch>, step: &mut Step, model: &Model) {
+    fn delete(&mut self, index: usize, mut batches: Vec<AckedBatch>, step: &mut ModelStep, model: &Model) {
         let log = model.log(index);
         if let Some(host) = log.last_leader.and_then(|node| model.host_of(node)) {
             let leader = log.replica(host).map_or(&log.committed, |replica| &replica.chain);
@@ -204,7 +207,7 @@ impl Model {
     pub fn first_expected(&self, group: &str, partition: &TopicPartition) -> Offset {
         let read = self
             .log_of(partition)
-            .and_then(|log| self.ledger.reads.all.get(&(Reader::Group(group.into()), log)));
+            .and_then(|log| self.ledger.reads.all.get(&(LedgerReader::Group(group.into()), log)));
         read.map_or(0, |read| read.start)
     }
 
@@ -230,7 +233,7 @@ impl Model {
         ledger.enter(outcome, id_ranges(values), event.at);
     }
 
-    pub(crate) fn update_ledger(&mut self, event: &TraceEvent, step: &mut Step) {
+    pub(crate) fn update_ledger(&mut self, event: &TraceEvent, step: &mut ModelStep) {
         let changes_log = step.is_summarised || step.deletion.is_some() || step.takeover.is_some();
         if matches!(event.data, EventData::Node(_)) && !changes_log && step.topic_deletion.is_none() {
             return;

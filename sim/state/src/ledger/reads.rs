@@ -6,7 +6,7 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::Offset;
 use plan::HostId;
-use plan::history::{HistoryEvent, Outcome, PositionReason, ShareMemberEvent};
+use plan::history::{HistoryEvent, PositionReason, ProcessingOutcome, ShareMemberEvent};
 use plan::trace::{StopKind, WorldEvent};
 use scenarios::model::OnFailure;
 
@@ -15,7 +15,7 @@ use crate::ranges::RangeSet;
 
 /// An application that reads.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Reader {
+pub enum LedgerReader {
     /// A consumer that is in no group.
     Consumer(HostId),
     /// A consumer group, a transform or a stream application.
@@ -24,38 +24,38 @@ pub enum Reader {
     ShareGroup(Arc<str>),
 }
 
-impl Reader {
+impl LedgerReader {
     /// Returns the application that reads on this host, if there is one.
-    pub fn of(host: HostId, model: &Model) -> Option<Reader> {
+    pub fn of(host: HostId, model: &Model) -> Option<LedgerReader> {
         let config = model.config();
         if let Some(group) = config.group_of(host) {
-            return Some(Reader::Group(group.into()));
+            return Some(LedgerReader::Group(group.into()));
         }
         if let Some((id, _)) = config.share_group_of(host) {
-            return Some(Reader::ShareGroup(id.clone()));
+            return Some(LedgerReader::ShareGroup(id.clone()));
         }
         if !config.consumers.iter().any(|consumer| consumer.host == host && !consumer.is_verifier) {
             return None;
         }
-        Some(Reader::Consumer(host))
+        Some(LedgerReader::Consumer(host))
     }
 
     /// Returns the logs that it is meant to read.
     fn logs(&self, model: &Model) -> Vec<usize> {
         let config = model.config();
         let own = model.logs().filter(|(_, log)| match self {
-            Reader::Consumer(host) => {
+            LedgerReader::Consumer(host) => {
                 config.consumers.iter().any(|own| own.host == *host && own.reads(&log.id.partition))
             }
-            Reader::Group(id) => config.groups[&**id].subscribes_to(&log.id.partition.topic),
-            Reader::ShareGroup(id) => config.share_groups[id].subscribes_to(&log.id.partition.topic),
+            LedgerReader::Group(id) => config.groups[&**id].subscribes_to(&log.id.partition.topic),
+            LedgerReader::ShareGroup(id) => config.share_groups[id].subscribes_to(&log.id.partition.topic),
         });
         own.map(|(index, _)| index).collect()
     }
 
     /// Returns whether it has processed a record only once a transaction has committed.
     fn is_transform(&self, model: &Model) -> bool {
-        matches!(self, Reader::Group(id) if model.config().groups[&**id].transform.output_topic.is_some())
+        matches!(self, LedgerReader::Group(id) if model.config().groups[&**id].transform.output_topic.is_some())
     }
 }
 
@@ -161,25 +161,25 @@ impl ReaderProgress {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Reads {
     /// The progress by reader and log.
-    pub all: VecMap<(Reader, usize), ReaderProgress>,
-    started: VecSet<Reader>,
+    pub all: VecMap<(LedgerReader, usize), ReaderProgress>,
+    started: VecSet<LedgerReader>,
     /// What members have received and not finished: log, first offset and end.
     in_progress: VecMap<HostId, Vec<(usize, Offset, Offset)>>,
 }
 
 impl Reads {
-    fn progress_mut(&mut self, reader: &Reader, log: usize) -> &mut ReaderProgress {
+    fn progress_mut(&mut self, reader: &LedgerReader, log: usize) -> &mut ReaderProgress {
         self.all.entry((reader.clone(), log)).or_default()
     }
 
     pub fn on_world_event(&mut self, host: HostId, data: &WorldEvent, model: &Model) {
-        let Some(reader) = Reader::of(host, model) else { return };
+        let Some(reader) = LedgerReader::of(host, model) else { return };
         match data {
             WorldEvent::Started { .. } if self.started.insert(reader.clone()) => {
                 for log in reader.logs(model) {
                     self.progress_mut(&reader, log).start = match &reader {
                         // A group that a failover has moved here continues at its translated offset.
-                        Reader::Group(id) if model.group_moves.arrivals.contains_key(&**id) => model
+                        LedgerReader::Group(id) if model.group_moves.arrivals.contains_key(&**id) => model
                             .commits(&(id.clone(), model.log(log).id.partition.clone()))
                             .last()
                             .map_or(0, |commit| commit.offset),
@@ -202,7 +202,7 @@ impl Reads {
         event: u64,
         model: &Model,
     ) -> Option<()> {
-        let reader = &Reader::of(host, model)?;
+        let reader = &LedgerReader::of(host, model)?;
         match data {
             HistoryEvent::Polled { partition, records, .. } => {
                 for run in records.chunk_by(|record, next| record.0 + 1 == next.0) {
@@ -225,7 +225,7 @@ impl Reads {
             HistoryEvent::Share(ShareMemberEvent::Processed {
                 log,
                 records,
-                outcome: Outcome::Accepted | Outcome::Rejected,
+                outcome: ProcessingOutcome::Accepted | ProcessingOutcome::Rejected,
             }) => {
                 self.progress_mut(reader, model.index_of(log)?).done.insert_polled(records);
             }
@@ -243,7 +243,7 @@ impl Reads {
             HistoryEvent::Positioned { partition, offset, reason } => {
                 let log = model.log_of(partition)?;
                 let read = self.progress_mut(reader, log);
-                if let Reader::Group(id) = reader
+                if let LedgerReader::Group(id) = reader
                     && let Some(arrival) = model.group_moves.arrivals.get(&**id)
                 {
                     // MirrorMaker can move the offset again whenever the group is empty.
@@ -272,13 +272,13 @@ impl Reads {
 
     fn on_poll(
         &mut self,
-        (host, reader, log): (HostId, &Reader, usize),
+        (host, reader, log): (HostId, &LedgerReader, usize),
         Range { start, end }: Range<Offset>,
         event: u64,
         model: &Model,
     ) {
         let takes_time =
-            matches!(reader, Reader::Group(id) if model.config().groups[&**id].processing.takes_time);
+            matches!(reader, LedgerReader::Group(id) if model.config().groups[&**id].processing.takes_time);
         let read = self.progress_mut(reader, log);
         read.jump(start, event);
         read.reached = read.reached.max(end);
@@ -292,7 +292,7 @@ impl Reads {
 
     fn on_failure(
         &mut self,
-        (host, reader, log): (HostId, &Reader, usize),
+        (host, reader, log): (HostId, &LedgerReader, usize),
         offset: Offset,
         reaction: OnFailure,
         model: &Model,
@@ -315,7 +315,7 @@ impl Reads {
     }
 
     /// Ends a member's work on what it has received, and marks those records as done if `is_done`.
-    fn finish_processing(&mut self, host: HostId, group: &Reader, is_done: bool) {
+    fn finish_processing(&mut self, host: HostId, group: &LedgerReader, is_done: bool) {
         let mut failing = Vec::new();
         for (log, from, mut to) in self.in_progress.remove(&host).filter(|_| is_done).unwrap_or_default() {
             if failing.contains(&log) {
@@ -346,7 +346,7 @@ impl Reads {
         let Some(external) = reads.groups.get(&(log, Arc::clone(&id))) else { return };
         let (passed, _) = reads.passed_by(log, external);
         let is_reporting = reads.reporting.contains(&(id, partition.topic.clone()));
-        let read = self.progress_mut(&Reader::Group(group.into()), log);
+        let read = self.progress_mut(&LedgerReader::Group(group.into()), log);
         for range in if is_reporting { &external.processed } else { &passed }.ranges() {
             read.done.insert_range(range.start, range.end);
         }
@@ -357,7 +357,7 @@ impl Reads {
     pub fn close(&mut self, model: &Model) {
         let mut readers = VecSet::new();
         for (host, _) in model.clients() {
-            let Some(reader) = Reader::of(host, model) else { continue };
+            let Some(reader) = LedgerReader::of(host, model) else { continue };
             self.finish_processing(host, &reader, true);
             if self.started.contains(&reader)
                 || !model.config().plan.multi_cluster.moved_clients.contains(&host)
@@ -367,7 +367,7 @@ impl Reads {
         }
         for reader in &readers {
             for log in reader.logs(model) {
-                if let Reader::Group(id) = reader
+                if let LedgerReader::Group(id) = reader
                     && model.is_mixed_group(id)
                 {
                     self.add_external_members(id, log, model);
@@ -376,7 +376,7 @@ impl Reads {
                 if reader.is_transform(model) {
                     read.keep_confirmed();
                 }
-                if let Reader::ShareGroup(id) = reader
+                if let LedgerReader::ShareGroup(id) = reader
                     && let Some(partition) = model.shares().partitions.get(&(id.clone(), log))
                 {
                     read.advanced_to = partition.max_start;

@@ -5,7 +5,7 @@ use plan::history::Value;
 use reports::model::{ReaderTotals, RecordOutcome, RecordRange};
 
 use super::batches::AckedBatches;
-use super::{Ledger, Reader};
+use super::{Ledger, LedgerReader};
 use crate::ranges::RangeSet;
 use crate::{EndOfRun, LogModel, Model};
 
@@ -93,9 +93,9 @@ impl Ledger {
         let config = model.config();
         for ((reader, log), read) in &self.reads.all {
             let (name, is_read_committed) = match reader {
-                Reader::Consumer(host) => (model.name(*host), config.isolation(*host) == Some(true)),
-                Reader::Group(id) => (format!("group {id}"), config.groups[&**id].is_read_committed),
-                Reader::ShareGroup(id) => {
+                LedgerReader::Consumer(host) => (model.name(*host), config.isolation(*host) == Some(true)),
+                LedgerReader::Group(id) => (format!("group {id}"), config.groups[&**id].is_read_committed),
+                LedgerReader::ShareGroup(id) => {
                     (format!("share group {id}"), config.share_groups[id].is_read_committed())
                 }
             };

@@ -10,7 +10,7 @@ use plan::history::{HistoryEvent, StreamEvent, Value, ValueRange};
 use plan::trace::{RequestPart, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, SlowPoll};
 
-use super::{EventView, Model, Step};
+use super::{EventView, Model, ModelStep};
 use crate::GroupSpec;
 
 /// The number of consecutive slow transactions without a commit after which a member counts as stuck. Source:
@@ -195,7 +195,7 @@ impl Client {
         values: &[Value],
         is_definite: bool,
         now: Instant,
-        step: &mut Step,
+        step: &mut ModelStep,
     ) {
         let Some((&first, &last)) = values.first().zip(values.last()) else { return };
         if !is_definite {
@@ -335,7 +335,7 @@ impl Model {
         event: &TraceEvent,
         host: HostId,
         data: &HistoryEvent,
-        step: &mut Step,
+        step: &mut ModelStep,
     ) {
         let Some(client) = self.clients.0.get_mut(host.0 as usize) else { return };
         if let HistoryEvent::TransactionEnded { .. } = data {

@@ -7,7 +7,7 @@ use broker::trace::{ConfigResource, Election, MetadataEvent, Observation, Partit
 use plan::HostId;
 use plan::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
 
-use super::{ContributingEvent, LogModel, Model, PartitionStep, Step, UncleanElection, UncleanShutdown};
+use super::{ContributingEvent, LogModel, Model, ModelStep, PartitionStep, UncleanElection, UncleanShutdown};
 
 /// The last changes of the settings that clear eligible leader replicas (ELR-5, KIP-966).
 #[derive(Debug, Clone, Default)]
@@ -27,7 +27,12 @@ impl ElrSettings {
 }
 
 impl Model {
-    pub(super) fn on_metadata_record(&mut self, event: &TraceEvent, data: &MetadataEvent, step: &mut Step) {
+    pub(super) fn on_metadata_record(
+        &mut self,
+        event: &TraceEvent,
+        data: &MetadataEvent,
+        step: &mut ModelStep,
+    ) {
         match data {
             MetadataEvent::BrokerRegistered { .. } if self.cluster.is_zookeeper_mode() => {}
             MetadataEvent::BrokerRegistered { broker, .. } => self.on_broker_registered(*broker),
@@ -105,7 +110,7 @@ impl Model {
         id: &LogId,
         election: Election,
         state: &PartitionSnapshot,
-        step: &mut Step,
+        step: &mut ModelStep,
     ) {
         let index = self.index(id);
         step.log = Some(index);
@@ -200,7 +205,7 @@ impl Model {
         event: &TraceEvent,
         host: Option<HostId>,
         data: &WorldEvent,
-        step: &mut Step,
+        step: &mut ModelStep,
     ) {
         self.track_faults(event, data);
         self.record_disturbance(host, data, step);

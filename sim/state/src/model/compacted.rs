@@ -14,7 +14,7 @@ use plan::trace::TraceEvent;
 
 use super::{HashChain, LogModel};
 use crate::ranges::RangeSet;
-use crate::{Model, Step};
+use crate::{Model, ModelStep};
 
 /// The effects of compaction on one log, across all replicas.
 #[derive(Debug, Clone, Default)]
@@ -241,7 +241,7 @@ impl Model {
         event: &TraceEvent,
         (index, host): (usize, HostId),
         data: &Observation,
-        step: &mut Step,
+        step: &mut ModelStep,
     ) {
         step.log = Some(index);
         let log = &mut self.logs[index];

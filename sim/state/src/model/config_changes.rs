@@ -19,7 +19,7 @@ use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use scenarios::model::{AlterTarget, ConfigMap, Operation};
 
-use super::{Model, Step};
+use super::{Model, ModelStep};
 
 const MIN_ISR: &str = "min.insync.replicas";
 
@@ -85,7 +85,7 @@ fn effect_of(operation: &Operation) -> Option<(ConfigResource, Edits)> {
 
 impl Model {
     /// Processes an event before [`Model::firings`] has seen it.
-    pub(super) fn track_config_changes(&mut self, event: &TraceEvent, step: &Step) {
+    pub(super) fn track_config_changes(&mut self, event: &TraceEvent, step: &ModelStep) {
         match &event.data {
             EventData::Client(HistoryEvent::Operated { fault, n, refused: None, .. }) => {
                 let request =

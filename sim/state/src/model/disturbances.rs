@@ -9,7 +9,7 @@ use plan::HostId;
 use plan::trace::{StopKind, WorldEvent};
 use scenarios::model::{FaultType, Operation};
 
-use super::{LogModel, Model, Step};
+use super::{LogModel, Model, ModelStep};
 use crate::Firing;
 
 /// Disturbances that ended this long ago are dropped. No bound of a check reaches that far back.
@@ -97,7 +97,12 @@ impl Disturbances {
 }
 
 impl Model {
-    pub(super) fn record_disturbance(&mut self, host: Option<HostId>, data: &WorldEvent, step: &mut Step) {
+    pub(super) fn record_disturbance(
+        &mut self,
+        host: Option<HostId>,
+        data: &WorldEvent,
+        step: &mut ModelStep,
+    ) {
         if let (WorldEvent::Stopped { .. }, Some(host)) = (data, host) {
             self.end_loads(host, None);
         }

@@ -9,7 +9,7 @@ use plan::trace::{TraceEvent, WorldEvent};
 use plan::{HostId, HostKind};
 use scenarios::model::FaultAction;
 
-use super::{ContributingEvent, LogModel, Model, Step};
+use super::{ContributingEvent, LogModel, Model, ModelStep};
 use crate::Firing;
 
 /// The most delayed messages in a row that one bounded action needs, such as the start of a consumer. Source: ours.
@@ -37,7 +37,7 @@ pub struct GroupMoves {
 
 impl Model {
     /// Records a fault that has just fired or been healed.
-    pub(super) fn on_firing(&mut self, mut firing: Firing, step: &mut Step) {
+    pub(super) fn on_firing(&mut self, mut firing: Firing, step: &mut ModelStep) {
         let clock =
             if let Some(FaultAction::Clock(clock)) = firing.action() { Some(clock.clone()) } else { None };
         let size = firing.planned.as_ref().and_then(|planned| self.config.plan.max_delay_of(planned));

@@ -10,7 +10,7 @@ use super::{
     AppendedBatch, CommittedLoss, EpochAppends, Fork, HashChain, LogModel, LogStartAdvance, LostTail,
     RecoveredLog, Replica,
 };
-use crate::{Model, Step};
+use crate::{Model, ModelStep};
 
 impl LogModel {
     /// Returns whether a committed record at this offset was ever discarded.
@@ -36,7 +36,7 @@ impl Model {
         host: HostId,
         (log_start, log_end, high_watermark): (Offset, Offset, Offset),
         batches: &[BatchSummary],
-        step: &mut Step,
+        step: &mut ModelStep,
     ) {
         let was_orderly = self.hosts[host.0 as usize].was_clean_shutdown;
         let log = &mut self.logs[index];
@@ -121,7 +121,7 @@ impl Model {
         host: HostId,
         role: AppendRole,
         batch: &BatchSummary,
-        step: &mut Step,
+        step: &mut ModelStep,
     ) {
         let log = &mut self.logs[index];
         match role {
@@ -231,7 +231,7 @@ impl Model {
         host: HostId,
         to: Offset,
         view: &LeaderView,
-        step: &mut Step,
+        step: &mut ModelStep,
     ) {
         let log = &mut self.logs[index];
         let is_metadata = log.id.is_metadata();
@@ -273,7 +273,7 @@ impl Model {
         host: HostId,
         to: Offset,
         epoch: LeaderEpoch,
-        step: &mut Step,
+        step: &mut ModelStep,
     ) {
         let log = &mut self.logs[index];
         let is_last = epoch == log.takeover.started_epoch && log.unclean_election.is_none();
@@ -294,7 +294,7 @@ impl Model {
     }
 
     /// Records in `step` whether a new leader of the metadata quorum lacks committed records.
-    pub(super) fn on_quorum_leader(&mut self, host: HostId, epoch: LeaderEpoch, step: &mut Step) {
+    pub(super) fn on_quorum_leader(&mut self, host: HostId, epoch: LeaderEpoch, step: &mut ModelStep) {
         let Some((_, log)) = self.metadata_log() else { return };
         let lacks = log.replica(host).is_none_or(|replica| !replica.chain.contains(&log.committed));
         let is_elected = epoch >= log.newest_epoch || self.cluster.may_elect_again(epoch);
@@ -308,7 +308,7 @@ impl Model {
         index: usize,
         host: HostId,
         epoch: LeaderEpoch,
-        step: &mut Step,
+        step: &mut ModelStep,
     ) {
         let node = self.node_of(host);
         let log = &mut self.logs[index];
@@ -352,7 +352,7 @@ impl Model {
         index: usize,
         host: HostId,
         to: Offset,
-        step: &mut Step,
+        step: &mut ModelStep,
     ) {
         let is_by_retention = self.expiring.take() == Some((index, host));
         let log = &mut self.logs[index];

@@ -13,7 +13,7 @@ use plan::trace::{EventData, MigrationStep, TraceEvent, WorldEvent};
 use reports::model::WaitReason;
 use scenarios::model::FaultType;
 
-use super::{ContributingEvent, LogModel, Model, Step};
+use super::{ContributingEvent, LogModel, Model, ModelStep};
 
 /// The longest wait for the migration driver that does not count as a disturbance. Source: ours.
 const USUAL_WRITE_BEHIND: Duration = Duration::from_secs(1);
@@ -59,7 +59,7 @@ pub(super) struct MigrationModel {
 
 impl Model {
     /// Processes an event of a run that migrates, after the cluster state and before the rest of the model.
-    pub(super) fn track_migration(&mut self, event: &TraceEvent, step: &Step) {
+    pub(super) fn track_migration(&mut self, event: &TraceEvent, step: &ModelStep) {
         match &event.data {
             EventData::World(WorldEvent::MigrationStep { step: MigrationStep::Provision }) => {
                 self.begin_metadata_log()

@@ -18,7 +18,7 @@ use plan::history::HistoryEvent;
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
 use plan::{HostId, MetadataQuorum};
 
-use crate::cluster::Cluster;
+use crate::cluster::ClusterNodes;
 
 mod aborted;
 mod acks;
@@ -92,7 +92,7 @@ pub use replica::{
 pub use resent_writes::ResentWrite;
 pub use settings::LOAD_TIME;
 pub use shares::{Acknowledgement, InFlight, Lock, ShareKey, SharePartition, batch_offsets};
-pub use step::{Host, LogStartAdvance, PartitionStep, QuorumState, RecoveredLog, Step};
+pub use step::{Host, LogStartAdvance, ModelStep, PartitionStep, QuorumState, RecoveredLog};
 pub use stream_records::{InputStage, ReceivedRecord, StreamRecords, WrittenRecord};
 pub use summary::{SUMMARISED, Summary};
 pub use tiers::{KnownSegment, agreeing, upload_settings};
@@ -104,7 +104,7 @@ pub use zookeeper::UnnoticedRestart;
 #[derive(Debug, Clone)]
 pub struct Model {
     config: CheckerConfig,
-    cluster: Cluster,
+    cluster: ClusterNodes,
     hosts: Vec<Host>,
     logs: Vec<LogModel>,
 
@@ -151,7 +151,7 @@ impl Model {
     pub fn new(config: CheckerConfig) -> Model {
         let count = config.plan.hosts.len();
         Model {
-            cluster: Cluster::new(config.kinds()),
+            cluster: ClusterNodes::new(config.kinds()),
             settings: Settings::new(&config.plan),
             clocks: VecMap::new(),
             config,
@@ -225,7 +225,7 @@ impl Model {
     }
 
     /// Returns the state of the hosts and the committed cluster metadata.
-    pub fn cluster(&self) -> &Cluster {
+    pub fn cluster(&self) -> &ClusterNodes {
         &self.cluster
     }
 
@@ -515,7 +515,7 @@ impl Model {
     }
 
     /// Processes one event and records its effect in `step`, which must be empty.
-    pub fn observe(&mut self, event: &TraceEvent, step: &mut Step) {
+    pub fn observe(&mut self, event: &TraceEvent, step: &mut ModelStep) {
         self.now = event.at;
         self.end_overdue_loads();
         self.track_failures(event);

@@ -4,7 +4,7 @@ use broker::trace::{Load, Observation, QuorumRole, TruncationReason};
 use plan::HostId;
 use plan::trace::TraceEvent;
 
-use super::{ContributingEvent, Model, QuorumState, Step};
+use super::{ContributingEvent, Model, ModelStep, QuorumState};
 
 impl Model {
     fn on_producer_expiry(&mut self, event: &TraceEvent, log: usize, host: HostId) {
@@ -18,7 +18,7 @@ impl Model {
         event: &TraceEvent,
         host: HostId,
         observation: &Observation,
-        step: &mut Step,
+        step: &mut ModelStep,
     ) {
         match observation {
             Observation::LogOpened { log, log_start, log_end, high_watermark, batches } => {

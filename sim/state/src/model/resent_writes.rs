@@ -13,7 +13,7 @@ use broker::zookeeper::ZooKeeperEvent;
 use plan::HostId;
 use plan::trace::TraceEvent;
 
-use super::{ContributingEvent, LogModel, Model, Step};
+use super::{ContributingEvent, LogModel, Model, ModelStep};
 
 /// A state of a partition that is in ZooKeeper, but that its leader has not been told.
 #[derive(Debug, Clone)]
@@ -44,7 +44,7 @@ impl Model {
     /// Records the start and the end of each [`ResentWrite`]. It ends with the next write of that state, or
     /// when the leader gets it after all. A new controller sends it, which helps only if there is no leader
     /// yet.
-    pub(super) fn track_resent_writes(&mut self, event: &TraceEvent, data: &Observation, step: &Step) {
+    pub(super) fn track_resent_writes(&mut self, event: &TraceEvent, data: &Observation, step: &ModelStep) {
         let Some(host) = event.host else { return };
         match (data, step.log) {
             (Observation::ZooKeeper(ZooKeeperEvent::Disconnected { .. }), _) => {

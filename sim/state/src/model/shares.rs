@@ -8,7 +8,7 @@ use broker::ids::{LeaderEpoch, Offset, TopicId};
 use broker::share::{SHARE_STATE_TOPIC, ShareChange, ShareEvent, Trigger, coordinator_key};
 use broker::time::{Duration, Instant};
 use broker::wire::share::{RecordState, StateBatch};
-use plan::history::{Outcome, ShareMemberEvent};
+use plan::history::{ProcessingOutcome, ShareMemberEvent};
 use plan::trace::{TraceEvent, offset_runs};
 use plan::{HostId, PlannedShareMember};
 
@@ -405,7 +405,7 @@ impl Model {
             }
         };
         match event {
-            ShareMemberEvent::Processed { outcome: Outcome::Accepted, .. } => {
+            ShareMemberEvent::Processed { outcome: ProcessingOutcome::Accepted, .. } => {
                 for (from, to) in
                     offset_runs(records).flat_map(|run| partition.processed.overlaps(run.start, run.end))
                 {
@@ -417,10 +417,10 @@ impl Model {
                     values.insert_range(run[0].1.0 as i64, run[0].1.0 as i64 + run.len() as i64);
                 }
             }
-            ShareMemberEvent::Processed { outcome: Outcome::Released, .. } => {}
+            ShareMemberEvent::Processed { outcome: ProcessingOutcome::Released, .. } => {}
             ShareMemberEvent::Processed { outcome, .. } => {
                 insert(&mut partition.unprocessable);
-                if *outcome == Outcome::Poison {
+                if *outcome == ProcessingOutcome::Poison {
                     insert(&mut partition.poison);
                 }
             }

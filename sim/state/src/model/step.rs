@@ -95,7 +95,7 @@ pub struct LogStartAdvance {
 
 /// The effect of one event on the model.
 #[derive(Debug, Clone, Default)]
-pub struct Step {
+pub struct ModelStep {
     /// The log that the event is about.
     pub log: Option<usize>,
     /// What the event means, if it reports a committed metadata record.
@@ -162,7 +162,7 @@ pub struct Step {
     pub topic_deletion: Option<TopicDeletion>,
 }
 
-impl Step {
+impl ModelStep {
     /// Returns what a node has reported about its replica of a log, the index of that log, and the node's host.
     pub fn replica_event<'a>(&self, event: &'a TraceEvent) -> Option<(&'a Observation, usize, HostId)> {
         let EventData::Node(observation) = &event.data else { return None };

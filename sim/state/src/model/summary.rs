@@ -12,7 +12,7 @@ use broker::ids::Offset;
 use broker::time::{Duration, Instant};
 use scenarios::model::Operation;
 
-use super::{AppendedBatch, LogModel, Model, Step};
+use super::{AppendedBatch, LogModel, Model, ModelStep};
 
 /// The reason that a check gives when it skips a comparison because the record was summarised.
 pub const SUMMARISED: &str = "the checker keeps only a summary of old records, to limit its memory use";
@@ -48,7 +48,7 @@ enum Mergeable {
 impl Model {
     /// Merges a log's old records into offset ranges to save memory, if enough new ones were committed.
     #[inline]
-    pub(super) fn summarise(&mut self, index: usize, step: &mut Step) {
+    pub(super) fn summarise(&mut self, index: usize, step: &mut ModelStep) {
         let log = &self.logs[index];
         let is_due = log.committed.end() >= log.summary.next_round
             || self.now >= log.summary.last_round.0 + ROUND_INTERVAL;

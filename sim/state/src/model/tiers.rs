@@ -10,7 +10,7 @@ use broker::tiered::{PrefixSource, RemoteSegment, SegmentState, TieredChange, Ti
 use plan::HostId;
 use plan::trace::{TraceEvent, describe_tiered};
 
-use super::{HashChain, LogModel, Model, Step};
+use super::{HashChain, LogModel, Model, ModelStep};
 
 /// Returns the limits of a topic whose segments are uploaded (KIP-405, KIP-950, KIP-1241). This does not use
 /// [`TopicConfig::tiering`], which is under test.
@@ -154,7 +154,7 @@ impl Model {
         event: &TraceEvent,
         host: HostId,
         tiered: &TieredEvent,
-        step: &mut Step,
+        step: &mut ModelStep,
     ) {
         // The metadata topic also has the segments of topics that were deleted before the run.
         let is_unknown =

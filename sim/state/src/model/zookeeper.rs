@@ -9,7 +9,7 @@ use broker::zk::ZkModeEvent;
 use plan::HostId;
 use plan::trace::TraceEvent;
 
-use super::{ContributingEvent, HashChain, LogModel, Model, PartitionStep, Step};
+use super::{ContributingEvent, HashChain, LogModel, Model, ModelStep, PartitionStep};
 
 /// The time for the controller to handle a change once it is connected to ZooKeeper. Source: ours.
 const CONTROLLER_DELAY: Duration = Duration::from_secs(10);
@@ -73,7 +73,12 @@ struct ZooKeeperMode {
 
 impl Model {
     /// Processes an event of a node or server, after the rest of the model.
-    pub(super) fn track_zookeeper_mode(&mut self, event: &TraceEvent, data: &Observation, step: &mut Step) {
+    pub(super) fn track_zookeeper_mode(
+        &mut self,
+        event: &TraceEvent,
+        data: &Observation,
+        step: &mut ModelStep,
+    ) {
         let is_zookeeper_broker = event.host.is_some_and(|host| self.cluster.is_zookeeper_broker(host));
         self.track_resent_writes(event, data, step);
         self.track_partial_metadata(event, data);
@@ -180,9 +185,9 @@ impl Model {
         }
     }
 
-    /// Returns [`Step::diverged_at`]: a follower appends beyond a rewritten offset at which it differs, its leader
+    /// Returns [`ModelStep::diverged_at`]: a follower appends beyond a rewritten offset at which it differs, its leader
     /// counts it as caught up beyond that offset, or a new leader has the follower's epoch beyond that offset.
-    fn divergence(&self, event: &TraceEvent, data: &Observation, step: &Step) -> Option<Offset> {
+    fn divergence(&self, event: &TraceEvent, data: &Observation, step: &ModelStep) -> Option<Offset> {
         let index = step.log.filter(|index| self.logs[*index].has_rewritten_epoch)?;
         let offset_of = |node: &NodeId| self.rewritten_offset(index, self.host_of(*node)?);
         match data {
@@ -308,7 +313,7 @@ impl LogModel {
 }
 
 impl ZooKeeperMode {
-    fn on_metadata_record(&mut self, event: &TraceEvent, record: &MetadataEvent, step: &Step) {
+    fn on_metadata_record(&mut self, event: &TraceEvent, record: &MetadataEvent, step: &ModelStep) {
         match record {
             MetadataEvent::ConfigChanged { .. } | MetadataEvent::ProducerIdsAllocated { .. } => return,
             // The KRaft controller has taken over.

@@ -8,7 +8,7 @@ use plan::history::{ExternalEvent, HistoryEvent};
 use plan::trace::{Blocked, EventData, StopKind, WorldEvent};
 use plan::{HostId, PlannedApplication};
 
-use super::{Change, ClusterState};
+use super::{ClusterState, StateChanges};
 
 /// The state of one instance of an application.
 #[derive(Debug, Clone)]
@@ -74,11 +74,11 @@ impl ClusterState {
         }
     }
 
-    pub(super) fn observe_application(&mut self, host: HostId, data: &EventData) -> Change {
+    pub(super) fn observe_application(&mut self, host: HostId, data: &EventData) -> StateChanges {
         self.learn_group(host, data);
         let Some(instance) = self.applications.iter_mut().find(|instance| instance.planned.host == host)
         else {
-            return Change::NONE;
+            return StateChanges::NONE;
         };
         match data {
             EventData::Client(HistoryEvent::External(ExternalEvent::Finished)) => {
@@ -93,9 +93,9 @@ impl ClusterState {
             EventData::World(WorldEvent::Stopped { kind: StopKind::Halt { reason } }) => {
                 instance.error = reason.error();
             }
-            _ => return Change::NONE,
+            _ => return StateChanges::NONE,
         }
-        Change::CLIENTS
+        StateChanges::CLIENTS
     }
 
     /// Returns whether a host's application has finished, so that healing does not start it again.

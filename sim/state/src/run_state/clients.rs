@@ -10,7 +10,7 @@ use plan::history::{ExternalEvent, HistoryEvent, StreamEvent};
 use plan::trace::Blocked;
 use scenarios::model::NodeState;
 
-use super::{Change, ClusterState, OperatorResult};
+use super::{ClusterState, OperatorResult, StateChanges};
 
 /// The clients that connect from outside the simulation, and the metadata that brokers can give them.
 #[derive(Debug, Clone, Default)]
@@ -27,7 +27,7 @@ impl ClusterState {
         self.external.ids.contains(client_id)
     }
 
-    pub(super) fn client(&mut self, host: HostId, event: &HistoryEvent) -> Change {
+    pub(super) fn client(&mut self, host: HostId, event: &HistoryEvent) -> StateChanges {
         self.members.track_processing(host, event);
         match event {
             HistoryEvent::Sent { values, .. } => {
@@ -48,7 +48,7 @@ impl ClusterState {
             HistoryEvent::Refused { .. } => self.records.count_sent(host, 1),
             HistoryEvent::Failed { values, .. } => self.records.resolve(host, values.len() as u64),
             HistoryEvent::CaughtUp { partition, .. } if self.has_stale_topic_id(host, partition) => {
-                return Change::NONE;
+                return StateChanges::NONE;
             }
             HistoryEvent::CaughtUp { partition, offset } => {
                 self.positions.caught_up.entry(partition.clone()).or_default().insert(host, *offset);
@@ -98,7 +98,7 @@ impl ClusterState {
             HistoryEvent::GroupRevoked { .. } => self.set_assignment(host, VecSet::new()),
             HistoryEvent::Polled { partition, records, .. } => {
                 self.record_position(host, partition, records.last().map_or(0, |(offset, _)| offset + 1));
-                return Change::NONE;
+                return StateChanges::NONE;
             }
             HistoryEvent::GroupFenced { .. }
             | HistoryEvent::LeftPaused { .. }
@@ -126,9 +126,9 @@ impl ClusterState {
             | HistoryEvent::OutOfSequence { .. }
             | HistoryEvent::Retried { .. }
             | HistoryEvent::Mirror(_)
-            | HistoryEvent::EndOffset { .. } => return Change::NONE,
+            | HistoryEvent::EndOffset { .. } => return StateChanges::NONE,
         }
-        Change::CLIENTS
+        StateChanges::CLIENTS
     }
 
     /// Sets the clients, groups and partitions that the end of the run does not wait for: those blocked
@@ -136,7 +136,7 @@ impl ClusterState {
     pub fn set_blocked(&mut self, blocked: [Blocked; 2]) {
         if self.blocked != blocked {
             self.blocked = blocked;
-            self.change = self.change.union(Change::CLIENTS);
+            self.change = self.change.union(StateChanges::CLIENTS);
         }
     }
 

@@ -5,7 +5,7 @@ use broker::trace::{Load, Observation};
 use plan::HostId;
 use plan::trace::{EventData, WorldEvent};
 
-use super::Change;
+use super::StateChanges;
 
 /// The loads in progress, and the use of replication throttles.
 #[derive(Debug, Clone, Default)]
@@ -16,7 +16,7 @@ pub struct DataWork {
 }
 
 impl DataWork {
-    pub(super) fn observe(&mut self, host: HostId, data: &EventData) -> Change {
+    pub(super) fn observe(&mut self, host: HostId, data: &EventData) -> StateChanges {
         match data {
             EventData::Node(Observation::LoadStarted { load, .. }) => {
                 _ = self.loads.insert((host, load.clone()))
@@ -28,9 +28,9 @@ impl DataWork {
                 *self.throttled.entry(host).or_default() += 1
             }
             EventData::World(WorldEvent::Stopped { .. }) => self.loads.retain(|(other, _)| *other != host),
-            _ => return Change::NONE,
+            _ => return StateChanges::NONE,
         }
-        Change::HOSTS
+        StateChanges::HOSTS
     }
 
     /// Returns whether a broker is recovering its logs or loading a coordinator's partition.

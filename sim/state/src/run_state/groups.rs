@@ -10,7 +10,7 @@ use plan::history::{ExternalEvent, HistoryEvent};
 use plan::trace::EventData;
 use scenarios::model::Measure;
 
-use super::{Change, ClusterState};
+use super::{ClusterState, StateChanges};
 
 /// The state of one group, as its coordinator has committed it and its clients have seen it.
 #[derive(Debug, Clone, Default)]
@@ -73,7 +73,7 @@ impl GroupStates {
         self.groups.entry(id.clone()).or_default()
     }
 
-    pub(super) fn observe(&mut self, data: &EventData) -> Change {
+    pub(super) fn observe(&mut self, data: &EventData) -> StateChanges {
         match data {
             EventData::Node(observation) => return self.on_node_event(observation),
             EventData::Client(
@@ -92,12 +92,12 @@ impl GroupStates {
             EventData::Client(HistoryEvent::External(ExternalEvent::Joining { client, group, .. })) => {
                 self.group(group).external_clients.insert(client.clone());
             }
-            _ => return Change::NONE,
+            _ => return StateChanges::NONE,
         }
-        Change::CLIENTS
+        StateChanges::CLIENTS
     }
 
-    fn on_node_event(&mut self, observation: &Observation) -> Change {
+    fn on_node_event(&mut self, observation: &Observation) -> StateChanges {
         match observation {
             Observation::GroupAssigned { group, generation, assignment } => {
                 let state = self.group(group);
@@ -126,10 +126,10 @@ impl GroupStates {
             }
             other => {
                 self.track_record_ends(other);
-                return Change::NONE;
+                return StateChanges::NONE;
             }
         }
-        Change::CLIENTS
+        StateChanges::CLIENTS
     }
 
     fn track_record_ends(&mut self, observation: &Observation) {

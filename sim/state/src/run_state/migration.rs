@@ -9,7 +9,7 @@ use broker::zk::migration::{DriverState, MigrationEvent};
 use plan::trace::{EventData, StopKind, WorldEvent};
 use plan::{HostId, Plan};
 
-use super::{Change, ClusterState};
+use super::{ClusterState, StateChanges};
 use crate::cluster::Migration;
 
 /// What the processes of a migration have logged. It stays empty in a run without one.
@@ -25,10 +25,10 @@ impl MigrationLogs {
         MigrationLogs { controllers: plan.migration_controllers(), ..MigrationLogs::default() }
     }
 
-    pub fn observe(&mut self, host: HostId, data: &EventData) -> Change {
+    pub fn observe(&mut self, host: HostId, data: &EventData) -> StateChanges {
         match data {
             EventData::Node(Observation::ZkMode(ZkModeEvent::TopicIdRefused { .. })) => {}
-            _ if self.controllers.is_empty() => return Change::NONE,
+            _ if self.controllers.is_empty() => return StateChanges::NONE,
             EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
                 self.drivers.remove(&host);
             }
@@ -39,9 +39,9 @@ impl MigrationLogs {
                 _ => {}
             },
             EventData::Node(Observation::ZkMode(ZkModeEvent::Committed { .. })) => {}
-            _ => return Change::NONE,
+            _ => return StateChanges::NONE,
         }
-        Change::METADATA
+        StateChanges::METADATA
     }
 }
 

@@ -48,7 +48,7 @@ use scenarios::model::FaultType;
 
 use crate::cluster::ReplicaOffsets;
 
-pub use self::change::Change;
+pub use self::change::StateChanges;
 pub use self::groups::GroupState;
 use plan::trace::{Blocked, CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent};
 use plan::{HostId, Plan};
@@ -62,7 +62,7 @@ use self::quorum::Quorum;
 use self::record_counts::RecordCounts;
 use self::required_topics::RequiredTopics;
 use self::writers::Transactions;
-use crate::cluster::{Cluster, Commit};
+use crate::cluster::{ClusterNodes, Commit};
 
 /// The committed state of one partition.
 #[derive(Debug, Clone)]
@@ -108,7 +108,7 @@ pub struct ClusterState {
     /// The host names.
     names: Vec<String>,
     /// The hosts, brokers and controllers.
-    pub cluster: Cluster,
+    pub cluster: ClusterNodes,
     migration_logs: MigrationLogs,
     /// Whether the last event was the first report of a committed metadata record.
     is_new_metadata: bool,
@@ -148,7 +148,7 @@ pub struct ClusterState {
     progress_count: u64,
     /// The loads and throttles of brokers.
     pub data_work: data_work::DataWork,
-    change: Change,
+    change: StateChanges,
 }
 
 impl ConsumerReads {
@@ -219,7 +219,7 @@ impl ClusterState {
         let groups = groups_of(plan);
         ClusterState {
             names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
-            cluster: Cluster::new(plan.hosts.iter().map(|host| &host.kind)),
+            cluster: ClusterNodes::new(plan.hosts.iter().map(|host| &host.kind)),
             migration_logs: MigrationLogs::new(plan),
             is_new_metadata: false,
             expected,
@@ -257,12 +257,12 @@ impl ClusterState {
             members: Members::new(plan),
             progress_count: 0,
             data_work: Default::default(),
-            change: Change::ALL,
+            change: StateChanges::ALL,
         }
     }
 
     /// Returns which kinds of cluster state have changed since the last call, and resets them.
-    pub fn take_change(&mut self) -> Change {
+    pub fn take_change(&mut self) -> StateChanges {
         std::mem::take(&mut self.change)
     }
 
@@ -273,12 +273,13 @@ impl ClusterState {
             (EventData::Node(observation), Some(host)) => self.node(host, observation),
             (EventData::Client(event), Some(host)) => self.client(host, event),
             (EventData::World(data), _) => self.world(host, data),
-            _ => Change::NONE,
+            _ => StateChanges::NONE,
         };
-        let change = change.union(host.map_or(Change::NONE, |host| self.observe_application(host, data)));
-        let work = host.map_or(Change::NONE, |host| self.data_work.observe(host, data));
-        let logs = host.map_or(Change::NONE, |host| self.migration_logs.observe(host, data));
-        let groups = self.group_states.as_mut().map_or(Change::NONE, |all| all.observe(data));
+        let change =
+            change.union(host.map_or(StateChanges::NONE, |host| self.observe_application(host, data)));
+        let work = host.map_or(StateChanges::NONE, |host| self.data_work.observe(host, data));
+        let logs = host.map_or(StateChanges::NONE, |host| self.migration_logs.observe(host, data));
+        let groups = self.group_states.as_mut().map_or(StateChanges::NONE, |all| all.observe(data));
         self.change = self.change.union(change).union(work).union(logs).union(groups);
     }
 
@@ -289,20 +290,20 @@ impl ClusterState {
         &mut replicas[host.0 as usize]
     }
 
-    fn node(&mut self, host: HostId, observation: &Observation) -> Change {
+    fn node(&mut self, host: HostId, observation: &Observation) -> StateChanges {
         if let Observation::BecameLeader { log, .. } | Observation::BecameFollower { log, .. } = observation
             && self.required.includes_all
             && !self.required.has_mirrors
             && !self.cluster.is_zookeeper_mode()
             && self.external.cached.insert((host, log.partition.clone()))
         {
-            self.change = self.change.union(Change::HOSTS);
+            self.change = self.change.union(StateChanges::HOSTS);
         }
         match observation {
             // Ignore logs of an earlier topic of the same name, which are being deleted or were in a failed
             // directory.
             Observation::LogOpened { log, .. } | Observation::LogDeleted { log } if self.is_replaced(log) => {
-                return Change::NONE;
+                return StateChanges::NONE;
             }
             Observation::LogOpened { log, .. }
             | Observation::LogCreated { log }
@@ -314,14 +315,14 @@ impl ClusterState {
             Observation::BrokerState { state: SHUTTING_DOWN } => {}
             Observation::BrokerState { state: "running" } => {
                 // Only a served cluster waits for this.
-                return if self.required.includes_all { Change::HOSTS } else { Change::NONE };
+                return if self.required.includes_all { StateChanges::HOSTS } else { StateChanges::NONE };
             }
             Observation::QuorumRoleChanged { epoch, role, .. } => {
                 // A node that learns of its election after a newer epoch has begun is a stale leader.
                 let is_late = *epoch < self.quorum.epoch && !self.cluster.may_elect_again(*epoch);
                 self.quorum.epoch = self.quorum.epoch.max(*epoch);
                 if *role != QuorumRole::Leader || is_late {
-                    return Change::NONE;
+                    return StateChanges::NONE;
                 }
                 self.quorum.is_metadata_lost |= self.lacks_committed(host, &LogId::metadata());
             }
@@ -331,12 +332,12 @@ impl ClusterState {
                 replica.observe(observation);
                 self.progress_count += u64::from(is_further && leader.is_none() && self.is_finite(log));
                 if log.is_metadata() {
-                    return Change::OFFSETS.union(self.quorum.commit_voters(host, *to));
+                    return StateChanges::OFFSETS.union(self.quorum.commit_voters(host, *to));
                 }
             }
             Observation::Flushed { log, .. } | Observation::LogStartAdvanced { log, .. } => {
                 self.replica(host, log).observe(observation);
-                return Change::NONE;
+                return StateChanges::NONE;
             }
             Observation::VotersChanged { offset, voters } => {
                 self.quorum.note_voters(host, *offset, voters);
@@ -350,34 +351,36 @@ impl ClusterState {
                 if let Some(node) = self.node_of(host) {
                     self.absences.recovering.entry(node).or_default();
                 }
-                return Change::METADATA;
+                return StateChanges::METADATA;
             }
             Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { .. }) => {
                 self.quorum.is_metadata_lost |= self.cluster.ensemble().has_lost_commits();
-                return Change::METADATA;
+                return StateChanges::METADATA;
             }
             Observation::ZkMode(ZkModeEvent::MetadataCached { partitions }) if self.required.includes_all => {
                 self.external.cached.extend(partitions.iter().map(|(log, _)| (host, log.partition.clone())));
-                return Change::METADATA;
+                return StateChanges::METADATA;
             }
             // The first request after a registration puts a broker into service.
             Observation::ZkMode(ZkModeEvent::ControlRequest { .. } | ZkModeEvent::RegistrationBlocked) => {
-                return Change::METADATA;
+                return StateChanges::METADATA;
             }
             Observation::Tiered(event) => {
                 if let TieredChange::Recorded(segment, state) = &event.change {
                     self.remote_segments.entry(event.log.clone()).or_default().apply(segment, *state);
                 }
-                return Change::NONE;
+                return StateChanges::NONE;
             }
             Observation::Share(event) => return self.on_share_event(host, event),
-            Observation::ControllerActive { .. } | Observation::BrokerReplaced => return Change::METADATA,
+            Observation::ControllerActive { .. } | Observation::BrokerReplaced => {
+                return StateChanges::METADATA;
+            }
             Observation::MetadataCommitted { record, .. } if self.is_new_metadata => {
                 return self.metadata(record);
             }
-            _ => return Change::NONE,
+            _ => return StateChanges::NONE,
         }
-        Change::OFFSETS
+        StateChanges::OFFSETS
     }
 
     /// Returns whether the log ends on this host before what was once committed.
@@ -387,7 +390,7 @@ impl ClusterState {
         self.replica(host, log).log_end < committed.unwrap_or(0)
     }
 
-    fn metadata(&mut self, data: &MetadataEvent) -> Change {
+    fn metadata(&mut self, data: &MetadataEvent) -> StateChanges {
         match data {
             MetadataEvent::TopicDeleted { topic, topic_id } => {
                 self.partitions.retain(|_, partition| partition.log.topic_id != *topic_id);
@@ -419,7 +422,7 @@ impl ClusterState {
             }
             _ => {}
         }
-        Change::METADATA
+        StateChanges::METADATA
     }
 
     /// Returns whether the last event was the first report of a committed metadata record.
@@ -513,7 +516,7 @@ impl ClusterState {
         &self.operator_results
     }
 
-    fn world(&mut self, host: Option<HostId>, data: &WorldEvent) -> Change {
+    fn world(&mut self, host: Option<HostId>, data: &WorldEvent) -> StateChanges {
         if let (WorldEvent::Stopped { kind: StopKind::Crash(mode) }, Some(host)) = (data, host)
             && let Some(node) = self.node_of(host)
             && !self.is_absent(host)
@@ -547,7 +550,7 @@ impl ClusterState {
             | WorldEvent::InitProducerIdArrived { .. }
             | WorldEvent::ErrorReceived(_)
             | WorldEvent::RecordsBatched { .. }
-            | WorldEvent::DroppedConnectionClosed { .. } => return Change::NONE,
+            | WorldEvent::DroppedConnectionClosed { .. } => return StateChanges::NONE,
             WorldEvent::Stopped { .. } => {
                 if let Some(host) = host {
                     self.on_host_down(host);
@@ -555,13 +558,13 @@ impl ClusterState {
             }
             WorldEvent::FaultFired { id, n: 1, .. } => {
                 self.records.mark_fault(id);
-                return Change::CLIENTS.union(Change::HOSTS);
+                return StateChanges::CLIENTS.union(StateChanges::HOSTS);
             }
             WorldEvent::MessageHeld { fault, .. }
             | WorldEvent::MessageDropped { fault, .. }
             | WorldEvent::ErrorInjected { fault, .. } => {
                 *self.intercepted.entry(fault.clone()).or_default() += 1;
-                return Change::HOSTS;
+                return StateChanges::HOSTS;
             }
             WorldEvent::FaultFired { .. }
             | WorldEvent::FaultHealed { .. }
@@ -575,11 +578,11 @@ impl ClusterState {
             | WorldEvent::SyncsLostOf { .. }
             | WorldEvent::BufferLost { .. }
             | WorldEvent::LogDirWiped { .. }
-            | WorldEvent::BatchDamaged { .. } => return Change::HOSTS,
+            | WorldEvent::BatchDamaged { .. } => return StateChanges::HOSTS,
             WorldEvent::OutOfService { host, .. } => _ = self.absences.out_of_service.insert(*host),
             WorldEvent::Started { .. } | WorldEvent::Resumed | WorldEvent::Paused => {}
         }
-        if host.is_some() { Self::HOST_CHANGE } else { Change::NONE }
+        if host.is_some() { Self::HOST_CHANGE } else { StateChanges::NONE }
     }
 
     /// Forgets the metadata log and the epochs of a quorum that a rollback has removed.
@@ -589,7 +592,8 @@ impl ClusterState {
     }
 
     /// The kinds of change caused by a change of a machine's state.
-    const HOST_CHANGE: Change = Change::HOSTS.union(Change::METADATA).union(Change::CLIENTS);
+    const HOST_CHANGE: StateChanges =
+        StateChanges::HOSTS.union(StateChanges::METADATA).union(StateChanges::CLIENTS);
 
     fn on_host_down(&mut self, host: HostId) {
         self.members.on_host_down(host);

@@ -93,7 +93,7 @@ impl ClusterState {
         self.is_out_of_service(host) && self.cluster.state(host) != HostState::Up
     }
 
-    /// See [`Cluster::has_no_broker_left`](crate::cluster::Cluster::has_no_broker_left).
+    /// See [`ClusterNodes::has_no_broker_left`](crate::cluster::ClusterNodes::has_no_broker_left).
     pub fn has_no_broker_left(&self) -> bool {
         self.cluster.has_no_broker_left(|host| self.is_out_of_service(host))
     }

@@ -4,7 +4,7 @@ use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use plan::{HostId, Plan};
 
-use super::Change;
+use super::StateChanges;
 
 /// The state of the metadata quorum.
 #[derive(Debug, Clone)]
@@ -37,13 +37,13 @@ impl Quorum {
 
     /// Commits the voter set that this node knows, if its record is below the node's high watermark
     /// `committed`.
-    pub(super) fn commit_voters(&mut self, host: HostId, committed: Offset) -> Change {
+    pub(super) fn commit_voters(&mut self, host: HostId, committed: Offset) -> StateChanges {
         match self.known_voters.get(&host) {
             Some(named) if named.0 < committed && named.0 > self.voters.0 => {
                 self.voters = named.clone();
-                Change::METADATA
+                StateChanges::METADATA
             }
-            _ => Change::NONE,
+            _ => StateChanges::NONE,
         }
     }
 

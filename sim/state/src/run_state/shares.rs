@@ -7,7 +7,7 @@ use plan::history::ShareMemberEvent;
 use plan::trace::Blocked;
 use plan::{HostId, PlannedShareGroup};
 
-use super::{Change, ClusterState};
+use super::{ClusterState, StateChanges};
 
 /// A share group. One of external clients has no planned members.
 #[derive(Debug, Clone, Default)]
@@ -18,12 +18,12 @@ pub(super) struct ShareProgress {
 }
 
 impl ClusterState {
-    pub(super) fn on_share_event(&mut self, broker: HostId, event: &ShareEvent) -> Change {
+    pub(super) fn on_share_event(&mut self, broker: HostId, event: &ShareEvent) -> StateChanges {
         let (ShareChange::Loaded { start_offset: start, .. }
         | ShareChange::StartAdvanced { complete_to: start, .. }
         | ShareChange::NoStartOffset { end: start }) = event.change
         else {
-            return Change::NONE;
+            return StateChanges::NONE;
         };
         let group = match self.share_groups.get_mut(&*event.group) {
             Some(group) => group,
@@ -32,10 +32,10 @@ impl ClusterState {
         let starts = group.starts.get_or_insert_with(&event.log, VecMap::new);
         self.progress_count += u64::from(starts.values().all(|known| *known < start));
         starts.insert(broker, start);
-        Change::CLIENTS
+        StateChanges::CLIENTS
     }
 
-    pub(super) fn on_share_member_event(&mut self, host: HostId, event: &ShareMemberEvent) -> Change {
+    pub(super) fn on_share_member_event(&mut self, host: HostId, event: &ShareMemberEvent) -> StateChanges {
         match event {
             ShareMemberEvent::Assigned { .. } => _ = self.members.has_joined.insert(host, true),
             ShareMemberEvent::Polled { records, .. } => {
@@ -49,10 +49,10 @@ impl ClusterState {
             | ShareMemberEvent::Hidden { .. }
             | ShareMemberEvent::Acknowledged { .. }
             | ShareMemberEvent::AcknowledgeFailed { .. } => {
-                return Change::NONE;
+                return StateChanges::NONE;
             }
         }
-        Change::CLIENTS
+        StateChanges::CLIENTS
     }
 
     /// Returns whether a host runs a member of a share group.

@@ -3,7 +3,7 @@
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::promises::injected_failures;
-use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
+use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use kafkasim::soak::Problem;
 use reports::model::FailureMode::{self, *};
@@ -316,7 +316,7 @@ fn remedies_for_a_flow_have_the_keys_of_mm2_properties() {
     assert_has(&printed(&(text + MIRROR)), &keys);
 }
 
-fn run_with_faults(text: &str, actions: &[&str]) -> Outcome {
+fn run_with_faults(text: &str, actions: &[&str]) -> RunOutcome {
     let mut text = format!("{text}[[phase]]\nname = 'run'\nfor = '18s'\n");
     for action in actions {
         text += &format!("[[fault]]\nat = '5s'\nfor = '12s'\n{action}\n");

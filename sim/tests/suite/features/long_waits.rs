@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
-use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate, suite};
+use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate, suite};
 use kafkasim::seed::Seed;
 use kafkasim::soak::{Kind, file};
 use plan::history::{Acks, HistoryEvent};
@@ -19,7 +19,7 @@ const LONG_US: u64 = 15_000_000;
 const SLACK_US: u64 = 2_000_000;
 
 /// Returns the time, the client's name and the contents of each event of a client.
-fn history(run: &Outcome) -> impl Iterator<Item = (u64, &str, &HistoryEvent)> {
+fn history(run: &RunOutcome) -> impl Iterator<Item = (u64, &str, &HistoryEvent)> {
     run.trace.iter().flatten().filter_map(|event| match &event.data {
         EventData::Client(data) => Some((event.at.0, run.plan.host_name(event.host?), data)),
         _ => None,
@@ -27,7 +27,7 @@ fn history(run: &Outcome) -> impl Iterator<Item = (u64, &str, &HistoryEvent)> {
 }
 
 /// Describes each long wait of a record for any `acks=all` acknowledgement of its partition that no outage covers.
-fn missing_outages(run: &Outcome) -> Vec<String> {
+fn missing_outages(run: &RunOutcome) -> Vec<String> {
     let (mut sent, mut acked, mut missing) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
     for (at, _, data) in history(run) {
         match data {
@@ -51,7 +51,7 @@ fn missing_outages(run: &Outcome) -> Vec<String> {
 }
 
 /// Describes each reported stall during which a member finished a new record. Transactions finish theirs at a commit.
-fn false_stalls(run: &Outcome) -> Vec<String> {
+fn false_stalls(run: &RunOutcome) -> Vec<String> {
     let mut found = Vec::new();
     for (id, group) in
         run.check_results.measurements.groups.iter().filter(|(_, group)| !group.is_transactional)
@@ -93,7 +93,7 @@ fn false_stalls(run: &Outcome) -> Vec<String> {
 }
 
 /// Returns each long write outage and stall: what waited, and whether it has a reason.
-fn long_waits(run: &Outcome) -> Vec<(String, bool)> {
+fn long_waits(run: &RunOutcome) -> Vec<(String, bool)> {
     let measured = &run.check_results.measurements;
     let outages = measured.availability.iter().flat_map(|(partition, availability)| {
         let windows = availability.windows.iter();

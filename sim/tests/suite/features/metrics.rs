@@ -4,7 +4,7 @@ use broker::metrics::Metric::{self, *};
 use kafkasim::language::LANGUAGE;
 use kafkasim::metrics::{Metrics, Naming};
 use kafkasim::plan::Plan;
-use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
+use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate};
 use kafkasim::seed::Seed;
 
 use crate::support::{TINY, assert_has, directory, ends, read};
@@ -17,7 +17,7 @@ const FAULT_AT: i64 = 20;
 /// The metrics of a run with three brokers and three controllers.
 struct Situation(Metrics);
 
-fn outcome(topic: &str, rest: &str, seconds: i64, samples_metrics: bool) -> Outcome {
+fn outcome(topic: &str, rest: &str, seconds: i64, samples_metrics: bool) -> RunOutcome {
     let text = format!(
         "format = 1
          name = 'a'

@@ -3,20 +3,20 @@
 
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
-use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
+use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use reports::model::Verdict;
 
 const SECOND: u64 = 1_000_000;
 
-fn run(text: &str, seed: u64) -> Outcome {
+fn run(text: &str, seed: u64) -> RunOutcome {
     let parsed = LANGUAGE.parse("test.toml", &format!("format = 1\nname = \"test\"\n{text}"));
     let plan = Plan::build(&parsed.unwrap_or_else(|report| panic!("{report}")), Seed(seed)).unwrap();
     simulate(&plan, &RunSetup::kafka(), RunOptions::default())
 }
 
 /// Runs a failover in which broker 0 is the leader and the fault fires after five seconds.
-fn failover(machine: &str, fault: &str, seconds: u64, seed: u64) -> Outcome {
+fn failover(machine: &str, fault: &str, seconds: u64, seed: u64) -> RunOutcome {
     let text = format!(
         r#"cluster = {{ controllers = 1, mode = "isolated", machine = "{machine}" }}
         topic = [{{ name = "t", assignment = [[0, 1, 2]] }}]
@@ -30,7 +30,7 @@ fn failover(machine: &str, fault: &str, seconds: u64, seed: u64) -> Outcome {
     outcome
 }
 
-fn longest_pause(outcome: &Outcome) -> u64 {
+fn longest_pause(outcome: &RunOutcome) -> u64 {
     let windows = &outcome.check_results.measurements.availability["t/0"].windows;
     windows.iter().map(|window| window.to_us - window.from_us).max().unwrap_or(0)
 }

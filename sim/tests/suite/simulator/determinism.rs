@@ -26,7 +26,7 @@ use kafkasim::plan::{HostId, Plan};
 use kafkasim::report::report;
 use kafkasim::run::determinism::{self, Comparison, Divergence};
 use kafkasim::run::{
-    KafkaChecker, KafkaPrograms, Outcome, ProgramFactory, RunError, RunOptions, RunSetup, simulate,
+    KafkaChecker, KafkaPrograms, ProgramFactory, RunError, RunOptions, RunOutcome, RunSetup, simulate,
 };
 use kafkasim::trace::Fingerprint;
 use kafkasim::world::{Boot, Machine, Outputs, Program, StartError};
@@ -38,7 +38,7 @@ fn chaos(seeds: u64) -> Vec<PlannedRun> {
 }
 
 /// Returns the observable output of a run: its fingerprint and its report.
-fn seen(planned: &PlannedRun, outcome: &Outcome) -> (String, String) {
+fn seen(planned: &PlannedRun, outcome: &RunOutcome) -> (String, String) {
     let report = report(outcome, &planned.origin);
     let contradictions = report.contradictions();
     assert!(contradictions.is_empty(), "{}: {contradictions:#?}", outcome.key());
@@ -218,7 +218,7 @@ fn ten_runs_match_their_golden_fingerprints() {
         planned_runs(&scenario(file, &overrides), [seed]).remove(0)
     };
     let planned_runs: Vec<PlannedRun> = GOLDEN.into_iter().map(planned).collect();
-    let keep = |_: &PlannedRun, outcome: &Outcome| (outcome.key(), outcome.fingerprint.clone());
+    let keep = |_: &PlannedRun, outcome: &RunOutcome| (outcome.key(), outcome.fingerprint.clone());
     let now: BTreeMap<String, String> =
         run_all(&planned_runs, 2, RunOptions::default(), keep).into_iter().collect();
     assert_eq!(now.len(), GOLDEN.len());

@@ -19,7 +19,7 @@ use kafkasim::plan::{
     FaultScope, HostId, HostKind, Plan, PlannedPhase, PlannedProducer, PlannedTopic, PlannedTrigger,
 };
 use kafkasim::run::suite::{self, SuiteOptions};
-use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
+use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use kafkasim::trace::EventData;
 use reports::model::{CauseKind, CheckResult, DelayKind, UnfiredFault, UnfiredReason};
@@ -367,7 +367,7 @@ fn cases_of(file: &str, is_in_sequence: bool) -> Vec<Case> {
     all.filter(|parts| !parts.is_empty()).map(|parts| Case::new(&text, &plan, parts)).collect()
 }
 
-fn run<T: Send>(cases: &[Case], seed: u64, keep: impl Fn(&Outcome) -> T + Sync) -> Vec<T> {
+fn run<T: Send>(cases: &[Case], seed: u64, keep: impl Fn(&RunOutcome) -> T + Sync) -> Vec<T> {
     let plans: Vec<Plan> = cases.iter().map(|case| case.plan(seed)).collect();
     let run = RunOptions { until_violation: true, ..RunOptions::default() };
     let options = SuiteOptions { workers: 2, run, interrupted: &AtomicBool::new(false) };
@@ -378,7 +378,7 @@ fn run<T: Send>(cases: &[Case], seed: u64, keep: impl Fn(&Outcome) -> T + Sync) 
 }
 
 /// Returns what the checks reported, unless the scenario's own check is violated.
-fn miss(outcome: &Outcome) -> Option<String> {
+fn miss(outcome: &RunOutcome) -> Option<String> {
     let findings = &outcome.check_results.findings;
     let own = findings.iter().find(|finding| Some(finding.check) == outcome.plan.expect.check.as_deref());
     let own = own.expect("a museum scenario names its check");
@@ -448,7 +448,7 @@ fn without_the_bugs_nothing_is_violated_after_the_preludes() {
     assert!(lines.is_empty(), "\n{}", lines.join("\n"));
 }
 
-fn violations(outcome: &Outcome) -> Vec<String> {
+fn violations(outcome: &RunOutcome) -> Vec<String> {
     let violated =
         outcome.check_results.findings.iter().filter(|finding| finding.result == CheckResult::Violated);
     violated.map(|finding| format!("{}: {}", finding.check, finding.summary().unwrap_or_default())).collect()

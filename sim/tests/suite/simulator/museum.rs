@@ -13,9 +13,9 @@ use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::report::report;
 use kafkasim::run::suite::{self, SuiteOptions};
-use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
+use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate};
 use kafkasim::seed::Seed;
-use reports::model::{CheckResult, Outcome as Word, Verdict};
+use reports::model::{CheckResult, Outcome, Verdict};
 use scenarios::model::ExpectedVerdict;
 use scenarios::{Overrides, Parsed};
 
@@ -48,15 +48,15 @@ fn expected(parsed: &Parsed) -> String {
     check.unwrap_or_else(|| panic!("{} names no check", parsed.file_name))
 }
 
-fn result_of(outcome: &Outcome, check: &str) -> Option<CheckResult> {
+fn result_of(outcome: &RunOutcome, check: &str) -> Option<CheckResult> {
     outcome.check_results.findings.iter().find(|finding| finding.check == check).map(|finding| finding.result)
 }
 
 /// Returns a line for each run that has an unexpected result or an inconsistent report.
-fn failures(parsed: &Parsed, want: Verdict, extra: impl Fn(&Outcome) -> bool + Sync) -> Vec<String> {
-    let evaluate = |planned: &PlannedRun, outcome: &Outcome| {
+fn failures(parsed: &Parsed, want: Verdict, extra: impl Fn(&RunOutcome) -> bool + Sync) -> Vec<String> {
+    let evaluate = |planned: &PlannedRun, outcome: &RunOutcome| {
         let got = &outcome.conclusion;
-        let is_right = got.verdict == want && got.outcome == Word::AsExpected && got.exit_code == 0;
+        let is_right = got.verdict == want && got.outcome == Outcome::AsExpected && got.exit_code == 0;
         let contradictions = report(outcome, &planned.origin).contradictions();
         if is_right && extra(outcome) && contradictions.is_empty() {
             return None;
@@ -157,7 +157,7 @@ fn defects_are_caught() {
     for file in known_bug_scenarios() {
         let directed = scenario(&file, &Overrides::default());
         let check = expected(&directed);
-        let is_caught = |outcome: &Outcome| result_of(outcome, &check) == Some(CheckResult::Violated);
+        let is_caught = |outcome: &RunOutcome| result_of(outcome, &check) == Some(CheckResult::Violated);
         wrong.extend(failures(&directed, Verdict::Violation, is_caught));
     }
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
@@ -166,7 +166,7 @@ fn defects_are_caught() {
 fn controls_pass() {
     let mut wrong = Vec::new();
     for file in known_bug_scenarios() {
-        let is_clean = |outcome: &Outcome| {
+        let is_clean = |outcome: &RunOutcome| {
             let findings = &outcome.check_results.findings;
             findings.iter().all(|finding| finding.result != CheckResult::Violated)
         };
@@ -198,7 +198,7 @@ fn every_recipe_shows_what_it_permits_on_every_seed() {
             ExpectedVerdict::PermittedLoss => {
                 let (check, counts) = (expected(&recipe), &expect.count);
                 assert!(!counts.is_empty(), "{file} does not say how much it loses");
-                let is_exact = |outcome: &Outcome| {
+                let is_exact = |outcome: &RunOutcome| {
                     let found = outcome.check_results.findings.iter().find(|finding| finding.check == check);
                     let promises = kafkasim::promises::promises(&outcome.plan);
                     let is_predicted = |cause| {
@@ -211,14 +211,15 @@ fn every_recipe_shows_what_it_permits_on_every_seed() {
                     })
                 };
                 wrong.extend(failures(&recipe, Verdict::PermittedLoss, is_exact));
-                let is_kept = |outcome: &Outcome| result_of(outcome, &check) == Some(CheckResult::Held);
+                let is_kept = |outcome: &RunOutcome| result_of(outcome, &check) == Some(CheckResult::Held);
                 wrong.extend(failures(&safe, Verdict::Pass, is_kept));
             }
             // An outage that is longer than the recipe's own bound.
             _ => {
                 let check = expected(&recipe);
-                let is =
-                    |result| move |outcome: &Outcome, check: &str| result_of(outcome, check) == Some(result);
+                let is = |result| {
+                    move |outcome: &RunOutcome, check: &str| result_of(outcome, check) == Some(result)
+                };
                 let (is_out, is_kept) = (is(CheckResult::Violated), is(CheckResult::Held));
                 wrong.extend(failures(&recipe, Verdict::Violation, |outcome| is_out(outcome, &check)));
                 wrong.extend(failures(&safe, Verdict::Pass, |outcome| is_kept(outcome, &check)));

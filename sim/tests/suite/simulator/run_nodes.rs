@@ -10,7 +10,7 @@ use kafkasim::plan::{HostId, Plan};
 use kafkasim::run::determinism::{self, Comparison};
 use kafkasim::run::suite::{self, SuiteOptions};
 use kafkasim::run::{
-    NoChecker, Outcome, ProgramFactory, RunError, RunOptions, RunSetup, Until, node_program, simulate,
+    NoChecker, ProgramFactory, RunError, RunOptions, RunOutcome, RunSetup, Until, node_program, simulate,
 };
 use kafkasim::seed::Seed;
 use kafkasim::trace::{EventData, WorldEvent};
@@ -76,7 +76,7 @@ fn stage() -> RunSetup<'static> {
     RunSetup { factory: &Nodes, checker: &|_| Box::new(NoChecker) }
 }
 
-fn run(plan: &Plan, options: RunOptions) -> Outcome {
+fn run(plan: &Plan, options: RunOptions) -> RunOutcome {
     simulate(plan, &stage(), options)
 }
 

@@ -6,7 +6,7 @@ use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::report::ScenarioSource;
 use kafkasim::run::suite::{self, SuiteOptions};
-use kafkasim::run::{Outcome, RunOptions, RunSetup};
+use kafkasim::run::{RunOptions, RunOutcome, RunSetup};
 use kafkasim::seed::Seed;
 use scenarios::{Overrides, Parsed};
 
@@ -38,12 +38,12 @@ pub fn run_all<T: Send>(
     planned_runs: &[PlannedRun],
     workers: usize,
     run: RunOptions,
-    keep: impl Fn(&PlannedRun, &Outcome) -> T + Sync,
+    keep: impl Fn(&PlannedRun, &RunOutcome) -> T + Sync,
 ) -> Vec<T> {
     let plans: Vec<Plan> = planned_runs.iter().map(|planned| planned.plan.clone()).collect();
     let never = AtomicBool::new(false);
     let options = SuiteOptions { workers, run, interrupted: &never };
-    let keep = |index: usize, outcome: Outcome| keep(&planned_runs[index], &outcome);
+    let keep = |index: usize, outcome: RunOutcome| keep(&planned_runs[index], &outcome);
     let results = suite::run(&plans, &RunSetup::kafka(), &options, keep);
     results.into_iter().map(|result| result.expect("the runs are not interrupted")).collect()
 }

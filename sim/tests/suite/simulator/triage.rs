@@ -8,7 +8,7 @@ use kafkasim::language::LANGUAGE;
 use kafkasim::nemesis::SuppressedFaults;
 use kafkasim::plan::Plan;
 use kafkasim::report::ScenarioSource;
-use kafkasim::run::{BranchPoint, Outcome, RunOptions, RunSetup, median, simulate, suite};
+use kafkasim::run::{BranchPoint, RunOptions, RunOutcome, RunSetup, median, simulate, suite};
 use kafkasim::seed::Seed;
 use kafkasim::triage::{ExplainOptions, Shrinker, Symptom, explain, run_traced};
 use proptest::prelude::*;
@@ -60,17 +60,17 @@ fn with_defect(base: &str, defect: &str) -> Parsed {
     shipped(&format!("museum/swarm-{base}")).apply_set("defects", &format!("[\"{defect}\"]")).unwrap()
 }
 
-fn run(parsed: &Parsed, seed: u64) -> Outcome {
+fn run(parsed: &Parsed, seed: u64) -> RunOutcome {
     run_traced(&Plan::build(parsed, Seed(seed)).unwrap())
 }
 
 /// Returns the runs with a violation, from this seed on.
-fn finds(parsed: &Parsed, first: u64) -> impl Iterator<Item = Outcome> {
+fn finds(parsed: &Parsed, first: u64) -> impl Iterator<Item = RunOutcome> {
     let runs = (first..first + 300).map(|seed| run(parsed, seed));
     runs.filter(|outcome| outcome.check_results.findings.iter().any(|finding| finding.is_violated()))
 }
 
-fn shrunk(parsed: &Parsed, outcome: &Outcome, runs: u64) -> Shrinker {
+fn shrunk(parsed: &Parsed, outcome: &RunOutcome, runs: u64) -> Shrinker {
     let mut shrinker =
         Shrinker::new(parsed, outcome, &Symptom::main(&parsed.scenario, outcome).expect("the run fails"));
     shrinker.shrink(&mut |shrinker| shrinker.runs < runs);
@@ -79,7 +79,7 @@ fn shrunk(parsed: &Parsed, outcome: &Outcome, runs: u64) -> Shrinker {
 
 /// Shrinks to completion and returns the file. Asserts that it is no larger, fails on every seed that it
 /// names, and does not change when shrunk again.
-fn shrinks_well(parsed: &Parsed, outcome: &Outcome) -> String {
+fn shrinks_well(parsed: &Parsed, outcome: &RunOutcome) -> String {
     let (small, symptom) =
         (shrunk(parsed, outcome, u64::MAX), Symptom::main(&parsed.scenario, outcome).unwrap());
     let (text, file) = (small.file(), parse(&small.file()));

@@ -7,7 +7,7 @@ use plan::HostId;
 use reports::model::WaitReason;
 use state::{BrokerList, Model};
 
-use crate::anomaly::{Reader, Subject};
+use crate::anomaly::{ReaderClass, Subject};
 use crate::causes::blocked::BlockReason;
 use crate::causes::write_wait::WriteWait;
 use crate::causes::{Blocking, Cause, Taint};
@@ -98,7 +98,7 @@ pub fn blocks(model: &Model) -> Vec<Blocking> {
             let subscribers = group.subscriptions.iter().filter(|(_, own)| own.contains(topic));
             let Some(block) = block_of_all(subscribers.map(|(host, _)| *host), model) else { continue };
             let logs = model.logs().filter(|(_, log)| *log.id.partition.topic == **topic);
-            let reads = logs.map(|(log, _)| Subject::Reads(log, Reader::Group(name.as_str().into())));
+            let reads = logs.map(|(log, _)| Subject::Reads(log, ReaderClass::Group(name.as_str().into())));
             all.extend(reads.map(|subject| block.derive(subject.whole())));
         }
     }

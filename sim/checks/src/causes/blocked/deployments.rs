@@ -5,7 +5,7 @@ use plan::HostId;
 use plan::trace::{EventData, WorldEvent};
 use state::Model;
 
-use crate::anomaly::{Reader, Subject};
+use crate::anomaly::{ReaderClass, Subject};
 use crate::causes::blocked::BlockReason;
 use crate::causes::{Blocking, Cause, Context, Detector, Observed, Taint, Taints};
 
@@ -35,7 +35,8 @@ impl Detector for Deployments {
                 let cause =
                     Cause::Blocked(BlockReason::NoSubscriber { group: name.clone(), topic: topic.clone() });
                 let logs = model.logs().filter(|(_, log)| *log.id.partition.topic == **topic);
-                let reads = logs.map(|(log, _)| Subject::Reads(log, Reader::Group(name.as_str().into())));
+                let reads =
+                    logs.map(|(log, _)| Subject::Reads(log, ReaderClass::Group(name.as_str().into())));
                 let is_down = !group.members.iter().any(|host| model.is_running(*host));
                 let group_subject = if is_down { Some(Subject::Group(name.as_str().into())) } else { None };
                 let subjects = reads.chain(group_subject);

@@ -5,7 +5,7 @@ use broker::time::Duration;
 use plan::HostId;
 use state::{LogModel, Model, PermanentOutage};
 
-use crate::anomaly::{Reader, Scope, Subject};
+use crate::anomaly::{ReaderClass, Scope, Subject};
 use crate::causes::blocked::BlockReason;
 use crate::causes::resent_write::{AbandonedWrite, resent_write};
 use crate::causes::{Behaviour, Blocking, Cause, Taint};
@@ -101,7 +101,7 @@ pub fn partition_blocks(model: &Model) -> Vec<Blocking> {
 fn stops_reader(block: &Blocking, host: HostId, model: &Model) -> bool {
     match &block.taint.scope.subject {
         Subject::Client(client) => *client == host,
-        Subject::Group(name) | Subject::Reads(_, Reader::Group(name)) => {
+        Subject::Group(name) | Subject::Reads(_, ReaderClass::Group(name)) => {
             model.config().group_of(host) == Some(&**name)
         }
         Subject::Reads(log, _) => model.topics_read_by(host).contains(&&*model.log(*log).id.partition.topic),

@@ -10,7 +10,7 @@ use plan::trace::{EventData, WorldEvent};
 use scenarios::model::OnFailure;
 use state::{Model, PoisonSpec};
 
-use crate::anomaly::{Reader, Subject};
+use crate::anomaly::{ReaderClass, Subject};
 use crate::causes::blocked::BlockReason;
 use crate::causes::taint::TaintId;
 use crate::causes::{Blocking, Cause, Context, Detector, Observed, Taint, Taints};
@@ -57,7 +57,7 @@ impl Detector for PoisonRecords {
                 }) =>
             {
                 let Some((group, log)) = key(partition) else { return };
-                let reads = Subject::Reads(log, Reader::Group(group.clone()));
+                let reads = Subject::Reads(log, ReaderClass::Group(group.clone()));
                 let what = format!("{} fails to process offset {offset} of {partition}", model.name(host));
                 let cause = Cause::Blocked(BlockReason::PoisonRecord {
                     group: group.clone(),

@@ -10,7 +10,7 @@ use plan::trace::Blocked;
 use plan::{HostId, Misconfiguration};
 use state::{GroupSpec, LogModel, Model, ProducerSpec};
 
-use crate::anomaly::{Reader, Subject};
+use crate::anomaly::{ReaderClass, Subject};
 use crate::causes::blocked::quotas::{CONSUMER_RATE, PRODUCER_RATE};
 use crate::causes::blocked::{BlockReason, bootstrap, permanent};
 use crate::causes::no_eligible_leader::{leaderless, without_leader};
@@ -36,7 +36,7 @@ fn out_of_range(group: &Arc<str>, model: &Model) -> Vec<Blocking> {
                     .to_owned(),
             ..Misconfiguration::no_reset_policy()
         };
-        let scope = Subject::Reads(index, Reader::Group(group.clone())).over(log.start..Offset::MAX);
+        let scope = Subject::Reads(index, ReaderClass::Group(group.clone())).over(log.start..Offset::MAX);
         Blocking::permanent(Taint::new(BlockReason::Setting(setting), scope, 0))
     };
     stopped.map(block).collect()
@@ -153,7 +153,7 @@ impl Causes {
         model: &Model,
     ) -> Vec<Blocking> {
         let Some(first) = model.first_unstable_offset(log) else { return Vec::new() };
-        let scope = || Subject::Reads(index, Reader::ReadCommitted).over(first..Offset::MAX);
+        let scope = || Subject::Reads(index, ReaderClass::ReadCommitted).over(first..Offset::MAX);
         let lost = self.taints.at(&Subject::Transactions(index), first).or_else(|| {
             let batch = log.batch_at(&log.committed, first)?;
             self.detectors.coordinators.loss_of((batch.producer_id, batch.producer_epoch), &self.taints)
@@ -257,7 +257,7 @@ impl Causes {
             let taint = |log| {
                 Taint::new(
                     BlockReason::StaticAssignment,
-                    Subject::Reads(log, Reader::Group(name.clone())).whole(),
+                    Subject::Reads(log, ReaderClass::Group(name.clone())).whole(),
                     0,
                 )
             };
@@ -283,8 +283,8 @@ pub fn summary<'a>(blocks: impl Iterator<Item = &'a Blocking>, model: &Model) ->
                 }
                 blocked.stuck.extend(model.election_block(model.log(*log)).map(|_| partition(log)));
             }
-            Subject::Reads(log, Reader::Standalone) => _ = blocked.unreadable.insert(partition(log)),
-            Subject::Reads(log, Reader::Consumer(host)) => {
+            Subject::Reads(log, ReaderClass::Standalone) => _ = blocked.unreadable.insert(partition(log)),
+            Subject::Reads(log, ReaderClass::Consumer(host)) => {
                 _ = blocked.consumer_reads.insert((*host, partition(log)))
             }
             Subject::Isr(log) => _ = blocked.stuck.insert(partition(log)),
@@ -294,10 +294,10 @@ pub fn summary<'a>(blocks: impl Iterator<Item = &'a Blocking>, model: &Model) ->
                 let members = model.config().groups[&**group].members.iter();
                 blocked.clients.extend(members.flat_map(|member| model.config().threads_with(*member)));
             }
-            Subject::Reads(log, Reader::Group(group)) => {
+            Subject::Reads(log, ReaderClass::Group(group)) => {
                 _ = blocked.reads.insert((group.to_string(), partition(log)))
             }
-            Subject::Reads(log, Reader::ReadCommitted) => {
+            Subject::Reads(log, ReaderClass::ReadCommitted) => {
                 let hosts = model.clients().map(|(host, _)| host);
                 let unaffected = hosts.filter(|host| model.config().isolation(*host) == Some(false));
                 blocked.open_transactions.insert(partition(log), unaffected.collect());

@@ -6,7 +6,7 @@ use broker::ids::Offset;
 use plan::HostId;
 use state::{LogModel, Model};
 
-use crate::anomaly::{Reader, Subject};
+use crate::anomaly::{ReaderClass, Subject};
 use crate::causes::Blocking;
 
 /// Returns whether an assigned replica lacks committed records below an offset.
@@ -27,23 +27,25 @@ pub fn block_readers_below(block: &Blocking, index: usize, offset: Offset, model
     };
     let mut readers = Vec::new();
     for consumer in config.consumers.iter().filter(|consumer| consumer.reads(partition)) {
-        readers.push((Reader::Consumer(consumer.host), position(&consumer.host)));
+        readers.push((ReaderClass::Consumer(consumer.host), position(&consumer.host)));
     }
     for (id, group) in &config.groups {
         // A store can be restored from the start at any time.
         if config.streams.get(id).is_some_and(|stream| stream.is_changelog(topic) || stream.is_global(topic))
         {
-            readers.push((Reader::Group(id.as_str().into()), None));
+            readers.push((ReaderClass::Group(id.as_str().into()), None));
         } else if group.subscribes_to(topic) {
-            readers
-                .push((Reader::Group(id.as_str().into()), group.members.iter().filter_map(position).min()));
+            readers.push((
+                ReaderClass::Group(id.as_str().into()),
+                group.members.iter().filter_map(position).min(),
+            ));
         }
     }
     for (id, _) in config.share_groups.iter().filter(|(_, group)| group.subscribes_to(topic)) {
-        readers.push((Reader::Group(id.clone()), share_start(id)));
+        readers.push((ReaderClass::Group(id.clone()), share_start(id)));
     }
     if config.has_external_clients {
-        readers.push((Reader::Standalone, None));
+        readers.push((ReaderClass::Standalone, None));
     }
     readers.retain(|(_, position)| *position < Some(offset));
     readers.into_iter().map(|(reader, _)| block.derive(Subject::Reads(index, reader).whole())).collect()

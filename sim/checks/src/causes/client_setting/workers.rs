@@ -8,7 +8,7 @@ use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, WorldEvent};
 
-use crate::anomaly::{Reader, Subject};
+use crate::anomaly::{ReaderClass, Subject};
 use crate::causes::client_setting::ClientSetting;
 use crate::causes::{Context, Detector, Observed, Taint, Taints};
 
@@ -59,7 +59,7 @@ impl Detector for Workers {
                     let what = format!("{name} stops while it processes {partition} from offset {from}");
                     taints.add(Taint::at_event(
                         ClientSetting::OutOfOrderCommit,
-                        Subject::Reads(log, Reader::Group(group.as_str().into()))
+                        Subject::Reads(log, ReaderClass::Group(group.as_str().into()))
                             .over(from..offsets.end.min(overtaken_to)),
                         event,
                         what,

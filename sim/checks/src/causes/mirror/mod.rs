@@ -12,7 +12,7 @@ use plan::history::Acks;
 use state::sites::{CopiedPartition, Flow, FlowPartition, Record, SiteModel, StateAtLoss};
 use state::{ContributingEvent, EndOfRun, Model};
 
-use crate::anomaly::{Reader, Subject};
+use crate::anomaly::{ReaderClass, Subject};
 use crate::causes::{Blocking, Cause, Context, Detector, Taint, Taints};
 pub use cause::{FlowWait, MirrorCause};
 pub use failures::TaskLimit;
@@ -369,7 +369,7 @@ impl Detector for Mirrors {
                 if is_away && config.share_groups.contains_key(group)
                     || model.awaits_failback(group, &log.id.partition.topic)
                 {
-                    block(Subject::Reads(index, Reader::Group(group.into())));
+                    block(Subject::Reads(index, ReaderClass::Group(group.into())));
                 }
             }
         }

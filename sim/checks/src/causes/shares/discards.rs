@@ -11,7 +11,7 @@ use broker::time::{Duration, Instant};
 use broker::wire::ErrorCode;
 use broker::wire::share::RecordState;
 use plan::HostId;
-use plan::history::{Outcome, ShareMemberEvent};
+use plan::history::{ProcessingOutcome, ShareMemberEvent};
 use plan::trace::offset_runs;
 use scenarios::model::OnPoison;
 use state::ranges::RangeSet;
@@ -64,7 +64,7 @@ impl Discards {
                     offset_runs(records).filter_map(|offsets| Some((model.share_key(host, log)?, offsets))),
                 );
             }
-            ShareMemberEvent::Processed { log, records, outcome: Outcome::Poison } => {
+            ShareMemberEvent::Processed { log, records, outcome: ProcessingOutcome::Poison } => {
                 self.last_poison
                     .extend(records.first().map(|(offset, _)| (host, (model.now(), log.clone(), *offset))));
                 for (key, offsets) in self.polls.remove(&host).unwrap_or_default().1 {

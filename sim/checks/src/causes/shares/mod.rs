@@ -16,13 +16,13 @@ use plan::trace::{EventData, WorldEvent};
 use reports::model::CauseKind;
 use state::{EndOfRun, Model, ShareKey};
 
-use crate::anomaly::{AnomalyKind, Reader, Subject};
+use crate::anomaly::{AnomalyKind, ReaderClass, Subject};
 use crate::causes::behaviour::{ABORTED, DUPLICATED, Explains, LOST, UNREAD, same_variant};
 use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// The offsets of a share-partition that its group does not get.
 fn reads((group, log): &ShareKey) -> Subject {
-    Subject::Reads(*log, Reader::Group(group.clone()))
+    Subject::Reads(*log, ReaderClass::Group(group.clone()))
 }
 
 #[derive(Debug, Default)]

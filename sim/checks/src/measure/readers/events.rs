@@ -3,15 +3,15 @@
 use broker::share::{ShareChange, ShareEvent};
 use broker::wire::share::RecordState;
 use plan::HostId;
-use plan::history::{ExternalEvent, HistoryEvent, Outcome, PositionReason, ShareMemberEvent};
+use plan::history::{ExternalEvent, HistoryEvent, PositionReason, ProcessingOutcome, ShareMemberEvent};
 use plan::trace::offset_runs;
 use reports::model::StallKind;
 use scenarios::model::OnFailure;
 use state::{Model, batch_offsets};
 
-use super::Reader;
+use super::MeasuredReader;
 
-impl Reader {
+impl MeasuredReader {
     /// Processes an event of one of the reader's clients.
     pub(super) fn observe(&mut self, host: HostId, data: &HistoryEvent, model: &Model) -> Option<()> {
         let is_transactional = self.planned.is_transactional;
@@ -48,7 +48,7 @@ impl Reader {
             HistoryEvent::Share(ShareMemberEvent::Processed {
                 log,
                 records,
-                outcome: Outcome::Accepted | Outcome::Rejected,
+                outcome: ProcessingOutcome::Accepted | ProcessingOutcome::Rejected,
             }) => {
                 for offsets in offset_runs(records) {
                     self.finish_records(model.index_of(log)?, offsets, model);

@@ -21,12 +21,12 @@ use broker::trace::Observation;
 use plan::HostId;
 use plan::history::{ExternalEvent, HistoryEvent};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use super::MeterObserver;
 pub use cursor::{Cursor, Wait};
 pub use planned::PlannedReader;
-pub use reader::{GRACE, MIN_STALL, Reader, ReaderProgress, Stalled};
+pub use reader::{GRACE, MIN_STALL, MeasuredReader, ReaderProgress, Stalled};
 
 /// The interval at which the waits are examined. The start and the end of a stall are exact.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,7 +35,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, Default)]
 pub struct Readers {
     /// The readers, in the order of their start.
-    pub all: Vec<Reader>,
+    pub all: Vec<MeasuredReader>,
     /// The index in `all` for each client.
     pub indexes: VecMap<HostId, usize>,
     /// When the waits were last examined.
@@ -55,7 +55,7 @@ impl Readers {
     }
 
     /// Ends the waits for records that can no longer be read. Call it before [`Self::observe`].
-    pub(super) fn cancel_waits(&mut self, step: &Step, model: &Model) {
+    pub(super) fn cancel_waits(&mut self, step: &ModelStep, model: &Model) {
         if step.topic_deletion.is_some() {
             for reader in &mut self.all {
                 reader.on_topic_deleted(model);
@@ -103,12 +103,12 @@ impl Readers {
     fn start(&mut self, planned: PlannedReader, model: &Model) -> usize {
         let index = self.all.len();
         self.indexes.extend(planned.hosts.iter().map(|host| (*host, index)));
-        self.all.push(Reader::start(index, planned, model));
+        self.all.push(MeasuredReader::start(index, planned, model));
         index
     }
 
     /// Returns the reader of a group. One that is not known yet has been started by an external client.
-    fn of_group(&mut self, id: &str, is_share_group: bool, model: &Model) -> &mut Reader {
+    fn of_group(&mut self, id: &str, is_share_group: bool, model: &Model) -> &mut MeasuredReader {
         let known = self.all.iter().position(|reader| reader.planned.group.as_deref() == Some(id));
         let index = known.unwrap_or_else(|| {
             self.start(PlannedReader::of_any_group(id, is_share_group, model.config()), model)

@@ -98,7 +98,7 @@ pub struct ReaderProgress {
 
 /// A reader, from the start of its first process.
 #[derive(Debug, Clone, Default)]
-pub struct Reader {
+pub struct MeasuredReader {
     /// Its index among the readers of the run.
     pub index: usize,
     /// Its settings.
@@ -118,10 +118,10 @@ pub struct Reader {
     longest: Option<Stalled>,
 }
 
-impl Reader {
+impl MeasuredReader {
     /// Creates a reader whose first process starts now.
-    pub(super) fn start(index: usize, planned: PlannedReader, model: &Model) -> Reader {
-        let mut reader = Reader { index, ..Reader::default() };
+    pub(super) fn start(index: usize, planned: PlannedReader, model: &Model) -> MeasuredReader {
+        let mut reader = MeasuredReader { index, ..MeasuredReader::default() };
         reader.arrive(planned, model);
         reader
     }

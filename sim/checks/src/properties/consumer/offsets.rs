@@ -5,7 +5,7 @@ use broker::ids::Offset;
 use plan::history::Value;
 use plan::trace::{EventData, TraceEvent};
 use state::dense_map::DenseMap;
-use state::{LogModel, Model, PartitionKey, SUMMARISED, Step};
+use state::{LogModel, Model, ModelStep, PartitionKey, SUMMARISED};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
@@ -32,7 +32,7 @@ impl Check for OffsetsConsistent {
         Interest::ACKED.and(Interest::POLLED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Client(data) = &event.data else { return };
         let Some((partition, records)) = data.committed_records() else { return };
         let table = self.values.entry(model.key_of(partition)).or_default();

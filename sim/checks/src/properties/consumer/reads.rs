@@ -11,7 +11,7 @@ use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason, Value};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{EndOfRun, LogModel, Model, PartitionKey, Step};
+use state::{EndOfRun, LogModel, Model, ModelStep, PartitionKey};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
 use crate::{Check, Findings, Interest};
@@ -163,7 +163,7 @@ impl Check for ReadsMonotonic {
         Interest::READS.and(Interest::OTHER_CLIENT).and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         match &event.data {
             EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
@@ -364,7 +364,7 @@ impl Check for HighWatermarkVisible {
         Interest::READS.and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         let EventData::Client(
             data @ (HistoryEvent::Polled { partition, .. }

@@ -6,9 +6,9 @@ use broker::ids::{LeaderEpoch, Offset};
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::{EventData, TraceEvent};
-use state::ledger::Reader;
+use state::ledger::LedgerReader;
 use state::ranges::RangeSet;
-use state::{CheckerConfig, EndOfRun, HashChain, LogModel, Model, PartitionKey, Step};
+use state::{CheckerConfig, EndOfRun, HashChain, LogModel, Model, ModelStep, PartitionKey};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
@@ -160,7 +160,7 @@ impl Check for TruncationNoticed {
         Interest::READS.and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         if !self.received.is_empty()
             && let Some((_, received)) =
@@ -214,7 +214,7 @@ impl Check for TruncationNoticed {
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (group, (member, received)) in self.received.iter() {
             let is_read_committed = model.config().groups[group].is_read_committed;
-            for (index, read) in model.ledger().reads_of(&Reader::Group(group.as_str().into())) {
+            for (index, read) in model.ledger().reads_of(&LedgerReader::Group(group.as_str().into())) {
                 let log = model.log(index);
                 let Some(records) = end.logs.get(&log.id.partition) else { continue };
                 if log.is_deleted {

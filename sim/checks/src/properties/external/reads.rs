@@ -9,7 +9,7 @@ use state::ranges::RangeSet;
 use state::{EndOfRun, EvidenceStep, GroupProgress, LogModel, Model};
 
 use super::describe;
-use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
+use crate::anomaly::{Anomaly, AnomalyKind, ReaderClass, Scope, Subject};
 use crate::{Findings, Violation};
 
 /// Reports records that a Fetch response has moved a client past without delivering them. Source: H-3.
@@ -160,7 +160,7 @@ impl GroupInLog<'_> {
         let first_kept = self.model.log(self.log).start.clamp(offsets.start, offsets.end);
         let (deleted, kept) = (offsets.start..first_kept, first_kept..offsets.end);
         let anomaly = |kind, offsets: &Range<Offset>| {
-            let own = Subject::Reads(self.log, Reader::Group(self.id.clone()));
+            let own = Subject::Reads(self.log, ReaderClass::Group(self.id.clone()));
             let scopes = [Subject::Log(self.log), Subject::Branch(self.log), own]
                 .map(|subject| subject.over(offsets.clone()));
             let anomaly = Anomaly::new(kind, scopes, self.summary("never fetched these records", offsets));

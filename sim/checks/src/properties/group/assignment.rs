@@ -13,7 +13,7 @@ use broker::trace::{MemberSnapshot, Observation};
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use super::Epochs;
 use super::restarts::GroupRestarts;
@@ -176,7 +176,7 @@ impl Check for GroupOwners {
             .and(Interest::PAUSED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         if step.fork.is_some() {
             // The offsets that keep a group from being deleted may be gone.
             let own = self.generations.iter_mut().filter(|(group, _)| model.offsets_log(group) == step.log);
@@ -260,7 +260,7 @@ impl Check for GroupEpochs {
         Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let restarted = self.restarts.observe(event, model);
         self.groups.retain(|group, _| restarted != Some(group));
         let EventData::Node(Observation::GroupMembers { group, group_epoch, is_all, members }) = &event.data
@@ -347,7 +347,7 @@ impl Check for GroupSingleHolder {
         Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(Observation::GroupMembers { group, is_all, members, .. }) = &event.data else {
             return;
         };
@@ -387,7 +387,7 @@ impl Check for GroupSubscribed {
         Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(
             Observation::GroupAssigned { group, generation, assignment }
             | Observation::GroupTarget { group, group_epoch: generation, assignment },

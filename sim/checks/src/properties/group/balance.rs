@@ -5,7 +5,7 @@ use std::sync::Arc;
 use broker::ids::TopicPartition;
 use broker::trace::Observation;
 use plan::trace::{EventData, TraceEvent};
-use state::{GroupSpec, Model, Step};
+use state::{GroupSpec, Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -40,7 +40,7 @@ impl Check for GroupBalanced {
         Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(Observation::GroupTarget { group, group_epoch, assignment }) = &event.data else {
             return;
         };

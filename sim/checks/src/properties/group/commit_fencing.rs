@@ -6,7 +6,7 @@ use broker::collections::VecMap;
 use broker::ids::{LogId, TopicPartition};
 use broker::trace::{MemberSnapshot, Observation};
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use super::Epochs;
 use super::assignment::membership_rewind;
@@ -103,7 +103,7 @@ impl Check for CommitFencing {
         Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (group, partition, member, generation) = match &event.data {
             EventData::Node(Observation::GroupAssigned { group, generation, assignment }) => {
                 let members = assignment.iter().map(|(member, _)| member.clone()).collect();

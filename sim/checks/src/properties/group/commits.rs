@@ -12,7 +12,7 @@ use broker::trace::Observation;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
-use state::{Commit, GroupPartition, LogModel, Model, Step};
+use state::{Commit, GroupPartition, LogModel, Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest, Violation, WHOLE_TOPIC};
@@ -123,7 +123,7 @@ impl Check for CommittedOffsetsDurable {
         Interest::GROUP_CLIENT
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         match (&event.data, event.host) {
             (
                 EventData::Client(HistoryEvent::OffsetsFetched {
@@ -200,7 +200,7 @@ impl Check for CommitsBehindReads {
         Interest::GROUP.and(Interest::READS)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(Observation::OffsetCommitAccepted { group, partition, offset, member, .. }) =
             &event.data
         else {

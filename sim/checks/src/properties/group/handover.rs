@@ -9,7 +9,7 @@ use broker::time::Instant;
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{Model, PartitionKey, Step};
+use state::{Model, ModelStep, PartitionKey};
 
 use crate::{Check, Findings, Interest};
 
@@ -53,7 +53,7 @@ impl Check for GroupHandsOver {
         Interest::GROUP_CLIENT.and(Interest::READS)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         let Some(group) = model.config().group_of(host) else { return };
         let spec = &model.config().groups[group];
@@ -114,7 +114,7 @@ impl Check for GroupResumes {
         Interest::GROUP_CLIENT.and(Interest::POSITIONED).and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         match &event.data {
             EventData::Client(HistoryEvent::OffsetsFetched { offsets, .. }) => {

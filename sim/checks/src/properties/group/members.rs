@@ -15,7 +15,7 @@ use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -39,7 +39,7 @@ impl Check for HeartbeatFencing {
         Interest::GROUP
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
         match data {
             Observation::GroupMembers { group, is_all, members, .. } => {
@@ -122,7 +122,7 @@ impl Check for RevocationsBounded {
         Interest::GROUP.and(Interest::BECAME_LEADER).and(Interest::HIGH_WATERMARK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
         let config = model.config();
         match data {

@@ -2,8 +2,8 @@
 
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
-use state::ledger::{Reader, ReaderProgress};
-use state::{EndOfRun, LogModel, Model, Step};
+use state::ledger::{LedgerReader, ReaderProgress};
+use state::{EndOfRun, LogModel, Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope};
 use crate::{Check, Findings, Interest};
@@ -82,7 +82,7 @@ impl Check for GroupReadsAll {
         Interest::POLLED
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         if let (EventData::Client(HistoryEvent::Polled { records, .. }), Some(host)) =
             (&event.data, event.host)
             && model.config().group_of(host).is_some()
@@ -94,7 +94,7 @@ impl Check for GroupReadsAll {
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (group, spec) in model.config().groups.iter().filter(|(group, _)| !model.awaits_failover(group)) {
             let mut has_failed = false;
-            for (log, read) in model.ledger().reads_of(&Reader::Group(group.as_str().into())) {
+            for (log, read) in model.ledger().reads_of(&LedgerReader::Group(group.as_str().into())) {
                 has_failed |= read.poison.is_some();
                 if spec.subscribes_to(&model.log(log).id.partition.topic) {
                     Self::check((group, log, read), end, model, findings);

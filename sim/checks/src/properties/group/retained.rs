@@ -9,7 +9,7 @@ use broker::ids::TopicPartition;
 use broker::trace::{MemberSnapshot, Observation};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -79,7 +79,7 @@ impl Check for GroupKeepsPartitions {
         Interest::GROUP.and(Interest::BECAME_LEADER)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
         match data {
             Observation::BecameLeader { log, .. } if *log.partition.topic == *OFFSETS_TOPIC => {

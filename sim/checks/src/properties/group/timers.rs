@@ -11,7 +11,7 @@ use plan::HostId;
 use plan::history::{HistoryEvent, StreamEvent};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use scenarios::model::{FaultType, Heartbeats};
-use state::{CheckerConfig, GroupSpec, Model, Step};
+use state::{CheckerConfig, GroupSpec, Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -58,7 +58,7 @@ impl Check for SessionsLegal {
         Interest::OTHER_NODE.and(Interest::STOPPED).and(Interest::STREAM).and(Interest::FAULT)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let config = model.config();
         match &event.data {
             // A stream thread can end long before the other threads of its process.
@@ -147,7 +147,7 @@ impl Check for AutoCommitsRun {
         if self.applies { members.and(Interest::TICK) } else { Interest::NOTHING }
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         match &event.data {
             EventData::Client(HistoryEvent::Polled { .. }) => {

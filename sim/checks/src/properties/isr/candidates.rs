@@ -13,8 +13,8 @@ use broker::ids::{NodeId, Offset};
 use broker::trace::{Election, Observation};
 use plan::HostId;
 use plan::trace::{EventData, HostState, TraceEvent};
-use state::cluster::Cluster;
-use state::{HashChain, LogModel, Model, PartitionStep, Step, candidates};
+use state::cluster::ClusterNodes;
+use state::{HashChain, LogModel, Model, ModelStep, PartitionStep, candidates};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest};
@@ -98,7 +98,7 @@ impl UncleanExclusion {
 }
 
 /// Returns whether the broker is up and has registered its current incarnation with the controller.
-fn is_registered(cluster: &Cluster, node: NodeId, host: HostId) -> bool {
+fn is_registered(cluster: &ClusterNodes, node: NodeId, host: HostId) -> bool {
     cluster.state(host) != HostState::Down
         && cluster.broker(node).is_some()
         && !cluster.has_stale_registration(node)
@@ -109,7 +109,7 @@ impl Check for UncleanExclusion {
         Interest::LOG_OPENED.and(Interest::STARTED_SERVING)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(observation) = &event.data else { return };
         findings.examined += 1;
         let mut replicas = Vec::new();
@@ -208,7 +208,7 @@ impl Check for CandidatesComplete {
             .and(Interest::LOG_OPENED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(observation) = &event.data else { return };
         if let Some(change) = &step.partition {
             return self.evaluate_all(change.log, model, findings);
@@ -250,7 +250,7 @@ impl Check for LeaderComplete {
         Interest::BECAME_LEADER.and(Interest::HIGH_WATERMARK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         findings.evaluations += u64::from(step.takeover.is_some());
         findings.examined += u64::from(step.takeover.is_some());
         // A stale leader's branch is not a loss by this leader; `acked-writes-durable` reports what was

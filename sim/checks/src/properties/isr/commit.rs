@@ -9,7 +9,7 @@ use broker::trace::{LeaderView, Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::dense_map::slot;
-use state::{Model, Step, candidates, effective_min_isr, node_ids};
+use state::{Model, ModelStep, candidates, effective_min_isr, node_ids};
 
 use crate::{Check, Findings, Interest};
 
@@ -113,7 +113,7 @@ impl Check for QuorumSuperset {
             .and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(observation) = &event.data else {
             let stopped = event.host;
             for l in self.leader_state.iter_mut().filter(|leader_state| leader_state.host == stopped) {
@@ -196,7 +196,7 @@ impl Check for HighWatermarkOnQuorum {
         Interest::PARTITION_HIGH_WATERMARK
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((observation, index, host)) = step.replica_event(event) else { return };
         let Observation::HighWatermark { from, to, leader: Some(view), .. } = observation else { return };
         let log = model.log(index);

@@ -7,7 +7,7 @@ use broker::trace::{MetadataEvent, Observation, QuorumRole};
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
 use plan::{HostId, MetadataQuorum};
 use scenarios::model::FaultType;
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -82,7 +82,7 @@ impl Check for FencingLegal {
         Interest::METADATA.and(Interest::OTHER_NODE).and(Interest::FAULT).and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         match &event.data {
             EventData::Node(Observation::BrokerState { state: broker::SHUTTING_DOWN }) => {
                 self.active.retain(|node| model.host_of(*node) != event.host);

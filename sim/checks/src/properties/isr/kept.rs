@@ -9,7 +9,7 @@ use broker::time::Instant;
 use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{EndOfRun, LogModel, Model, PartitionStep, Step, effective_min_isr};
+use state::{EndOfRun, LogModel, Model, ModelStep, PartitionStep, effective_min_isr};
 
 use crate::{Check, Findings, Interest, Violation};
 
@@ -159,7 +159,7 @@ impl CandidatesKept {
     }
 
     /// Notes why replicas may leave their ISRs. The ZooKeeper controller can act on a reason much later.
-    fn track_reasons(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
+    fn track_reasons(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model) {
         match &event.data {
             EventData::World(WorldEvent::Started { .. }) => {
                 self.failing.retain(|host| Some(*host) != event.host)
@@ -218,7 +218,7 @@ impl Check for CandidatesKept {
             .and(Interest::TICK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         self.track_reasons(event, step, model);
         let (EventData::Node(Observation::MetadataCommitted { record, .. }), true) =
             (&event.data, step.is_new_metadata)

@@ -4,7 +4,7 @@ use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId};
 use broker::trace::{Election, Observation, PartitionSnapshot};
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, PartitionStep, Step, effective_min_isr};
+use state::{Model, ModelStep, PartitionStep, effective_min_isr};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
@@ -204,7 +204,7 @@ impl Check for IsrLegal {
         Interest::METADATA.and(Interest::ISR_PROPOSED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         if let (EventData::Node(Observation::IsrProposed { leader_epoch, to, .. }), Some(index)) =
             (&event.data, step.log)
         {

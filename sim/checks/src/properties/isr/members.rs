@@ -12,7 +12,7 @@ use broker::trace::{AppendRole, Election, Observation};
 use plan::HostId;
 use plan::trace::{EventData, HostState, StopKind, TraceEvent, WorldEvent};
 use state::dense_map::slot;
-use state::{EndOfRun, Model, PartitionStep, Step};
+use state::{EndOfRun, Model, ModelStep, PartitionStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -118,7 +118,7 @@ impl IsrShrinks {
         &mut self,
         event: &TraceEvent,
         observation: &Observation,
-        step: &Step,
+        step: &ModelStep,
         model: &Model,
         findings: &mut Findings,
     ) {
@@ -185,7 +185,7 @@ impl Check for IsrShrinks {
             .and(Interest::PAUSED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         findings.examined += 1;
         match (&event.data, event.host) {
             (EventData::Node(observation), _) => {
@@ -262,7 +262,7 @@ impl Check for IsrStable {
         Interest::METADATA.and(Interest::FAULT).and(Interest::HOST_STATE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         if let EventData::World(data) = &event.data {
             // The end of the run stops every host, which must not end the fault-free period.
             let is_end = matches!(data, WorldEvent::Stopped { kind: StopKind::End });

@@ -5,7 +5,7 @@ use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::dense_map::slot;
-use state::{CheckerConfig, EndOfRun, EvidenceStep, LogModel, Model, Step, effective_min_isr};
+use state::{CheckerConfig, EndOfRun, EvidenceStep, LogModel, Model, ModelStep, effective_min_isr};
 
 use crate::{Check, Findings, Interest, Violation};
 
@@ -124,7 +124,7 @@ impl Check for Availability {
         Interest::METADATA.and(Interest::HOST_STATE).and(Interest::OTHER_NODE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         match (&event.data, &step.partition) {
             // The end of the run stops every host. Open outages are checked in `finish`.
             (EventData::World(WorldEvent::Stopped { kind: StopKind::End }), _) => {}

@@ -11,7 +11,7 @@ use broker::ids::{BrokerEpoch, LeaderEpoch, NodeId, PartitionEpoch};
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{Model, PartitionStep, Step, effective_min_isr, node_ids};
+use state::{Model, ModelStep, PartitionStep, effective_min_isr, node_ids};
 
 use crate::{Check, Findings, Interest};
 
@@ -91,7 +91,7 @@ impl Check for EpochsMonotone {
             .and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         let EventData::Node(observation) = &event.data else {
             if matches!(event.data, EventData::World(WorldEvent::Started { .. })) {
@@ -183,7 +183,7 @@ impl Check for LastKnownLeaderKept {
         Interest::METADATA
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(change) = &step.partition else { return };
         let log = model.log(change.log);
         let Some(now) = &log.partition else { return };
@@ -214,7 +214,7 @@ impl Check for OneLeader {
         Interest::LEADER_APPENDED.and(Interest::BECAME_LEADER)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((observation, index, host)) = step.replica_event(event) else { return };
         let log = model.log(index);
         if log.id.is_metadata() {

@@ -9,7 +9,7 @@ use broker::trace::{AppendRole, FetchSessionPartition, Observation};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::dense_map::slot;
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -77,7 +77,7 @@ impl Check for FetcherState {
         Interest::FETCHER.and(Interest::PARTITION_APPENDED).and(Interest::REPLICA_ROLE).and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         if matches!(event.data, EventData::World(WorldEvent::Started { .. })) {
             let rows = self.fetchers.iter_mut().filter_map(|row| row.get_mut(host.0 as usize));
@@ -168,7 +168,7 @@ impl Check for FetchSessionEquivalence {
         Interest::FETCH_SESSION
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(Observation::FetchSessionPartitions {
             peer,
             session_id,

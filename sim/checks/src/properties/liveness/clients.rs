@@ -11,10 +11,10 @@ use broker::wire::ClientError;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{EndOfRun, Model, PartitionKey, PartitionStep, Step, effective_min_isr};
+use state::{EndOfRun, Model, ModelStep, PartitionKey, PartitionStep, effective_min_isr};
 
 use super::{Conditions, GRACE_PERIOD, partitions};
-use crate::anomaly::{Anomaly, AnomalyKind, Reader, Subject};
+use crate::anomaly::{Anomaly, AnomalyKind, ReaderClass, Subject};
 use crate::{Check, Findings, Interest};
 
 /// A group's progress on one partition.
@@ -105,7 +105,7 @@ impl GroupsConverge {
 
     /// Restarts the clock of a member that has waited for a send since its last poll. It learns only at its next
     /// poll that it has lost its partitions (KIP-62).
-    fn on_send_failed(&mut self, host: HostId, step: &Step, model: &Model) {
+    fn on_send_failed(&mut self, host: HostId, step: &ModelStep, model: &Model) {
         if step.sent_at >= Some(model.client(host).polled_at)
             && let Some((since, _)) = self.assignments.get_mut(&host)
         {
@@ -197,7 +197,7 @@ impl Check for GroupsConverge {
             .and(Interest::OTHER_NODE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, _findings: &mut Findings) {
         if let Some(PartitionStep { log, before, .. }) = &step.partition {
             // The metadata names a stopped leader until a controller has fenced it.
             let has_stopped = |leader| model.host_of(leader).is_some_and(|host| !model.is_running(host));
@@ -311,7 +311,7 @@ impl Check for GroupsConverge {
                 let since = since.max(self.known_at(group, index, model));
                 let group_name = || group.as_str().into();
                 let scopes = || {
-                    [Subject::Group(group_name()), Subject::Reads(index, Reader::Group(group_name()))]
+                    [Subject::Group(group_name()), Subject::Reads(index, ReaderClass::Group(group_name()))]
                         .map(|subject| subject.at(Offset::MAX - 1))
                         .to_vec()
                 };

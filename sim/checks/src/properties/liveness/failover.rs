@@ -15,10 +15,10 @@ use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
 use scenarios::model::FaultType;
-use state::{CheckerConfig, ContributingEvent, GroupSpec, LogModel, Model, Step};
+use state::{CheckerConfig, ContributingEvent, GroupSpec, LogModel, Model, ModelStep};
 
 use super::{partitions, running_host};
-use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
+use crate::anomaly::{Anomaly, AnomalyKind, ReaderClass, Scope, Subject};
 use crate::{Check, Findings, Interest};
 
 /// A partition whose leader is down or missing, and that has a running eligible replica, gets a leader within
@@ -57,7 +57,7 @@ impl PendingElection {
 }
 
 /// Returns whether a process starts, stops, or resumes after a pause in which a timeout can have expired.
-fn changes_process(event: &TraceEvent, step: &Step) -> bool {
+fn changes_process(event: &TraceEvent, step: &ModelStep) -> bool {
     use WorldEvent::{Resumed, Started, Stopped};
     matches!(event.data, EventData::World(Started { .. } | Stopped { .. } | Resumed)) && !step.is_short_pause
 }
@@ -107,7 +107,7 @@ impl LeaderElected {
         "a partition got no leader in time, but another fault may have delayed the election";
 
     /// Returns whether this event can delay the elections of all partitions.
-    fn delays_all_elections(event: &TraceEvent, step: &Step, model: &Model) -> bool {
+    fn delays_all_elections(event: &TraceEvent, step: &ModelStep, model: &Model) -> bool {
         match &event.data {
             EventData::World(_) if changes_process(event, step) => {
                 let is_server =
@@ -192,7 +192,7 @@ impl Check for LeaderElected {
         Interest::TICK.and(Interest::CONTROLLER).and(Interest::OTHER_NODE).and(changes)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, _findings: &mut Findings) {
         let delays_all = Self::delays_all_elections(event, step, model);
         let host = if changes_process(event, step) { event.host } else { None };
         for (log, election) in self.waiting.iter_mut() {
@@ -260,7 +260,13 @@ struct GroupFailover {
 }
 
 impl GroupFailover {
-    fn on_world_event(&mut self, group: (&str, &GroupSpec), event: &TraceEvent, step: &Step, model: &Model) {
+    fn on_world_event(
+        &mut self,
+        group: (&str, &GroupSpec),
+        event: &TraceEvent,
+        step: &ModelStep,
+        model: &Model,
+    ) {
         let is_needed = |host| needs(group, host, model);
         match (&step.fault, &event.data) {
             (Some(fault), _) if fault.disturbs(is_needed) => self.last_cluster_fault = Some(event.at),
@@ -348,7 +354,7 @@ impl PartitionsReassigned {
     const SUSPENDED: &str = "a dead member's partition was not reassigned in time, but another fault may have \
                              delayed the rebalance";
 
-    fn on_world_event(&mut self, event: &TraceEvent, data: &WorldEvent, step: &Step, model: &Model) {
+    fn on_world_event(&mut self, event: &TraceEvent, data: &WorldEvent, step: &ModelStep, model: &Model) {
         for (name, state) in self.groups.iter_mut() {
             let group = &model.config().groups[name];
             state.on_world_event((name, group), event, step, model);
@@ -480,7 +486,7 @@ impl PartitionsReassigned {
 
 /// Returns the scopes of a group that does not read a log.
 fn blocked_by(group: &str, log: Option<usize>) -> impl Iterator<Item = Scope> {
-    let reads = log.map(|log| Subject::Reads(log, Reader::Group(group.into())));
+    let reads = log.map(|log| Subject::Reads(log, ReaderClass::Group(group.into())));
     [Subject::Group(group.into())].into_iter().chain(reads).map(Subject::whole)
 }
 
@@ -495,7 +501,7 @@ impl Check for PartitionsReassigned {
         Interest::TICK.and(Interest::METADATA).and(Interest::GROUP_CLIENT).and(changes)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, _findings: &mut Findings) {
         match (&event.data, event.host) {
             (EventData::World(data), _) => self.on_world_event(event, data, step, model),
             (EventData::Client(HistoryEvent::GroupAssigned { group, partitions, .. }), Some(host)) => {

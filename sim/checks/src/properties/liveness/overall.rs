@@ -7,10 +7,10 @@ use broker::time::Instant;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{EndOfRun, Model, PartitionKey, Step};
+use state::{EndOfRun, Model, ModelStep, PartitionKey};
 
 use super::{IMPAIRED, stalled};
-use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
+use crate::anomaly::{Anomaly, AnomalyKind, ReaderClass, Scope, Subject};
 use crate::{Check, Findings, Interest};
 
 /// Checks that after all faults are healed the cluster recovers within the time limit, the planned topics
@@ -61,11 +61,12 @@ impl Liveness {
                 );
                 let mut scopes = Scope::of_unread(index, offsets.clone(), is_read_committed);
                 scopes.retain(|scope| match scope.subject {
-                    Subject::Reads(_, Reader::ReadCommitted) | Subject::Log(_) => true,
-                    Subject::Reads(_, Reader::Standalone) => model.config().has_external_clients,
+                    Subject::Reads(_, ReaderClass::ReadCommitted) | Subject::Log(_) => true,
+                    Subject::Reads(_, ReaderClass::Standalone) => model.config().has_external_clients,
                     _ => false,
                 });
-                scopes.push(Subject::Reads(index, Reader::Consumer(consumer.host)).over(offsets.clone()));
+                scopes
+                    .push(Subject::Reads(index, ReaderClass::Consumer(consumer.host)).over(offsets.clone()));
                 scopes.push(Subject::Client(consumer.host).over(offsets.clone()));
                 let anomaly = stalled(end, started, end.at.saturating_since(started), scopes, &description);
                 // No application depends on the verifier, but an open transaction blocks every reader.
@@ -107,7 +108,7 @@ impl Check for Liveness {
         Interest::POLLED.and(Interest::OTHER_CLIENT).and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, _findings: &mut Findings) {
         let Some(host) = event.host else { return };
         match &event.data {
             EventData::Client(HistoryEvent::CaughtUp { partition, offset }) => {

@@ -12,7 +12,7 @@ use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{EndOfRun, HashChain, LogModel, Model, Step, node_ids};
+use state::{EndOfRun, HashChain, LogModel, Model, ModelStep, node_ids};
 
 use super::{Conditions, GRACE_PERIOD, Problem, partitions, running_host, running_nodes};
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
@@ -65,7 +65,7 @@ impl Check for IsrProposalsResolve {
         Interest::LEADER_ISR.and(Interest::REPLICA_ROLE).and(Interest::METADATA).and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, _findings: &mut Findings) {
         let Some(host) = event.host else { return };
         let EventData::Node(observation) = &event.data else {
             if !matches!(event.data, EventData::World(WorldEvent::Stopped { kind: StopKind::End })) {
@@ -214,7 +214,7 @@ impl Check for IsrFull {
         Interest::OTHER_WORLD
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         if !event.starts_settle_phase() {
             return;
         }
@@ -275,7 +275,7 @@ impl Check for ReassignmentCompletes {
         Interest::METADATA
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, _findings: &mut Findings) {
         let Some(change) = &step.partition else { return };
         let Some(now) = &model.log(change.log).partition else { return };
         if !now.adding.is_empty() || !now.removing.is_empty() {

@@ -14,7 +14,7 @@ use broker::time::Instant;
 use broker::trace::{Observation, QuorumRole};
 use plan::HostId;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{EndOfRun, Model, QuorumState, Step, node_ids};
+use state::{EndOfRun, Model, ModelStep, QuorumState, node_ids};
 
 use super::{Conditions, GRACE_PERIOD, must_recover, running_nodes};
 use crate::{Check, Findings, Interest};
@@ -82,7 +82,7 @@ impl Check for VoterChangesComplete {
         Interest::VOTERS.and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, _model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, _model: &Model, _findings: &mut Findings) {
         let Some(host) = event.host else { return };
         match &event.data {
             EventData::Node(
@@ -143,7 +143,7 @@ impl Check for MetadataConverges {
         Interest::QUORUM_HIGH_WATERMARK
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, _findings: &mut Findings) {
         if !step.is_current_leader {
             return;
         }
@@ -190,7 +190,7 @@ impl Check for QuorumProgress {
         Interest::QUORUM_HIGH_WATERMARK
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, _findings: &mut Findings) {
         let is_quorum = step.log.is_some_and(|log| model.log(log).id.is_metadata());
         if is_quorum && step.is_current_leader {
             self.committed_at = Some(event.at);
@@ -231,7 +231,7 @@ impl Check for ProspectiveLeaves {
         Interest::QUORUM_ROLE
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, _model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, _model: &Model, _findings: &mut Findings) {
         if let EventData::Node(Observation::QuorumRoleChanged { role, .. }) = &event.data {
             let was_prospective =
                 step.quorum_state_before.is_some_and(|before| before.role == QuorumRole::Prospective);

@@ -9,11 +9,11 @@ use plan::history::{HistoryEvent, ShareMemberEvent, StreamEvent};
 use plan::trace::{EventData, TraceEvent};
 use reports::model::StallKind;
 use reports::time::seconds;
-use state::{CheckerConfig, GroupSpec, LogModel, Model, ProducerSpec, Step};
+use state::{CheckerConfig, GroupSpec, LogModel, Model, ModelStep, ProducerSpec};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::measure::micros;
-use crate::measure::readers::{Reader, Readers, Stalled, Wait};
+use crate::measure::readers::{MeasuredReader, Readers, Stalled, Wait};
 use crate::{Check, Findings, Interest};
 
 /// The time allowed for ordinary backoffs and for the work of the brokers. Source: ours.
@@ -57,7 +57,7 @@ impl ReadersProgress {
     }
 
     /// Returns whether a member is throttled, or is working on other records for no longer than the plan says.
-    fn is_busy(&self, reader: &Reader, model: &Model) -> bool {
+    fn is_busy(&self, reader: &MeasuredReader, model: &Model) -> bool {
         let is_recent = |at: Instant| model.now() - at < reader.planned.processing_time;
         reader.planned.hosts.iter().any(|host| {
             let client = model.client(*host);
@@ -78,7 +78,7 @@ impl Check for ReadersProgress {
         Interest::TICK.and(Interest::STREAM).and(Interest::SHARE_MEMBER)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, _findings: &mut Findings) {
         let (EventData::Client(data), Some(host)) = (&event.data, event.host) else { return };
         match data {
             HistoryEvent::Stream(StreamEvent::Restoring { .. }) => {}
@@ -145,7 +145,7 @@ impl Check for ReadersProgress {
 
 /// A reader for which records wait in one partition.
 struct WaitingReader<'a> {
-    reader: &'a Reader,
+    reader: &'a MeasuredReader,
     stall: Stalled,
     model: &'a Model,
 }
@@ -346,8 +346,9 @@ impl WaitingReader<'_> {
             Some(id) => Scope::of_unread_by(id, log, offsets.clone(), planned.is_read_committed),
             None => {
                 let mut scopes = Scope::of_unread(log, offsets.clone(), planned.is_read_committed);
-                scopes
-                    .push(Subject::Reads(log, crate::anomaly::Reader::Consumer(planned.hosts[0])).at(offset));
+                scopes.push(
+                    Subject::Reads(log, crate::anomaly::ReaderClass::Consumer(planned.hosts[0])).at(offset),
+                );
                 scopes.push(Subject::Client(planned.hosts[0]).at(offset));
                 scopes
             }

@@ -9,7 +9,7 @@ use plan::HostId;
 use plan::history::{Acks, HistoryEvent};
 use plan::trace::{EventData, TraceEvent};
 use state::ledger::{Absence, AckedBatch, Departure, UnplacedRecords};
-use state::{ContributingEvent, EndOfRun, LogModel, Model, Step};
+use state::{ContributingEvent, EndOfRun, LogModel, Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Observer, Scope, Subject};
 use crate::{Check, Findings, Interest};
@@ -29,7 +29,7 @@ impl Check for AckedDurable {
         Interest::ACKED.and(Interest::BECAME_LEADER).and(deletions)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         if let EventData::Client(HistoryEvent::Acked { base_offset: Some(_), values, .. }) = &event.data {
             findings.examined += values.len() as u64;
         }
@@ -180,7 +180,7 @@ impl Check for AckedWhenCommitted {
         Interest::ACKED
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Client(HistoryEvent::Acked {
             partition, acks: Acks::All, base_offset, values, ..
         }) = &event.data

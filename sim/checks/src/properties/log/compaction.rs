@@ -16,7 +16,7 @@ use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::ranges::RangeSet;
-use state::{EndOfRun, Model, RecordStatus, Step};
+use state::{EndOfRun, Model, ModelStep, RecordStatus};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest, Violation};
@@ -58,7 +58,7 @@ impl Check for CompactionKeepsLatest {
         Interest::CLEANING
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((data, index, host)) = step.replica_event(event) else { return };
         if let Observation::CleaningBegan { .. } = data {
             self.kept.remove(&(index, host));
@@ -114,7 +114,7 @@ impl Check for OrderKept {
         Interest::CLEANING
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((observation, index, host)) = step.replica_event(event) else { return };
         let Observation::SegmentCleaned { from, to, records, .. } = observation else { return };
         let Some(pass) = model.log(index).compacted.active_passes.get(&host) else { return };
@@ -165,7 +165,13 @@ impl TombstonesSeen {
         }
     }
 
-    fn on_cleaner_event(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn on_cleaner_event(
+        &mut self,
+        event: &TraceEvent,
+        step: &ModelStep,
+        model: &Model,
+        findings: &mut Findings,
+    ) {
         let (Some(index), Some(host)) = (step.log, event.host) else { return };
         let compacted = &model.log(index).compacted;
         let Some(pass) = compacted.active_passes.get(&host) else { return };
@@ -222,7 +228,7 @@ impl Check for TombstonesSeen {
         Interest::CLEANING.and(Interest::POLLED).and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         match (&event.data, event.host) {
             (EventData::Client(HistoryEvent::Polled { partition, records, .. }), Some(host))
                 if model.config().has_tombstones =>
@@ -271,7 +277,7 @@ impl Check for CompactionLag {
         Interest::CLEANING
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((index, host)) = step.log.zip(event.host) else { return };
         if model.config().has_external_clients {
             return;

@@ -6,7 +6,7 @@ use broker::trace::{AppendRole, BatchSummary, LeaderView, Observation};
 use plan::HostId;
 use plan::history::{Acks, HistoryEvent};
 use plan::trace::{EventData, TraceEvent};
-use state::{CheckerConfig, Model, Step};
+use state::{CheckerConfig, Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -119,7 +119,7 @@ impl Check for FlushedBeforeAck {
         if self.is_enabled { writes.and(acks).and(Interest::FLUSHED) } else { Interest::NOTHING }
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         if let EventData::Client(HistoryEvent::Acked {
             partition,
             acks: Acks::Leader,

@@ -10,7 +10,7 @@ use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::dense_map::slot;
-use state::{LogModel, Model, Step};
+use state::{LogModel, Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
@@ -41,7 +41,7 @@ impl Check for LogMatching {
         Interest::PARTITION_APPENDED.and(Interest::PARTITION_HIGH_WATERMARK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((observation, index, host)) = step.replica_event(event) else { return };
         let log = model.log(index);
         let (agrees, reference) = match observation {
@@ -101,7 +101,7 @@ impl Check for TrueHighWatermarkMonotone {
         Interest::PARTITION_HIGH_WATERMARK
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(Observation::HighWatermark { to, leader: Some(view), .. }) = &event.data else {
             return;
         };
@@ -157,7 +157,7 @@ impl Check for LogBounds {
         Interest::APPENDED.and(Interest::HIGH_WATERMARK).and(Interest::LOG_OPENED).and(Interest::LOG_START)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(observation) = &event.data else { return };
         let (offsets, problem) = match observation {
             Observation::HighWatermark { log, to, log_start, log_end, .. }

@@ -10,7 +10,7 @@ use broker::ids::{LogId, Offset};
 use broker::trace::{AppendRole, BatchSummary, Observation, TruncationReason};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{EndOfRun, LogStartAdvance, Model, Step};
+use state::{EndOfRun, LogStartAdvance, Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest, Violation};
@@ -36,7 +36,7 @@ fn is_covered_by_snapshot(data: &EventData, last: Offset) -> bool {
 }
 
 impl Check for RecoveryIsPrefix {
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         if let Some((host, violation)) = self.missing.take() {
             let last = violation.offsets.map_or(0, |(_, last)| last);
             if event.host != Some(host) || !is_covered_by_snapshot(&event.data, last) {
@@ -106,7 +106,7 @@ impl Check for DeletionLegal {
         Interest::LOG_START.and(Interest::LOG_OPENED).and(Interest::TRUNCATED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (Some(deletion), Some(index)) = (&step.deletion, step.log) else { return };
         findings.count_comparison((deletion.to - deletion.from) as u64);
         let log = model.log(index);
@@ -146,7 +146,7 @@ impl Check for RetentionLegal {
         Interest::LOG_START
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((deletion, log)) =
             step.deletion.as_ref().filter(|deletion| deletion.is_by_retention).zip(step.log)
         else {
@@ -173,7 +173,7 @@ impl Check for OffsetsNeverReused {
         Interest::LEADER_APPENDED
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(Observation::Appended { role: AppendRole::Leader(epoch), batch, .. }) =
             &event.data
         else {
@@ -217,7 +217,7 @@ impl Check for RecoveryFindsDamage {
         Interest::OTHER_WORLD.and(Interest::LOG_OPENED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, _model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, _model: &Model, findings: &mut Findings) {
         match (&event.data, step.log.zip(event.host)) {
             (EventData::World(WorldEvent::BatchDamaged { log, batch, .. }), _) => {
                 self.damaged.push((event.host, log.clone(), *batch))

@@ -15,7 +15,7 @@ use broker::trace::{BatchSummary, Observation};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use plan::{HostId, usual_range};
 use scenarios::model::FaultType;
-use state::{KnownSegment, LogModel, Model, Replica, Step, agreeing, upload_settings};
+use state::{KnownSegment, LogModel, Model, ModelStep, Replica, agreeing, upload_settings};
 
 use crate::{Check, Findings, Interest};
 
@@ -390,7 +390,7 @@ impl Check for TasksOnTime {
         logs.and(Interest::OTHER_NODE).and(Interest::FAULT).and(Interest::PAUSED).and(Interest::TICK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, _findings: &mut Findings) {
         if step.topic_deletion.is_some() {
             let deleted = self
                 .replicas

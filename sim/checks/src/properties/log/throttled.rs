@@ -13,7 +13,7 @@ use broker::trace::{BatchSummary, MetadataEvent, Observation};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use scenarios::model::Operation;
-use state::{CheckerConfig, LOAD_TIME, LogModel, Model, Step, is_throttle_config};
+use state::{CheckerConfig, LOAD_TIME, LogModel, Model, ModelStep, is_throttle_config};
 
 use crate::{Check, Findings, Interest};
 
@@ -258,7 +258,7 @@ impl Check for ReplicationThrottled {
         if self.is_enabled { all } else { Interest::NOTHING }
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(observation) = &event.data else { return };
         match observation {
             Observation::Appended { batch, .. } => {

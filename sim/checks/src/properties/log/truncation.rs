@@ -5,7 +5,7 @@ use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::TraceEvent;
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -43,7 +43,7 @@ impl Check for TruncationLegal {
         Interest::TRUNCATED.and(Interest::LOG_OPENED).and(Interest::FETCHER).and(Interest::METADATA)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((data, index, host)) = step.replica_event(event) else { return };
         let log = model.log(index);
         let Some(state) = &log.partition else { return };

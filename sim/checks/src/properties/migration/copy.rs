@@ -7,7 +7,7 @@ use broker::time::Instant;
 use broker::trace::{ConfigResource, MetadataEvent, Observation, PartitionSnapshot};
 use plan::trace::{EventData, TraceEvent};
 use state::cluster::Commit;
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -114,7 +114,7 @@ impl Check for CopyComplete {
         Interest::METADATA
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(Observation::MetadataCommitted { record, .. }) = &event.data else { return };
         let is_of_quorum = event.host.is_some_and(|host| model.node_of(host).is_some());
         let problem = match record {

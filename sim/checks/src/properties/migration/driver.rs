@@ -9,7 +9,7 @@ use broker::zk::{ZkModeEvent, ZnodeWrite};
 use broker::zookeeper::ZooKeeperEvent;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::properties::zk_mode::Writes;
@@ -102,7 +102,7 @@ impl Check for DriverWorks {
         Interest::OTHER_NODE.and(Interest::METADATA).and(Interest::TICK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         if let Some(breakdown) = model.cluster().migration().breakdown() {
             let summary = format!("the migration broke down ({breakdown:?}), which no fault explains");

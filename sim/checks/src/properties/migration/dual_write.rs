@@ -8,7 +8,7 @@ use broker::trace::Observation;
 use broker::zk::ZnodeWrite;
 use broker::zk::znodes::{NO_LEADER, PartitionState};
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::properties::zk_mode::Writes;
 use crate::{Check, Findings, Interest};
@@ -83,7 +83,7 @@ impl Check for WritesOrdered {
         Interest::METADATA.and(Interest::OTHER_NODE).and(Interest::REPLICA_ROLE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         if let Some(change) = &step.partition {
             return self.on_commit(change.log, model);
         }

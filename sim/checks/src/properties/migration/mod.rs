@@ -17,7 +17,7 @@ pub use driver::DriverWorks;
 pub use dual_write::WritesOrdered;
 
 use plan::trace::TraceEvent;
-use state::{CheckerConfig, EndOfRun, Model, Step};
+use state::{CheckerConfig, EndOfRun, Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -48,7 +48,7 @@ impl<C: Check + Default> Check for OfQuorum<C> {
         self.check.interest()
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         if let Some(check) = self.current(model) {
             check.observe(event, step, model, findings);
         }

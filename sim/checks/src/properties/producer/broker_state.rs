@@ -14,7 +14,7 @@ use plan::HostId;
 use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent};
 use state::dense_map::slot;
-use state::{AppendedBatch, Model, SUMMARISED, Step};
+use state::{AppendedBatch, Model, ModelStep, SUMMARISED};
 
 use crate::{Check, Findings, Interest};
 
@@ -148,7 +148,7 @@ impl Check for ProducerStateIsFold {
         Interest::LOG_CONTENT.and(Interest::LOG_START).and(Interest::PRODUCER_STATES).and(Interest::CLEANING)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((observation, index, host)) = step.replica_event(event) else { return };
         if model.log(index).id.is_metadata() {
             return;
@@ -287,7 +287,7 @@ impl Check for ProducerIdUnique {
         Interest::METADATA.and(Interest::LEADER_APPENDED).and(Interest::ACKED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let problem = match &event.data {
             EventData::Node(Observation::MetadataCommitted {
                 record: MetadataEvent::ProducerIdsAllocated { broker, first, size },
@@ -358,7 +358,7 @@ impl Check for RetrySameOffset {
         Interest::ACKED
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Client(HistoryEvent::Acked {
             partition,
             is_idempotent: true,

@@ -12,7 +12,7 @@ use broker::wire::ErrorCode;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
-use state::{LogModel, Model, SendLimits, Step};
+use state::{LogModel, Model, ModelStep, SendLimits};
 
 use crate::{Check, Findings, Interest};
 
@@ -127,7 +127,7 @@ impl Check for RejectionsLegal {
         Interest::OTHER_NODE.and(Interest::APPENDED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Node(data), Some(host)) = (&event.data, event.host) else { return };
         if let (Observation::Appended { log, role: AppendRole::Leader(_), batch }, Some(index)) =
             (data, step.log)
@@ -189,7 +189,7 @@ impl Check for RetriesLegal {
         Interest::FAILED
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Client(HistoryEvent::Retried { partition, records, error }), Some(host)) =
             (&event.data, event.host)
         else {

@@ -10,7 +10,7 @@ use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent};
 use state::dense_map::DenseMap;
 use state::ranges::RangeSet;
-use state::{CheckerConfig, EndOfRun, Model, PartitionKey, SUMMARISED, Step};
+use state::{CheckerConfig, EndOfRun, Model, ModelStep, PartitionKey, SUMMARISED};
 
 use super::written_records;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
@@ -249,7 +249,7 @@ impl Check for NoDuplicates {
         Interest::LOG_CONTENT.and(Interest::SENT).and(Interest::ACKED).and(Interest::POLLED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         match &event.data {
             EventData::Node(_) => {
                 let Some((log, host)) = step.log.zip(event.host) else { return };

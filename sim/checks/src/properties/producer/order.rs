@@ -9,7 +9,7 @@ use plan::HostId;
 use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::dense_map::DenseMap;
-use state::{CheckerConfig, EndOfRun, LogModel, Model, PartitionKey, Step};
+use state::{CheckerConfig, EndOfRun, LogModel, Model, ModelStep, PartitionKey};
 
 use super::written_records;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
@@ -202,7 +202,7 @@ impl Check for KeyOrder {
         Interest::POLLED
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, _findings: &mut Findings) {
         let config = model.config();
         if let (EventData::Client(HistoryEvent::Polled { partition, records, .. }), Some(host)) =
             (&event.data, event.host)
@@ -347,7 +347,7 @@ impl Check for ProducerOrder {
         Interest::ACKED.and(Interest::READS).and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         match &event.data {
             EventData::Client(HistoryEvent::Acked { is_idempotent: false, .. }) => {}
             EventData::Client(data) if let Some((partition, records)) = data.committed_records() => {

@@ -7,7 +7,7 @@ use broker::ids::TopicPartition;
 use broker::wire::{ClientError, ErrorCode};
 use plan::history::{Acks, HistoryEvent, Value};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{EndOfRun, Model, Step};
+use state::{EndOfRun, Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::properties::log::report_absent;
@@ -55,7 +55,7 @@ impl Check for WritesSucceed {
         Interest::ACKED.and(Interest::FAILED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         match &event.data {
             EventData::Client(HistoryEvent::Failed { partition, error, values, .. }) => {
                 report_failed(event, partition.clone(), (error, values), model, findings);
@@ -114,7 +114,7 @@ impl Check for NoFatalErrors {
         Interest::STOPPED.and(Interest::GROUP_CLIENT)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host.filter(|host| !model.is_server(*host)) else { return };
         let fenced = ClientError::Code(ErrorCode::FencedInstanceId);
         let error = match &event.data {

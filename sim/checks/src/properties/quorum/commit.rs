@@ -10,7 +10,7 @@ use broker::ids::Offset;
 use broker::trace::{Observation, TruncationReason};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{LogModel, Model, Replica, Step};
+use state::{LogModel, Model, ModelStep, Replica};
 
 use crate::properties::log::agrees_below_high_watermark;
 use crate::{Check, Findings, Interest};
@@ -23,7 +23,7 @@ pub struct QuorumLogMatching {
 }
 
 /// Returns a description of the conflict if a node's high watermark contradicts what was committed earlier.
-pub(super) fn find_conflict(step: &Step, log: &LogModel, host: HostId) -> Option<&'static str> {
+pub(super) fn find_conflict(step: &ModelStep, log: &LogModel, host: HostId) -> Option<&'static str> {
     if step.conflict.is_some() {
         return Some("a leader commits records that conflict with already committed ones");
     }
@@ -46,7 +46,7 @@ impl Check for QuorumLogMatching {
         Interest::QUORUM_APPENDED
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((index, host)) = step.log.zip(event.host) else {
             return;
         };
@@ -78,7 +78,7 @@ impl Check for QuorumCommitOnMajority {
         Interest::QUORUM_HIGH_WATERMARK
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((observation, index, host)) = step.replica_event(event) else { return };
         let Observation::HighWatermark { to, leader: Some(view), .. } = observation else { return };
         let log = model.log(index);
@@ -114,7 +114,7 @@ impl Check for NoTruncationBelowCommit {
         Interest::TRUNCATED
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(Observation::Truncated { log, to, reason, .. }) = &event.data else { return };
         let (Some(high_watermark), Some(host)) = (step.high_watermark_before_truncation, event.host) else {
             return;
@@ -150,7 +150,7 @@ impl Check for CommitInOwnEpoch {
         Interest::QUORUM_HIGH_WATERMARK
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((observation, index, host)) = step.replica_event(event) else { return };
         let Observation::HighWatermark { to, leader: Some(view), .. } = observation else { return };
         let Some(replica) = model.log(index).replica(host) else { return };

@@ -10,7 +10,7 @@ use broker::trace::{Observation, QuorumRole};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::dense_map::slot;
-use state::{LogModel, Model, Replica, Step};
+use state::{LogModel, Model, ModelStep, Replica};
 
 use super::commit::find_conflict;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
@@ -51,7 +51,7 @@ impl Check for QuorumCommitDurable {
             .and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (Some((index, log)), Some(host)) = (model.metadata_log(), event.host) else { return };
         let description = match &event.data {
             EventData::Node(Observation::QuorumRoleChanged { role: QuorumRole::Leader, .. }) => None,
@@ -114,7 +114,7 @@ impl Check for QuorumHighWatermarkMonotone {
             .and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         let reported_offsets = slot(&mut self.reported_offsets, host.0 as usize);
         let problem = match &event.data {
@@ -179,7 +179,7 @@ impl Check for SyncedBeforePromised {
         Interest::QUORUM_FETCHED
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(Observation::QuorumFetched { offset, .. }) = &event.data else { return };
         let (Some(host), Some((index, log))) = (event.host, model.metadata_log()) else { return };
         if !model.controllers().any(|voter| voter == host) {

@@ -10,7 +10,7 @@ use broker::time::{Duration, Instant};
 use broker::trace::{Observation, QuorumRole};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, HostKind};
-use state::{CheckerConfig, EndOfRun, EvidenceStep, Model, QuorumState, Step};
+use state::{CheckerConfig, EndOfRun, EvidenceStep, Model, ModelStep, QuorumState};
 
 use crate::{Check, Findings, Interest, Violation};
 
@@ -66,7 +66,7 @@ impl PreVoteQuiet {
         &mut self,
         host: HostId,
         epoch: LeaderEpoch,
-        step: &Step,
+        step: &ModelStep,
         model: &Model,
         findings: &mut Findings,
     ) -> Option<String> {
@@ -96,7 +96,7 @@ impl Check for PreVoteQuiet {
         Interest::PRE_VOTE.and(Interest::QUORUM_ROLE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         let problem = match observation {
             Observation::PreVoteGranted { epoch, candidate } => {
@@ -185,7 +185,7 @@ impl Check for QuorumRolesLegal {
         Interest::QUORUM_ROLE
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Node(Observation::QuorumRoleChanged { .. }), Some(host)) = (&event.data, event.host)
         else {
             return;
@@ -299,7 +299,7 @@ impl Check for SingleActiveController {
         Interest::CONTROLLER.and(Interest::HOST_STATE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         // A ZooKeeper controller stays active for as long as it is cut off; the controller epoch fences it.
         let Some(host) = event.host.filter(|host| !model.cluster().is_zookeeper_broker(*host)) else {
             return;

@@ -5,7 +5,7 @@ use broker::ids::{NodeId, Offset};
 use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{Model, Step, node_ids};
+use state::{Model, ModelStep, node_ids};
 
 use crate::{Check, Findings, Interest};
 
@@ -55,7 +55,7 @@ impl Check for VotersOneAtATime {
         Interest::VOTERS.and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         let (offset, voters) = match &event.data {
             EventData::Node(Observation::VotersChanged { offset, voters }) => (*offset, voters),

@@ -9,7 +9,7 @@ use broker::ids::{LeaderEpoch, NodeId};
 use broker::trace::{AppendRole, Observation, QuorumRole};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -37,7 +37,7 @@ impl Check for QuorumElectionSafety {
         Interest::QUORUM_ROLE.and(Interest::QUORUM_STATE).and(Interest::QUORUM_APPENDED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         let node = model.node_of(host);
         let (epoch, leader) = match observation {
@@ -81,7 +81,7 @@ impl Check for OneVote {
         Interest::QUORUM_STATE.and(Interest::VOTE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         let problem = match observation {
             Observation::QuorumStatePersisted { epoch, voted_for: Some(vote), .. } => {
@@ -126,7 +126,7 @@ impl QuorumEpochMonotone {
         host: HostId,
         epoch: LeaderEpoch,
         role: QuorumRole,
-        step: &Step,
+        step: &ModelStep,
         model: &Model,
     ) -> Option<String> {
         let durable = self.persisted_epochs.get(&(host, model.metadata_log_generation(host))).copied();
@@ -149,7 +149,7 @@ impl Check for QuorumEpochMonotone {
         Interest::QUORUM_STATE.and(Interest::QUORUM_ROLE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return };
         let problem = match observation {
             Observation::QuorumStatePersisted { epoch, .. } => {

@@ -6,7 +6,7 @@ use broker::share::ShareChange;
 use broker::trace::Observation;
 use broker::wire::share::RecordState;
 use plan::trace::{EventData, TraceEvent};
-use state::{DeadLetter, EndOfRun, Model, ShareKey, Step, batch_offsets};
+use state::{DeadLetter, EndOfRun, Model, ModelStep, ShareKey, batch_offsets};
 
 use super::Changed;
 use crate::{Check, Findings, Interest, Violation};
@@ -122,7 +122,7 @@ impl Check for DeadLetters {
         Interest::SHARE
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         if model.config().has_external_clients {
             return;
         }

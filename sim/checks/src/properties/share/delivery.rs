@@ -8,10 +8,10 @@ use broker::share::ShareChange;
 use plan::PlannedShareGroup;
 use plan::trace::TraceEvent;
 use state::ranges::{RangeMap, RangeSet};
-use state::{EndOfRun, Model, ShareKey, SharePartition, Step};
+use state::{EndOfRun, Model, ModelStep, ShareKey, SharePartition};
 
 use super::Changed;
-use crate::anomaly::{Anomaly, AnomalyKind, Reader, Scope, Subject};
+use crate::anomaly::{Anomaly, AnomalyKind, ReaderClass, Scope, Subject};
 use crate::{Check, Findings, Interest};
 
 /// A member acquires nothing at or above the high watermark. With `read_committed` it acquires no aborted record, and nothing
@@ -24,7 +24,7 @@ impl Check for ReadsCommitted {
         Interest::SHARE
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(changed @ Changed { key: (_, index), .. }) = &Changed::of(event, model) else { return };
         let ShareChange::Acquired { member, records, is_read_committed, .. } = changed.change else { return };
         let log = model.log(*index);
@@ -76,7 +76,7 @@ impl Check for ReadsCommitted {
                     "share group {group} processed offset {from} of {}, which is aborted",
                     log.id.partition
                 );
-                let scope = Subject::Reads(*index, Reader::Group(group.clone())).over(from..to);
+                let scope = Subject::Reads(*index, ReaderClass::Group(group.clone())).over(from..to);
                 let anomaly = Anomaly::new(AnomalyKind::AbortedRead, [scope], summary).at(*index, from..to);
                 findings.anomaly(anomaly.in_group(group).counting_readable(false));
             }
@@ -188,7 +188,7 @@ impl Check for DeliversAll {
         Interest::SHARE
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, _findings: &mut Findings) {
         let Some(changed @ Changed { partition, .. }) = &Changed::of(event, model) else { return };
         let Some(group) = model.config().share_groups.get(&changed.key.0) else { return };
         let end = partition.max_start.min(changed.log().committed.end());

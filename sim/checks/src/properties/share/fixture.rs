@@ -9,7 +9,7 @@ use broker::time::Duration;
 use broker::trace::{AppendRole, LeaderView, Observation};
 use broker::wire::ErrorCode;
 use broker::wire::share::{AcquiredRecords, RecordState, StateBatch};
-use plan::history::{HistoryEvent, Outcome, ShareMemberEvent};
+use plan::history::{HistoryEvent, ProcessingOutcome, ShareMemberEvent};
 use plan::{HostId, PlannedShareGroup, PlannedShareMember, ShareWork};
 use reports::model::CauseKind;
 use scenarios::model::{Micros, Ppm};
@@ -168,7 +168,7 @@ impl Trace {
     }
 
     /// Makes the application finish some records. The id of a record is its offset.
-    pub fn process(&mut self, offsets: Range<Offset>, outcome: Outcome) -> &mut Trace {
+    pub fn process(&mut self, offsets: Range<Offset>, outcome: ProcessingOutcome) -> &mut Trace {
         let records = offsets.clone().zip(values(offsets.start as u64..offsets.end as u64)).collect();
         self.0.client(
             CONSUMER,
@@ -179,12 +179,14 @@ impl Trace {
 
     /// Delivers, processes and accepts some records.
     pub fn complete(&mut self, offsets: Range<Offset>) -> &mut Trace {
-        self.acquire("a", offsets.clone(), 1).process(offsets.clone(), Outcome::Accepted).accept("a", offsets)
+        self.acquire("a", offsets.clone(), 1)
+            .process(offsets.clone(), ProcessingOutcome::Accepted)
+            .accept("a", offsets)
     }
 
     /// Delivers and rejects some records of a group that has a dead-letter topic.
     pub fn reject(&mut self, offsets: Range<Offset>) -> &mut Trace {
-        self.acquire("a", offsets.clone(), 1).process(offsets.clone(), Outcome::Rejected);
+        self.acquire("a", offsets.clone(), 1).process(offsets.clone(), ProcessingOutcome::Rejected);
         self.begin("a", Trigger::Reject, state(offsets, RecordState::Archiving, 1)).written(None)
     }
 

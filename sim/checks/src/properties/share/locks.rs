@@ -9,7 +9,7 @@ use broker::wire::share::{AcquiredRecords, RecordState, StateBatch};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::ranges::RangeMap;
-use state::{InFlight, Model, ShareKey, Step, batch_offsets};
+use state::{InFlight, Model, ModelStep, ShareKey, batch_offsets};
 
 use super::{ALL, Changed};
 use crate::{Check, Findings, Interest};
@@ -31,7 +31,7 @@ pub struct OneHolder {
 }
 
 impl OneHolder {
-    fn track_brokers(&mut self, event: &TraceEvent, step: &Step) {
+    fn track_brokers(&mut self, event: &TraceEvent, step: &ModelStep) {
         match (&event.data, event.host, step.log) {
             (EventData::World(_), Some(host), _) => _ = self.resumed_at.insert(host, event.at),
             (EventData::Node(Observation::BecameFollower { .. }), Some(host), Some(log)) => {
@@ -108,7 +108,7 @@ impl Check for OneHolder {
         Interest::SHARE.and(Interest::PAUSED).and(Interest::REPLICA_ROLE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(changed) = Changed::of(event, model) else { return self.track_brokers(event, step) };
         self.check_reloaded(&changed, findings);
         // The timers of `serve` depend on the load of a real machine.
@@ -315,7 +315,7 @@ impl Check for DeliveryCounts {
         Interest::SHARE
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(changed) = Changed::of(event, model) else { return };
         match changed.change {
             ShareChange::Acquired { records, delivery_limit, .. } => {

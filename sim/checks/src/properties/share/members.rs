@@ -8,12 +8,12 @@ use broker::ids::Offset;
 use broker::share::{ShareChange, Trigger};
 use broker::time::{Duration, Instant};
 use broker::wire::share::AcquiredRecords;
-use plan::history::{HistoryEvent, Outcome, ShareMemberEvent};
+use plan::history::{HistoryEvent, ProcessingOutcome, ShareMemberEvent};
 use plan::trace::{EventData, TraceEvent, WorldEvent, offset_runs};
 use plan::{HostId, PlannedShareMember};
 use scenarios::model::OnPoison;
 use state::ranges::{RangeMap, RangeSet};
-use state::{Lock, Model, Step, batch_offsets};
+use state::{Lock, Model, ModelStep, batch_offsets};
 
 use super::Changed;
 use crate::{Check, Findings, Interest, Violation};
@@ -66,12 +66,14 @@ struct Member {
 }
 
 impl Member {
-    fn on_processed(&mut self, log: usize, offsets: Range<Offset>, outcome: Outcome, now: Instant) {
+    fn on_processed(&mut self, log: usize, offsets: Range<Offset>, outcome: ProcessingOutcome, now: Instant) {
         let own = self.logs.entry(log).or_default();
         let acknowledged = match (outcome, self.planned.work.poison) {
-            (Outcome::Accepted, _) => &mut own.accepted,
-            (Outcome::Rejected, _) | (Outcome::Poison, Some((_, OnPoison::Reject))) => &mut own.rejected,
-            (Outcome::Released | Outcome::Poison, _) => &mut own.released,
+            (ProcessingOutcome::Accepted, _) => &mut own.accepted,
+            (ProcessingOutcome::Rejected, _) | (ProcessingOutcome::Poison, Some((_, OnPoison::Reject))) => {
+                &mut own.rejected
+            }
+            (ProcessingOutcome::Released | ProcessingOutcome::Poison, _) => &mut own.released,
         };
         acknowledged.insert_range(offsets.start, offsets.end);
         own.unfinished.set(offsets.clone(), None);
@@ -335,7 +337,7 @@ impl Check for MembersAgree {
         Interest::SHARE.and(Interest::SHARE_MEMBER).and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         if let Some(changed) = Changed::of(event, model) {
             self.on_change(&changed, findings);
         } else if let EventData::Client(HistoryEvent::Share(ShareMemberEvent::Closing))

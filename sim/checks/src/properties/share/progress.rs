@@ -10,7 +10,7 @@ use plan::HostId;
 use plan::history::{HistoryEvent, ShareMemberEvent};
 use plan::trace::{EventData, TraceEvent};
 use reports::time::seconds;
-use state::{Acknowledgement, Model, ShareKey, Step, batch_offsets};
+use state::{Acknowledgement, Model, ModelStep, ShareKey, batch_offsets};
 
 use super::{ALL, Changed};
 use crate::anomaly::{AnomalyKind, Subject};
@@ -82,7 +82,7 @@ impl Check for AcknowledgedOnce {
         Interest::SHARE.and(Interest::SHARE_MEMBER)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         Self::check_response(event, model, findings);
         let Some(changed) = Changed::of(event, model) else { return };
         if let Some(stored) = &model.shares().step.stored {
@@ -184,7 +184,7 @@ impl Check for StartOffset {
         Interest::SHARE
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(changed @ Changed { partition, .. }) = Changed::of(event, model) else { return };
         self.check_stored(&changed, findings);
         match changed.change {

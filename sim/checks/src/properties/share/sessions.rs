@@ -10,7 +10,7 @@ use broker::trace::Observation;
 use plan::history::{HistoryEvent, ShareMemberEvent};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use plan::{HostId, PlannedShareGroup, PlannedShareMember};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -160,7 +160,7 @@ impl Check for Sessions {
             .and(Interest::TICK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         match &event.data {
             EventData::Node(Observation::SessionExpired { group })

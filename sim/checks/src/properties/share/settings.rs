@@ -8,7 +8,7 @@ use broker::wire::share::AcquiredRecords;
 use plan::PlannedShareGroup;
 use plan::trace::TraceEvent;
 use scenarios::catalogue::by_duration;
-use state::{Model, Replica, Step};
+use state::{Model, ModelStep, Replica};
 
 use super::Changed;
 use crate::{Check, Findings, Interest};
@@ -112,7 +112,7 @@ impl Check for SettingsApplied {
         Interest::SHARE
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(changed) = Changed::of(event, model) else { return };
         let Some(group) = changed.planned() else { return };
         let Some(broker) = model.config().node(changed.broker) else { return };

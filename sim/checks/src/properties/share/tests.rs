@@ -4,7 +4,7 @@ use broker::share::{DeadLetterDrop, SHARE_STATE_TOPIC, ShareChange, Trigger, Wir
 use broker::trace::Observation;
 use broker::wire::ErrorCode;
 use broker::wire::share::RecordState;
-use plan::history::{Outcome, ShareMemberEvent};
+use plan::history::{ProcessingOutcome, ShareMemberEvent};
 use plan::trace::{CrashMode, WorldEvent};
 use reports::model::CauseKind;
 
@@ -198,14 +198,17 @@ fn a_delivery_ends_as_the_application_decides() {
         trace
     };
     polled(6).violates(CHECK, "receives offset 5");
-    polled(5).process(0..5, Outcome::Released).begin("a", Trigger::Release, available).holds(CHECK);
+    polled(5).process(0..5, ProcessingOutcome::Released).begin("a", Trigger::Release, available).holds(CHECK);
     polled(5)
-        .process(0..5, Outcome::Accepted)
+        .process(0..5, ProcessingOutcome::Accepted)
         .begin("a", Trigger::Release, available)
         .violates(CHECK, "RELEASE");
     polled(5).begin("a", Trigger::Gap, state(0..5, RecordState::Archived, 1)).violates(CHECK, "GAP");
     polled(5).expire(30_000, available).holds(CHECK);
-    polled(5).process(0..5, Outcome::Accepted).expire(30_000, available).violates(CHECK, "processed nothing");
+    polled(5)
+        .process(0..5, ProcessingOutcome::Accepted)
+        .expire(30_000, available)
+        .violates(CHECK, "processed nothing");
     polled(5)
         .member(ShareMemberEvent::Closing)
         .expire(30_000, available)
@@ -223,7 +226,7 @@ fn a_fault_explains_no_expiry_once_the_leader_has_reached_the_member_again() {
         trace.acquire("a", 0..5, 1);
         if is_received {
             trace.member(ShareMemberEvent::Polled { log: log(), records: (0..).zip(values(0..5)).collect() });
-            trace.process(0..5, Outcome::Accepted);
+            trace.process(0..5, ProcessingOutcome::Accepted);
         }
         trace.expire(30_000, state(0..5, RecordState::Available, 1));
         trace
@@ -323,7 +326,7 @@ fn the_lock_of_an_accepted_record_may_expire_only_if_retention_has_passed_it() {
         trace.0.expire(0, log_start);
         trace
             .emit(ShareChange::StartAdvanced { to: share_start, complete_to: 0 })
-            .process(2..3, Outcome::Accepted);
+            .process(2..3, ProcessingOutcome::Accepted);
         trace.expire(30_000, state(2..3, RecordState::Available, 1));
         trace
     };

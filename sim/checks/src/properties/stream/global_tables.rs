@@ -5,7 +5,7 @@ use broker::ids::Offset;
 use plan::HostId;
 use plan::history::{HistoryEvent, StreamEvent, task_name};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
-use state::{CheckerConfig, EndOfRun, LogModel, Model, Step};
+use state::{CheckerConfig, EndOfRun, LogModel, Model, ModelStep};
 
 use super::StaleStore;
 use crate::{Check, Findings, Interest};
@@ -41,7 +41,7 @@ impl Check for GlobalTablesRestored {
         Interest::STREAM.and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let config = model.config();
         let Some(((name, spec), thread)) = config.stream_of(event).zip(event.host) else { return };
         let instance = config.process_of(thread);

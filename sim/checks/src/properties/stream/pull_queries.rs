@@ -8,7 +8,7 @@ use plan::HostId;
 use plan::history::{HistoryEvent, ServedQuery, StoreRole, StreamEvent};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use reports::time::seconds;
-use state::{CheckerConfig, EndOfRun, Model, PullTracker, Step};
+use state::{CheckerConfig, EndOfRun, Model, ModelStep, PullTracker};
 use streams::Value;
 use streams::assignor::TaskId;
 use streams::reference::StoreHistory;
@@ -158,7 +158,7 @@ impl Check for PullQueryResults {
         TRACKED_EVENTS
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         self.tracker.observe(event, model);
         let Some(((name, _), thread)) = model.config().stream_of(event).zip(event.host) else { return };
         match &event.data {
@@ -207,7 +207,7 @@ impl Check for PullQueryAvailability {
         TRACKED_EVENTS
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, _findings: &mut Findings) {
         self.0.observe(event, model);
     }
 

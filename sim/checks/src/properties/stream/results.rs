@@ -4,7 +4,7 @@
 use broker::collections::VecSet;
 use plan::history::Value;
 use plan::trace::TraceEvent;
-use state::{CheckerConfig, EndOfRun, InputStage, Model, ReceivedRecord, Step, WrittenRecord};
+use state::{CheckerConfig, EndOfRun, InputStage, Model, ModelStep, ReceivedRecord, WrittenRecord};
 use streams::reference::{Difference, DifferenceCause, compare};
 
 use super::records::{Application, RecordIndex};
@@ -31,7 +31,7 @@ impl Check for StreamResults {
         if self.has_streams { Interest::ALL } else { Interest::NOTHING }
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, _findings: &mut Findings) {
         let Some(log) = step.log.map(|log| model.log(log)) else { return };
         if step.fork.is_some() || !log.compacted.missed_markers.is_empty() {
             let name = &log.id.partition.topic;

@@ -3,7 +3,7 @@
 use broker::metadata::STREAMS_VERSION;
 use plan::history::{HistoryEvent, StreamEvent};
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -19,7 +19,7 @@ impl Check for StandbysConfigured {
         Interest::STREAM
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Client(HistoryEvent::Stream(StreamEvent::Holds { changelog, is_standby, .. })) =
             &event.data
         else {

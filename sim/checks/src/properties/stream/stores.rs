@@ -5,7 +5,7 @@ use broker::collections::{VecMap, sort_by_key};
 use broker::ids::{Offset, TopicPartition};
 use plan::history::{HistoryEvent, StreamEvent};
 use plan::trace::{EventData, TraceEvent};
-use state::{EndOfRun, Model, Step};
+use state::{EndOfRun, Model, ModelStep};
 use streams::{Position, Record, Store};
 
 use super::{UNKNOWN_CHANGELOG, committed_records, known_offsets, store_conflict};
@@ -45,7 +45,7 @@ impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
         Interest::STREAM
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, _findings: &mut Findings) {
         if let EventData::Client(HistoryEvent::Stream(StreamEvent::Holds {
             changelog,
             offset,

@@ -6,7 +6,7 @@ use broker::trace::Observation;
 use plan::HostId;
 use plan::history::{HistoryEvent, StreamEvent, task_name};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{EndOfRun, Model, Step};
+use state::{EndOfRun, Model, ModelStep};
 use streams::assignor::TaskId;
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
@@ -103,7 +103,7 @@ impl Check for TaskOwnedOnce {
         Instances::INTEREST.and(Interest::GROUP)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         if let EventData::Node(
             Observation::GroupAssigned { group, generation, .. }
             | Observation::GroupMembers { group, group_epoch: generation, .. },
@@ -153,7 +153,7 @@ impl Check for TasksBalanced {
         Instances::INTEREST
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, _findings: &mut Findings) {
         self.instances.observe(event);
         let (EventData::Client(HistoryEvent::Stream(stream_event)), Some((name, _))) =
             (&event.data, model.config().stream_of(event))

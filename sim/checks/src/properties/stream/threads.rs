@@ -4,7 +4,7 @@ use broker::collections::VecMap;
 use plan::HostId;
 use plan::history::{HistoryEvent, StreamEvent, task_name};
 use plan::trace::{EventData, TraceEvent};
-use state::{CheckerConfig, Model, Step};
+use state::{CheckerConfig, Model, ModelStep};
 use streams::assignor::TaskId;
 
 use crate::{Check, Findings, Interest};
@@ -29,7 +29,7 @@ impl Check for TaskLockedOnce {
         Interest::STREAM.and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(((_, spec), thread)) = model.config().stream_of(event).zip(event.host) else { return };
         let instance = model.config().process_of(thread);
         match event.data {
@@ -74,7 +74,7 @@ impl Check for PollsInTime {
         Interest::STREAM
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Client(HistoryEvent::Stream(StreamEvent::RoundStarted { since_poll })) = event.data
         else {
             return;

@@ -7,7 +7,7 @@ use broker::ids::Offset;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::{CheckerConfig, EndOfRun, Model, Step};
+use state::{CheckerConfig, EndOfRun, Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
@@ -51,7 +51,7 @@ impl Check for TransactionsCommit {
         Interest::TRANSACTION.and(Interest::SENT).and(Interest::ACKED).and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, _findings: &mut Findings) {
         let Some(all) = event.host.and_then(|host| self.0.get_mut(&host)) else { return };
         if matches!(event.data, EventData::Client(HistoryEvent::TransactionBegun)) {
             all.push(Transaction::default());

@@ -8,9 +8,9 @@ use broker::wire::ClientError;
 use plan::HostId;
 use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent};
-use state::ledger::Reader;
+use state::ledger::LedgerReader;
 use state::ranges::RangeSet;
-use state::{EndOfRun, GroupSpec, LogModel, Model, Step};
+use state::{EndOfRun, GroupSpec, LogModel, Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest};
@@ -277,7 +277,7 @@ impl ExactlyOnce {
                 };
             // `failover-reads-all` covers the records that the group has passed on another cluster.
             for (_, read) in
-                model.ledger().reads_of(&Reader::Group(group.into())).filter(|(own, _)| *own == index)
+                model.ledger().reads_of(&LedgerReader::Group(group.into())).filter(|(own, _)| *own == index)
             {
                 for range in read.elsewhere.ranges() {
                     self.sources[source].copied.insert_range(range.start, range.end);
@@ -322,7 +322,7 @@ impl Check for ExactlyOnce {
             .and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         if !model.config().has_transactions() {
             return;

@@ -8,7 +8,7 @@ use plan::HostId;
 use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::ranges::RangeSet;
-use state::{EndOfRun, Model, Step};
+use state::{EndOfRun, Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
@@ -101,7 +101,7 @@ impl Check for NoAbortedReads {
         Interest::TRANSACTION.and(Interest::SENT).and(Interest::POLLED).and(Interest::STARTED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         match &event.data {
             EventData::Client(HistoryEvent::TransactionBegun) => _ = self.open.insert(host, None),

@@ -9,7 +9,7 @@ use broker::time::Instant;
 use broker::trace::{Observation, TransactionState};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{CheckerConfig, Model, Step};
+use state::{CheckerConfig, Model, ModelStep};
 
 use super::timeouts::measurement_error;
 use crate::{Check, Findings, Interest};
@@ -114,7 +114,7 @@ impl Check for TransactionStates {
         Interest::OTHER_NODE.and(Interest::BECAME_LEADER)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
         match data {
             // A broker that restarts can load the log again in the same epoch.

@@ -10,7 +10,7 @@ use broker::time::{Duration, Instant};
 use broker::trace::{Observation, TransactionState};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::{Check, Findings, Interest, Violation};
 
@@ -108,7 +108,7 @@ impl Check for TransactionTimeouts {
         Interest::OTHER_NODE.and(Interest::BECAME_LEADER).and(Interest::TICK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
         match data {
             // A broker that restarts can load the log again in the same epoch.

@@ -8,7 +8,7 @@ use broker::trace::Observation;
 use broker::zk::ZkModeEvent;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{LogModel, Model, Step};
+use state::{LogModel, Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -20,7 +20,7 @@ pub trait Goal: Default + Send {
     /// The events that [`Goal::observe`] needs.
     const INTEREST: Interest;
     /// Processes one event.
-    fn observe(&mut self, event: &TraceEvent, step: &Step);
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep);
     /// Returns the first reason why the goal is not reached.
     fn problem(&self, model: &Model) -> Option<Problem>;
 }
@@ -42,7 +42,7 @@ impl<G: Goal> Check for Converges<G> {
         G::INTEREST.and(Interest::TICK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, _model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, _model: &Model, _findings: &mut Findings) {
         self.goal.observe(event, step);
     }
 
@@ -81,7 +81,7 @@ pub struct OneController {
 impl Goal for OneController {
     const INTEREST: Interest = Interest::CONTROLLER.and(Interest::STOPPED);
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep) {
         let Some(host) = event.host else { return };
         match event.data {
             EventData::Node(Observation::ControllerActive { epoch, active: true }) => {
@@ -146,7 +146,7 @@ impl BrokerViews {
 impl Goal for BrokerViews {
     const INTEREST: Interest = Interest::OTHER_NODE.and(Interest::REPLICA_ROLE).and(Interest::STOPPED);
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep) {
         let Some(host) = event.host else { return };
         let EventData::Node(observation) = &event.data else {
             self.0.remove(&host);

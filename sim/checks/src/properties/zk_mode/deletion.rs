@@ -6,7 +6,7 @@ use broker::collections::VecSet;
 use broker::ids::{NodeId, TopicPartition};
 use broker::zk::{ZkModeEvent, ZnodeWrite};
 use plan::trace::TraceEvent;
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use super::convergence::{Goal, Problem};
 use super::{Writes, zk_mode_event};
@@ -27,7 +27,7 @@ impl Check for DeletionConfirmed {
         Interest::OTHER_NODE
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         if let Some(ZkModeEvent::ReplicasDeleted { partitions }) = zk_mode_event(event)
             && let Some(broker) = event.host.and_then(|host| model.node_of(host))
         {
@@ -65,7 +65,7 @@ pub struct DeletionsComplete {
 impl Goal for DeletionsComplete {
     const INTEREST: Interest = Interest::OTHER_NODE;
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep) {
         if let Some(ZnodeWrite::DeletionMarker { topic, exists }) = self.writes.first_report(event) {
             if *exists {
                 self.marked.insert(topic.clone())

@@ -10,7 +10,7 @@ use broker::zookeeper::ZooKeeperEvent;
 use plan::HostId;
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
 use scenarios::model::FaultType;
-use state::{LogModel, Model, PartitionStep, Step};
+use state::{LogModel, Model, ModelStep, PartitionStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -183,7 +183,7 @@ impl ControllerActs {
     }
 
     /// Notes what keeps the controller from working.
-    fn track_interruptions(&mut self, event: &TraceEvent, step: &Step, model: &Model) {
+    fn track_interruptions(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model) {
         match (&event.data, event.host) {
             _ if step.fault.as_ref().is_some_and(|fault| fault.disturbs(|host| model.is_server(host))) => {
                 self.interrupt(model)
@@ -226,7 +226,7 @@ impl Check for ControllerActs {
             .and(Interest::TICK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         self.track_interruptions(event, step, model);
         if let Some(change) = &step.partition {
             findings.count_comparison(1);

@@ -6,7 +6,7 @@ use broker::trace::Observation;
 use broker::zk::{ZkModeEvent, ZnodeWrite};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use super::{Writes, zk_mode_event};
 use crate::{Check, Findings, Interest};
@@ -27,7 +27,7 @@ impl Check for ControllerEpochsFenced {
         Interest::CONTROLLER.and(Interest::OTHER_NODE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         let (log, problem) = match (&event.data, self.writes.first_report(event)) {
             (EventData::Node(Observation::ControllerActive { epoch, active: true }), _) => {
@@ -70,7 +70,7 @@ impl Check for ControlRequestsFenced {
         Interest::OTHER_NODE.and(Interest::STOPPED)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some(host) = event.host else { return };
         match zk_mode_event(event) {
             None if matches!(event.data, EventData::World(_)) => _ = self.epochs.remove(&host),

@@ -28,7 +28,7 @@ use broker::trace::Observation;
 use broker::zk::{ZkModeEvent, ZnodeWrite};
 use broker::zookeeper::Zxid;
 use plan::trace::{EventData, TraceEvent};
-use state::{CheckerConfig, Model, Step};
+use state::{CheckerConfig, Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -51,7 +51,7 @@ impl<C: Check + Default> Check for WithZooKeeper<C> {
         self.0.as_ref().map_or(Interest::NOTHING, C::interest)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         if let Some(check) = self.current(model) {
             check.observe(event, step, model, findings);
         }
@@ -74,7 +74,7 @@ impl<C: Check + Default> Check for OfZkController<C> {
         self.0.interest()
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         if model.controllers().any(|host| Some(host) == event.host) {
             return;
         }

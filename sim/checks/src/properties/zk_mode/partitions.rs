@@ -9,7 +9,7 @@ use broker::zk::znodes::PartitionState;
 use broker::zookeeper::Version;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use super::Writes;
 use crate::{Check, Findings, Interest};
@@ -74,7 +74,7 @@ impl Check for PartitionWritesLegal {
         Interest::ISR_PROPOSED.and(Interest::OTHER_NODE)
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         if let EventData::Node(Observation::IsrProposed { log, leader_epoch, to, .. }) = &event.data {
             let proposal = (*leader_epoch, to.iter().copied().collect());
             self.proposed.entry(log.partition.clone()).or_default().insert(proposal);
@@ -116,7 +116,7 @@ impl Check for HighWatermarkFollowsShrink {
         Interest::LEADER_ISR.and(Interest::TICK)
     }
 
-    fn observe(&mut self, event: &TraceEvent, step: &Step, model: &Model, _findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, _findings: &mut Findings) {
         let (Some(host), Some(index)) = (event.host, step.log) else { return };
         let (log, proposed_at) = (model.log(index), self.proposed.remove(&(index, host)));
         let Some(end) = log.replica(host).map(|leader| leader.chain.end()) else { return };

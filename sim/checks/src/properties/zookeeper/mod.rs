@@ -18,7 +18,7 @@ use plan::trace::{EventData, TraceEvent};
 
 pub(crate) use self::broadcast::{CommitDurable, CommitOnQuorum, ElectionSafety, HistoriesAgree};
 pub(crate) use self::sessions::{EphemeralsLegal, ExpiryLegal};
-use state::{Model, Step};
+use state::{Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
@@ -50,7 +50,7 @@ impl<P: Property> Check for EnsembleCheck<P> {
         Interest::OTHER_NODE
     }
 
-    fn observe(&mut self, event: &TraceEvent, _step: &Step, model: &Model, findings: &mut Findings) {
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (EventData::Node(Observation::ZooKeeper(data)), Some(host)) = (&event.data, event.host) else {
             return;
         };

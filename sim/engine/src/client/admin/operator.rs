@@ -16,7 +16,7 @@ use super::groups::{GroupCall, Offsets};
 use super::step::{Destination, StepOutcome};
 use super::task::{AdminStep, AdminTask};
 use super::topics::NewTopic;
-use crate::client::cluster::Cluster;
+use crate::client::cluster::ClusterClient;
 use crate::client::errors::error_name;
 use crate::client::network::RequestFailure;
 use crate::host::Outputs;
@@ -81,7 +81,7 @@ const DELETION_RETRIES: u32 = 10;
 /// indefinitely, and switches to another broker when one does not respond or reports that the operation is
 /// not complete. A reassignment that did not produce the target replicas is resubmitted.
 pub struct Operator {
-    cluster: Cluster<()>,
+    cluster: ClusterClient<()>,
     declared: VecMap<Arc<str>, NewTopic>,
     waiting: VecDeque<AdminTask>,
     work: Option<RunningTask>,
@@ -106,7 +106,7 @@ impl Operator {
         let retry = config.retry();
         let settings = super::cluster_settings(&config, name);
         Operator {
-            cluster: Cluster::new(settings, bootstrap, seed),
+            cluster: ClusterClient::new(settings, bootstrap, seed),
             declared: declared.into_iter().map(|topic| (topic.name.clone(), topic)).collect(),
             waiting: VecDeque::new(),
             work: None,

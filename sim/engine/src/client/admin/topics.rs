@@ -25,7 +25,7 @@ use scenarios::model::ConfigMap;
 
 use super::groups::{GroupCall, Offsets};
 use super::step::{StepOutcome, set_configs};
-use crate::client::cluster::Cluster;
+use crate::client::cluster::ClusterClient;
 use crate::client::network::RequestFailure;
 use crate::host::Outputs;
 
@@ -79,7 +79,7 @@ const BROKER_REGISTRATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An admin client that creates the scenario's topics.
 pub struct Admin {
-    cluster: Cluster<()>,
+    cluster: ClusterClient<()>,
     /// The number of brokers in the complete cluster.
     expected_brokers: usize,
     /// When the client started to wait for them, by its own clock.
@@ -113,7 +113,7 @@ impl Admin {
     ) -> Self {
         let retry = config.retry();
         let settings = super::cluster_settings(&config, name);
-        let mut cluster = Cluster::new(settings, bootstrap, seed);
+        let mut cluster = ClusterClient::new(settings, bootstrap, seed);
         for topic in topics.iter() {
             cluster.add_topic(&topic.name);
         }

@@ -24,7 +24,7 @@ use scenarios::model::ClientLibrary;
 
 use super::fetches::NodeFetchState;
 use super::position::{Leader, Position, Stage};
-use crate::client::cluster::{Cluster, ClusterSettings};
+use crate::client::cluster::{ClusterClient, ClusterSettings};
 use crate::client::network::NetworkSettings;
 use crate::host::Outputs;
 
@@ -57,7 +57,7 @@ pub struct Consumer {
     /// The library whose reactions to errors apply.
     pub library: ClientLibrary,
     pub(super) config: ConsumerConfig,
-    pub(super) cluster: Cluster<RequestTag>,
+    pub(super) cluster: ClusterClient<RequestTag>,
     pub(super) topic: Arc<str>,
     pub(super) positions: VecMap<i32, Position>,
     /// Partitions whose state changed and whose next request must be re-evaluated.
@@ -96,7 +96,7 @@ impl Consumer {
     ) -> Self {
         let retry = config.retry();
         let settings = ClusterSettings::of_consumer(&config, name);
-        let mut cluster = Cluster::new(settings, bootstrap, seed);
+        let mut cluster = ClusterClient::new(settings, bootstrap, seed);
         cluster.allow_topic_creation(config.allow_auto_create_topics);
         cluster.report_bootstrap(config.bootstrap_servers.is_some());
         cluster.add_topic(&topic);

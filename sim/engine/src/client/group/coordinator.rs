@@ -14,7 +14,7 @@ use plan::seed::{ChaCha8Rng, Seed};
 
 use super::consumer::GroupMember;
 use super::subscription::text;
-use crate::client::cluster::{ClientResponse, Cluster, ClusterSettings};
+use crate::client::cluster::{ClientResponse, ClusterClient, ClusterSettings};
 use crate::client::network::RequestFailure;
 use crate::host::Outputs;
 
@@ -51,7 +51,7 @@ pub(in crate::client) enum RequestTag {
 /// Discovers the group coordinator, sends requests to it, and rediscovers it when it is lost.
 #[derive(Debug)]
 pub(in crate::client) struct Coordinator {
-    cluster: Cluster<RequestTag>,
+    cluster: ClusterClient<RequestTag>,
     group: Arc<str>,
     topics: Vec<Arc<str>>,
     node: Option<NodeId>,
@@ -71,7 +71,7 @@ impl Coordinator {
     pub fn new(member: &GroupMember, config: &ConsumerConfig, bootstrap: &[Address], seed: u64) -> Self {
         let retry = config.retry();
         let mut cluster =
-            Cluster::new(ClusterSettings::of_member(config, &member.client_id), bootstrap, seed);
+            ClusterClient::new(ClusterSettings::of_member(config, &member.client_id), bootstrap, seed);
         cluster.report_bootstrap(config.bootstrap_servers.is_some());
         for topic in &member.topics {
             cluster.add_topic(topic);

@@ -16,7 +16,7 @@ use super::MirrorEndpoint;
 use super::node::{Client, Context};
 use crate::client::admin::{LATEST, commit, list_offsets};
 use crate::client::cluster::ClusterSettings;
-use crate::client::{Cluster, ConsumerConfig, NewTopic};
+use crate::client::{ClusterClient, ConsumerConfig, NewTopic};
 
 /// `default.api.timeout.ms`.
 const API_TIMEOUT: Duration = Duration::from_secs(60);
@@ -68,7 +68,7 @@ pub(super) fn only<T>(entries: &[T]) -> AdminResult<&T> {
 /// An admin client of one cluster. It does nothing between calls.
 pub(super) struct AdminClient {
     context: Context,
-    cluster: Client<Cluster<u64>>,
+    cluster: Client<ClusterClient<u64>>,
     /// The tag of the last request. Responses to earlier ones belong to abandoned calls.
     last_tag: u64,
     coordinators: VecMap<String, NodeId>,
@@ -78,7 +78,7 @@ impl AdminClient {
     pub fn new(context: &Context, endpoint: &MirrorEndpoint) -> AdminClient {
         let cluster = context.client(|seed, first_connection| {
             let settings = ClusterSettings::of_consumer(&ConsumerConfig::default(), &context.name);
-            let mut cluster = Cluster::new(settings, &endpoint.bootstrap, seed);
+            let mut cluster = ClusterClient::new(settings, &endpoint.bootstrap, seed);
             cluster.set_first_connection_id(first_connection);
             cluster
         });
@@ -140,7 +140,7 @@ impl AdminClient {
         let (tag, mut unsent) = (self.last_tag, Some(request));
         loop {
             let mut responses = Vec::new();
-            self.cluster.handle_input(Cluster::next_deadline, |cluster, now, input, out| {
+            self.cluster.handle_input(ClusterClient::next_deadline, |cluster, now, input, out| {
                 responses.extend(cluster.step(now, input, out));
             });
             self.cluster.out.history.clear();

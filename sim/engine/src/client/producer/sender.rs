@@ -21,7 +21,7 @@ use super::missing_topic::MissingTopic;
 use super::partitioner::Partitioner;
 use super::sequences::Sequences;
 use super::transaction::{TransactionManager, TransactionStage, TransactionTag};
-use crate::client::cluster::{Cluster, ClusterSettings};
+use crate::client::cluster::{ClusterClient, ClusterSettings};
 use crate::client::network::NetworkSettings;
 use crate::host::Outputs;
 
@@ -93,7 +93,7 @@ pub struct Producer {
     pub(super) batch_timeout: Duration,
     /// Whether the planted bug [`Defect::BatchDroppedOnDisconnect`] is enabled.
     pub(super) drops_disconnected_batches: bool,
-    pub(super) cluster: Cluster<RequestTag>,
+    pub(super) cluster: ClusterClient<RequestTag>,
     pub(super) accumulator: Accumulator,
     pub(super) sequences: Option<Sequences>,
     pub(super) id_request: ProducerIdRequest,
@@ -133,7 +133,7 @@ impl Producer {
             rebootstrap: config.rebootstrap(),
         };
         let batch_size = config.batch_size as usize;
-        let mut cluster = Cluster::new(settings, bootstrap, seed);
+        let mut cluster = ClusterClient::new(settings, bootstrap, seed);
         cluster.report_bootstrap(config.bootstrap_servers.is_some());
         Producer {
             library: ClientLibrary::Java,

@@ -20,7 +20,7 @@ use plan::history::ShareMemberEvent;
 use super::record;
 use super::records::{Acknowledgements, ShareRecords, encode, read};
 use crate::client::metadata::LeaderHint;
-use crate::client::{ClientResponse, Cluster, ClusterSettings, GroupMember};
+use crate::client::{ClientResponse, ClusterClient, ClusterSettings, GroupMember};
 use crate::host::Outputs;
 
 /// The first id of the connections to leaders. Lower ones belong to the coordinator's connections.
@@ -54,7 +54,7 @@ struct Session {
 /// Fetches and acknowledges records. The tag of a request is its acknowledgements.
 #[derive(Debug)]
 pub(super) struct Fetcher {
-    pub cluster: Cluster<ByPartition>,
+    pub cluster: ClusterClient<ByPartition>,
     group: Arc<str>,
     member: Arc<str>,
     config: ShareConsumerConfig,
@@ -104,8 +104,11 @@ impl Fetcher {
         bootstrap: &[Address],
         seed: u64,
     ) -> Self {
-        let mut cluster =
-            Cluster::new(ClusterSettings::of_member(&config.consumer, &member.client_id), bootstrap, seed);
+        let mut cluster = ClusterClient::new(
+            ClusterSettings::of_member(&config.consumer, &member.client_id),
+            bootstrap,
+            seed,
+        );
         cluster.use_external_metadata();
         cluster.set_first_connection_id(FIRST_CONNECTION);
         for topic in &member.topics {

@@ -11,7 +11,7 @@ use broker::wire::messages::{BrokerId, ListOffsetsRequest, TopicName};
 use broker::wire::{NO_ERROR, Response, StrBytes};
 
 use super::Application;
-use crate::client::Cluster;
+use crate::client::ClusterClient;
 use crate::client::cluster::ClusterSettings;
 use crate::host::Outputs;
 
@@ -29,7 +29,7 @@ enum EndOffset {
 }
 
 pub(super) struct EndOffsets {
-    cluster: Cluster<u64>,
+    cluster: ClusterClient<u64>,
     ends: VecMap<TopicPartition, EndOffset>,
     request_count: u64,
     backoff: Duration,
@@ -38,7 +38,7 @@ pub(super) struct EndOffsets {
 
 impl EndOffsets {
     pub fn new(application: &Application, name: &str, seed: u64) -> EndOffsets {
-        let mut cluster = Cluster::new(
+        let mut cluster = ClusterClient::new(
             ClusterSettings::of_consumer(&application.consumer, name),
             &application.brokers,
             seed,

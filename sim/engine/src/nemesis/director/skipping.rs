@@ -12,7 +12,7 @@ use scenarios::model::{PhaseEnd, PhaseKind};
 
 use super::Director;
 use super::timeouts::{may_time_out, may_wait_for_fetch};
-use crate::nemesis::{Change, ClusterView};
+use crate::nemesis::{ClusterView, StateChanges};
 use crate::world::{Leaders, SkipWindow};
 
 /// The director's state for skipping.
@@ -51,7 +51,7 @@ impl Director {
             .map(|partition| (partition.clone(), view.log_end(partition, None).unwrap_or(0)));
         let earlier = self.skipping.ends.replace(ends.collect())?;
         let mut faults = self.plan.faults.iter().zip(&self.triggers);
-        let is_steady = faults.all(|(fault, trigger)| trigger.interest(fault) == Change::NONE)
+        let is_steady = faults.all(|(fault, trigger)| trigger.interest(fault) == StateChanges::NONE)
             && self.rolling.iter().all(|rolling| rolling.wake().is_some())
             && !self.is_operator_busy()
             && view.is_replicated_to(&earlier)

@@ -27,7 +27,7 @@ pub use reported_sends::UnwrittenSends;
 pub use sends::ApplicationSends;
 pub use writes::{Affected, ExternalWrites};
 
-use super::{Model, Step};
+use super::{Model, ModelStep};
 
 /// What is known about external clients.
 #[derive(Debug, Clone, Default)]
@@ -125,7 +125,7 @@ impl Model {
         self.external = external;
     }
 
-    pub(super) fn track_external_clients(&mut self, event: &TraceEvent, step: &Step) {
+    pub(super) fn track_external_clients(&mut self, event: &TraceEvent, step: &ModelStep) {
         match (&event.data, step.log) {
             (EventData::Client(HistoryEvent::External(data)), _) => self.with_external(|external, model| {
                 external.count(data);

@@ -12,7 +12,7 @@ use scenarios::model::{FaultAction, FaultType, Operation, SiteAction};
 
 use super::{Flow, SiteLog, SiteModel};
 use crate::firings::Firing;
-use crate::{CheckerConfig, Step};
+use crate::{CheckerConfig, ModelStep};
 
 /// The time that every bound allows for requests and backoffs. Source: ours.
 const MARGIN: Duration = Duration::from_secs(5);
@@ -264,7 +264,7 @@ fn recovery_from(kind: FaultType, action: Option<&FaultAction>) -> Option<Recove
 
 impl SiteModel {
     /// Processes an event that the model of its cluster has seen.
-    pub(super) fn track_interruptions(&mut self, cluster: usize, event: &TraceEvent, step: &Step) {
+    pub(super) fn track_interruptions(&mut self, cluster: usize, event: &TraceEvent, step: &ModelStep) {
         match (&event.data, event.host) {
             (EventData::World(WorldEvent::FaultFired { id, n, kind, targets, .. }), _) => {
                 self.on_fault(cluster, (id, *n, *kind), targets, event.at)

@@ -11,7 +11,7 @@ use broker::trace::{AppendRole, Observation};
 use plan::history::Value;
 use plan::trace::{EventData, TraceEvent};
 
-use crate::{AppendedBatch, FinalLog, FinalRecord, LogModel, Step};
+use crate::{AppendedBatch, FinalLog, FinalRecord, LogModel, ModelStep};
 
 /// A record that its cluster has acknowledged.
 #[derive(Debug, Clone, Copy)]
@@ -99,7 +99,7 @@ pub struct LogHistory {
 
 impl LogHistory {
     /// Notes what an event has changed in the log.
-    pub(super) fn observe(&mut self, event: &TraceEvent, step: &Step, log: &LogModel) {
+    pub(super) fn observe(&mut self, event: &TraceEvent, step: &ModelStep, log: &LogModel) {
         match event.data {
             EventData::Node(Observation::BecameLeader { leader_epoch, epoch_start, .. }) => {
                 self.leaders.insert((leader_epoch, event.at), epoch_start..epoch_start);

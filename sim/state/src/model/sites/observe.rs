@@ -14,13 +14,13 @@ use plan::{HostId, MirrorConfig};
 use super::flow::{AckedCopy, Read};
 use super::groups::{Delivery, GroupCommit, Jump};
 use super::{Ack, LogKey, SiteModel, TopicConfigs};
-use crate::{ContributingEvent, Step};
+use crate::{ContributingEvent, ModelStep};
 
 impl SiteModel {
     /// Processes an event of a cluster, or of a client that uses it.
     pub fn observe(&mut self, cluster: usize, event: &TraceEvent) {
         self.advance_time(event);
-        let mut step = Step::default();
+        let mut step = ModelStep::default();
         if !matches!(event.data, EventData::Client(_)) {
             self.models[cluster].observe(event, &mut step);
         }
@@ -36,7 +36,13 @@ impl SiteModel {
         self.track_interruptions(cluster, event, &step);
     }
 
-    fn on_node_event(&mut self, cluster: usize, event: &TraceEvent, observation: &Observation, step: &Step) {
+    fn on_node_event(
+        &mut self,
+        cluster: usize,
+        event: &TraceEvent,
+        observation: &Observation,
+        step: &ModelStep,
+    ) {
         if let Some(index) = step.log
             && let log = self.models[cluster].log(index)
             && !log.id.is_metadata()

@@ -4,7 +4,7 @@
 //! run without the bug: the bug is *hidden* if its check explains or skips more there, on each of several seeds.
 
 use kafkasim::plan::{FaultScope, Plan, PlannedPhase};
-use kafkasim::run::{Outcome, RunOptions, RunSetup, simulate};
+use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate};
 use scenarios::model::{Micros, PhaseEnd, PhaseKind};
 
 use super::{
@@ -19,18 +19,18 @@ enum Position {
     After,
 }
 
-fn run(plan: &Plan) -> Outcome {
+fn run(plan: &Plan) -> RunOutcome {
     simulate(plan, &RunSetup::kafka(), RunOptions { until_violation: true, ..RunOptions::default() })
 }
 
 /// Returns when a run found its first violation, in microseconds.
-fn found_at_us(outcome: &Outcome) -> u64 {
+fn found_at_us(outcome: &RunOutcome) -> u64 {
     let all = outcome.check_results.findings.iter().flat_map(|finding| &finding.violations);
     all.map(|violation| violation.at.0).min().unwrap_or(outcome.at.0)
 }
 
 /// Returns the plan of a case with one prelude. `alone` is the complete run of its scenario without the prelude.
-fn plan(case: &Case, position: Position, alone: &Outcome, seed: u64) -> Plan {
+fn plan(case: &Case, position: Position, alone: &RunOutcome, seed: u64) -> Plan {
     let mut plan = draw(&format!("{}.json", case.title), &case.text, seed);
     let (name, length_us) = (format!("{PRELUDE}0"), case.lengths_us[0]);
     let fired = alone.stats.faults.iter().map(|fault| fault.fired_at_us);
@@ -65,7 +65,7 @@ fn plan(case: &Case, position: Position, alone: &Outcome, seed: u64) -> Plan {
 }
 
 /// Returns how many anomalies the scenario's own check has explained, and how many comparisons it has skipped.
-fn tolerated(outcome: &Outcome) -> u64 {
+fn tolerated(outcome: &RunOutcome) -> u64 {
     let mut findings = outcome.check_results.findings.iter();
     let own = findings.find(|finding| Some(finding.check) == outcome.plan.expect.check.as_deref());
     own.map_or(0, |own| own.explained + own.skipped.values().sum::<u64>())
