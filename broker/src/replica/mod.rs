@@ -23,7 +23,8 @@
 //!
 //! | item | responsibility |
 //! |---|---|
-//! | [`ReplicaManager`] (`manager.rs`) | entry point: dispatch, notifications, timers |
+//! | [`ReplicaManager`] (`manager.rs`) | entry point: dispatch, notifications |
+//! | `manager/timers.rs` | periodic tasks, backoffs and the next deadline |
 //! | [`Scope`] | the resources available to one call |
 //! | `Partitions` (`partitions.rs`) | all partitions, with their configs and events |
 //! | [`Partition`] (`partition.rs`) | role, epochs, ISR shrink and expansion, high watermark |

@@ -24,6 +24,7 @@
 //! | `fault.rs` | [`PlannedFault`]: one scripted or random fault |
 //! | `fault_size.rs` | [`Plan::max_delay_of`]: the faults that are too small to cause a timeout |
 //! | `build.rs` | [`Plan::build`]: cluster, topics, clients, phases, faults |
+//! | `time_limits.rs` | the settle timeout and the time limit |
 //! | `error.rs` | [`PlanError`] |
 //! | `replication_keys.rs` | [`ReplicationKeys`]: the names of the configs that determine a topic's replication |
 //! | `stream.rs` | streams applications and their topics |
@@ -85,6 +86,7 @@ mod share;
 mod sites;
 mod stream;
 mod tiered;
+mod time_limits;
 pub mod trace;
 mod transform;
 mod waits;

@@ -1,0 +1,141 @@
+//! The replica manager's deadlines: periodic tasks, backoffs, and the expiry of delayed requests.
+
+use super::{ReplicaManager, WRITEBACK_INTERVAL};
+use crate::idle::IdleTimers;
+use crate::ids::NodeId;
+use crate::replica::Scope;
+use crate::replica::flushing::write_log_starts;
+use crate::time::{Duration, Instant, earliest};
+
+/// The replica manager's timers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Timer {
+    /// Resume fetching from this leader after a backoff.
+    Fetcher(NodeId),
+    /// Resend ISR proposals after a backoff.
+    AlterPartition,
+    /// Shrink ISRs by removing lagging followers.
+    IsrShrink,
+    /// Write the high watermark checkpoint.
+    HighWatermarkCheckpoint,
+    /// Write the recovery point checkpoint.
+    RecoveryPointCheckpoint,
+    /// Flush all logs, in place of the operating system.
+    Writeback,
+    /// Write the log start offsets.
+    LogStartCheckpoint,
+    /// Apply retention.
+    Retention,
+    /// The broker has received its epoch: check whether the metadata is recent enough to apply.
+    CatchUp,
+}
+
+impl ReplicaManager {
+    /// Returns when [`ReplicaManager::handle_timer`] must next be called.
+    pub fn next_deadline(&self) -> Option<Instant> {
+        let writes = earliest(self.produces.next_deadline(), self.deletes.next_deadline());
+        let own = earliest(self.timers.next_deadline(), self.cleaner.next_deadline());
+        let own = earliest(own, earliest(self.moves.next_deadline(), self.assignments.next_deadline()));
+        earliest(earliest(own, self.remote_deadline()), earliest(writes, self.reads.next_deadline()))
+    }
+
+    fn remote_deadline(&self) -> Option<Instant> {
+        if !self.is_caught_up || self.partitions.is_stopping() {
+            return None;
+        }
+        let tasks = self.remote.as_ref()?.due;
+        earliest(tasks, earliest(self.partitions.remote.calls.due, self.lookups.next_deadline()))
+    }
+
+    /// Lists the fetches that wait in vain, and the periodic tasks that have nothing to do.
+    pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
+        let (partitions, flushing) = (&self.partitions, &self.flushing);
+        let config = partitions.config();
+        let (checkpoint, flush) =
+            (config.high_watermark_checkpoint_interval, config.flush_offset_checkpoint_interval);
+        let shrink = partitions.rules().lag_time_max / 2;
+        self.timers.reschedule_each(|timer, at| match timer {
+            Timer::IsrShrink => idle.task(at, shrink, || !partitions.has_lagging_follower()),
+            Timer::HighWatermarkCheckpoint => {
+                idle.task(at, checkpoint, || flushing.has_written_high_watermarks(partitions))
+            }
+            Timer::RecoveryPointCheckpoint => {
+                idle.task(at, flush, || flushing.has_written_recovery_points(partitions))
+            }
+            Timer::Writeback => idle.task(at, WRITEBACK_INTERVAL, || flushing.has_flushed_all(partitions)),
+            Timer::LogStartCheckpoint => idle.task(at, config.start_offset_checkpoint_interval, || {
+                partitions.logs().all(|(_, log)| !log.needs_start_checkpoint())
+            }),
+            Timer::Fetcher(_) | Timer::AlterPartition | Timer::Retention | Timer::CatchUp => {}
+        });
+        self.reads.idle_timers(partitions, idle);
+    }
+
+    /// Runs the timers that are due and expires delayed requests.
+    pub fn handle_timer(&mut self, scope: &mut Scope<'_>) {
+        while let Some(timer) = self.timers.pop_due(scope.now) {
+            match timer {
+                Timer::Fetcher(source) => self.send_fetch(source, scope.now, scope.out),
+                Timer::AlterPartition => {} // `process_events` below sends the proposals
+                Timer::IsrShrink => {
+                    for (key, proposal) in self.partitions.shrink_isrs(scope) {
+                        self.proposals.submit(key, proposal);
+                    }
+                    self.timers.schedule(timer, scope.now + self.partitions.rules().lag_time_max / 2);
+                }
+                Timer::HighWatermarkCheckpoint => {
+                    self.cleaner.wake_if_needed(&self.partitions, &self.internal, scope.now);
+                    self.flushing.write_high_watermarks(&self.partitions, scope.disk, scope.out);
+                    self.timers.schedule(
+                        timer,
+                        scope.now + self.partitions.config().high_watermark_checkpoint_interval,
+                    );
+                }
+                Timer::Writeback => {
+                    self.flushing.flush_all(&mut self.partitions, scope.disk, scope.out);
+                    self.repeat(timer, WRITEBACK_INTERVAL, scope.now);
+                }
+                Timer::RecoveryPointCheckpoint => {
+                    self.flushing.write_recovery_points(&self.partitions, scope.disk, scope.out);
+                    self.repeat(timer, self.partitions.config().flush_offset_checkpoint_interval, scope.now);
+                }
+                Timer::LogStartCheckpoint => {
+                    write_log_starts(&mut self.partitions, scope.disk, scope.out);
+                    self.repeat(timer, self.partitions.config().start_offset_checkpoint_interval, scope.now);
+                }
+                Timer::Retention => {
+                    let logs = self.partitions.logs().filter(|(_, log)| !self.partitions.is_cleanable(log));
+                    let keys = logs.map(|(key, _)| *key).collect();
+                    self.partitions.apply_retention(keys, scope);
+                    self.timers
+                        .schedule(timer, scope.now + self.partitions.config().retention_check_interval);
+                }
+                Timer::CatchUp => {
+                    self.catch_up(scope);
+                    self.send_fetches(scope.now, scope.out);
+                }
+            }
+        }
+        if self.cleaner.next_deadline().is_some_and(|at| at <= scope.now) {
+            self.cleaner.run(&mut self.partitions, &mut self.flushing, scope);
+        }
+        if self.moves.run(&mut self.partitions, scope) {
+            self.assignments.schedule_check(&self.partitions, scope.now);
+        }
+        self.assignments.send(&self.partitions, scope);
+        if self.remote_deadline().is_some_and(|at| at <= scope.now) {
+            self.poll_remote(scope);
+        }
+        self.deletes.expire(scope.now, scope.out);
+        self.produces.expire(scope.now, scope.out);
+        self.reads.expire(&mut self.partitions, scope);
+        self.process_events(scope);
+    }
+
+    /// Schedules the next run of a periodic task. With a period of zero it runs only once (`KafkaScheduler.schedule`).
+    fn repeat(&mut self, timer: Timer, period: Duration, now: Instant) {
+        if !period.is_zero() {
+            self.timers.schedule(timer, now + period);
+        }
+    }
+}
