@@ -1,5 +1,5 @@
 //! Embeds the shipped scenarios, the list of differences from Kafka and the clock library of `test` in the binary, and
-//! computes the digest of its sources.
+//! computes the digest of its sources. Also collects the limits for their reference page.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
@@ -26,6 +26,7 @@ fn main() -> io::Result<()> {
     }
     let sources = source_files()?;
     fs::write(directory("OUT_DIR").join("differences.rs"), difference_table(&sources)?)?;
+    fs::write(directory("OUT_DIR").join("limits.rs"), limit_table(&sources)?)?;
     println!("cargo::rustc-env=KAFKASIM_SOURCE_DIGEST=b3:{}", source_digest(&sources)?);
     Ok(())
 }
@@ -70,6 +71,24 @@ fn difference_table(sources: &[PathBuf]) -> io::Result<String> {
             } else if paragraph.contains(MARKER) {
                 let expected = format!("`{MARKER}: ` or `{MARKER} (affects results): `");
                 let message = format!("{}: expected {expected} at the start of: {paragraph}", path.display());
+                return Err(io::Error::other(message));
+            }
+        }
+    }
+    Ok(format!("&[\n{rows}]"))
+}
+
+/// Returns a Rust slice expression with the file, the subject and the text of every `Limit (SUBJECT): ` paragraph.
+fn limit_table(sources: &[PathBuf]) -> io::Result<String> {
+    let mut rows = String::new();
+    for path in sources.iter().filter(|path| path.extension().is_some_and(|extension| extension == "rs")) {
+        for paragraph in comment_paragraphs(&fs::read_to_string(path)?) {
+            let limit = paragraph.strip_prefix("Limit (").and_then(|rest| rest.split_once("): "));
+            if let Some((subject, text)) = limit {
+                rows += &format!("({path:?}, {subject:?}, {text:?}),\n");
+            } else if paragraph.starts_with("Limit:") || paragraph.contains("Limit (") {
+                let path = path.display();
+                let message = format!("{path}: expected `Limit (SUBJECT): ` at the start of: {paragraph}");
                 return Err(io::Error::other(message));
             }
         }

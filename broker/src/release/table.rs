@@ -1,6 +1,12 @@
 //! One row for each simulated release. `facts.tsv` has the part of a row that is derived from the release's jars.
 //!
 //! To add a release: append a row, and run `sim/interop/run releases --update`.
+//!
+//! Limit (releases): each release is simulated as one patch release. With KRaft, of the bugs that a later
+//! release fixed, only those in the table of releases, such as the missing pre-vote, are simulated without
+//! `defects`.
+//!
+//! Limit (releases): clients do not follow the cluster's release. Each library is simulated in one version.
 
 /// What follows the binaries of a release, whatever the feature levels are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 //! `SaslServerAuthenticator`.
 //!
 //! Differs from Kafka: a failed authentication is reported at once, not after
-//! `connection.failed.authentication.delay.ms`.
+//! `connection.failed.authentication.delay.ms`. Its message is the same for every invalid credential.
 
 use std::net::IpAddr;
 use std::sync::Arc;

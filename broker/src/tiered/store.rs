@@ -41,6 +41,9 @@ impl From<StoreError> for ErrorCode {
 /// No method blocks. The broker waits for `latency` and `delay`, calls `admit`, and then uses the objects.
 pub trait ObjectStore {
     /// Samples the duration of one call.
+    ///
+    /// Differs from Kafka (affects results): a call to the object store takes the same time for any size, and
+    /// a remote read is one call. There are no copy and fetch quotas (KIP-956), and no index cache.
     fn latency(&self) -> Duration;
     /// Returns what faults add to the duration of a call at present.
     fn delay(&self, operation: StoreOperation) -> Duration;

@@ -1,4 +1,7 @@
 //! A run as time series that store only changes, for the HTML page and `replay --at`.
+//!
+//! Limit (several clusters): the charts of the HTML page show the first cluster. Its findings, timeline and
+//! summary cover all.
 
 use serde::{Serialize, Serializer};
 

@@ -25,8 +25,8 @@ pub const CLASSIC_STREAMS_CONFIGS: [&str; 4] = [
 
 /// The defaults of librdkafka's producer that differ from Java's, under Java's names.
 ///
-/// Differs from Kafka (affects results): the default `client.id` of a librdkafka client is its name, not
-/// `rdkafka`, so clients do not share a quota by default.
+/// Differs from Kafka (affects results): the default `client.id` of a client is its name, not `rdkafka` or
+/// Java's `producer-1`, so clients do not share a quota by default.
 const LIBRDKAFKA_PRODUCER: &[(&str, &str)] = &[
     ("batch.size", "1000000"),
     ("buffer.memory", "1073741824"),

@@ -62,6 +62,7 @@ table! {
 ///
 /// Differs from Kafka (affects results): the uncaught exception handler of a stream application applies only
 /// to timeouts. Any other error ends the instance, because a new thread would get it again.
+/// `SHUTDOWN_APPLICATION` is not simulated.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ExceptionHandler {

@@ -9,6 +9,10 @@ use crate::syntax::tree::{Node, Table, Val};
 
 /// Returns a hint with the valid range if Kafka 4.4 rejects this value, which the simulator accepts. Source:
 /// KIP-1030, `KafkaConfig.validateValues`.
+///
+/// Limit (releases): configs are validated as in the newest release. Those that Kafka 4.0 has removed, such
+/// as `message.timestamp.difference.max.ms`, are refused. A value that only a newer release refuses, such as
+/// a small `log.segment.bytes`, gives a warning, and the upgraded node still starts.
 fn refused_by_brokers(name: &str, value: &str) -> Option<&'static str> {
     const MIN_SEGMENT_BYTES: i64 = 1 << 20;
     let number: i64 = value.parse().ok()?;

@@ -1,4 +1,8 @@
 //! Refuses the settings, targets and faults that a cluster with KRaft, or one with ZooKeeper, does not have.
+//!
+//! Limit (ZooKeeper mode): a cluster that starts in ZooKeeper mode runs Kafka 3.9, and cannot be upgraded.
+//! After a migration it keeps the features of that release: classic groups, no eligible leader replicas, and
+//! a static quorum. Migrate in one scenario, and upgrade in another.
 
 use super::Walk;
 use super::names::value_of;

@@ -22,10 +22,19 @@ const QUORUM_FORMATION_CHECK: &str = "quorum-leader-elected";
 
 /// The check that reports [`METADATA_LOST`] for all checks.
 const OVERALL_CHECK: &str = "liveness";
+/// The reason why the checks stop when committed metadata is lost.
+///
+/// Limit (checks): once the controller quorum or ZooKeeper has lost committed metadata, as after a restore
+/// from an old copy, no check runs for the rest of the run, nor on the final logs and results. The summary
+/// says so.
 const METADATA_LOST: &str = "the cluster lost its committed metadata, so all checks stopped there, and none \
                              compared the final logs or results";
 
 /// The reason why the checks stop when a follower cannot detect that it differs from its leader.
+///
+/// Limit (ZooKeeper mode): all checks stop once replicas have diverged for good. That happens when a leader
+/// that lost records in a power loss restarts unnoticed, and writes their offsets again in the same leader
+/// epoch.
 const DIVERGED: &str =
     "replicas diverged for good, so all checks stopped there, and none compared the final logs or results";
 

@@ -2,6 +2,10 @@
 //!
 //! Each cluster has a plan of its own. A host has the same id in all of them, and is [foreign](Plan::is_foreign) in all but
 //! one. The first cluster's plan has the [`Sites`], and MirrorMaker's nodes are among its clients.
+//!
+//! Limit (several clusters): a flow may not write to a topic that clients of its target write. That excludes
+//! `IdentityReplicationPolicy` in a cycle of flows, with which the real MirrorMaker copies each record
+//! without end.
 
 mod failover;
 
@@ -85,6 +89,8 @@ impl Sites {
     }
 
     /// Returns whether clients can fail over to this cluster: it is the first, or a flow leads there from the first.
+    ///
+    /// Limit (several clusters): clients can move only to a cluster that has a flow from the first.
     pub fn accepts_clients(&self, cluster: usize) -> bool {
         cluster == 0 || self.mirrors.iter().any(|mirror| (mirror.from, mirror.to) == (0, cluster))
     }

@@ -19,6 +19,9 @@ pub(super) fn controller_config(scenario: &Scenario) -> ConfigMap {
 }
 
 /// The topic configs that Kafka 3.9 refuses with ZooKeeper (KIP-950) or does not have (KIP-1241).
+///
+/// Limit (ZooKeeper mode): `serve` accepts the topic configs of tiered storage that need KRaft from its
+/// clients. Only a scenario that has them is refused.
 const KRAFT_ONLY: [&str; 4] = [
     "remote.log.copy.disable",
     "remote.log.delete.on.disable",

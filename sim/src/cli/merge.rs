@@ -1,4 +1,6 @@
 //! `kafkasim merge`: combines shards into the result that one machine would have produced.
+//!
+//! Limit (commands): `merge` holds all runs in memory, so its time and memory grow with their number.
 
 use std::path::{Path, PathBuf};
 

@@ -22,6 +22,7 @@ fn the_reference_pages_are_current() {
         ("causes", causes()),
         ("configs", configs()),
         ("differences", differences()),
+        ("limits", limits()),
         ("metrics", METRICS.to_owned() + &crate::metrics::reference()),
         ("releases", releases()),
         ("client-errors", client_errors()),
@@ -378,7 +379,7 @@ const DIFFERENCES: &str = "\
 # Differences from Kafka
 
 The known ways in which kafkasim behaves differently from the [releases](releases.md) of Apache Kafka that it simulates, and from its clients.
-`kafkasim list differences` prints the same list. See also [what is not modelled](modelled.md) and
+`kafkasim list differences` prints the same list. See also [what is not modelled](modelled.md), the [limits](limits.md) and
 [how clients react to errors](client-errors.md#differences).
 ";
 
@@ -398,6 +399,46 @@ fn differences() -> String {
         }
         page += &format!("\n## {title}\n\nThese {} {meaning}.\n\n", rows.len());
         page += &table(["subject", "difference"], rows);
+    }
+    page
+}
+
+const LIMITS: &str = "\
+# Limits
+
+What kafkasim does not check, measure or run. Other pages list the [differences from Kafka](differences.md),
+[what is not modelled](modelled.md), and the limits of the [causes](causes.md#limits), the [metrics](metrics.md#limits), the
+[reactions to errors](client-errors.md#limits) and the [client libraries](client-libraries.md#limits).
+";
+
+/// The file, the subject and the text of each comment that states a limit. `build.rs` collects them.
+const LIMIT_COMMENTS: &[(&str, &str, &str)] = include!(concat!(env!("OUT_DIR"), "/limits.rs"));
+
+/// The subjects that a limit may name, each with the title of its section.
+const LIMIT_SUBJECTS: [(&str, &str); 6] = [
+    ("checks", "Checks and measurements"),
+    ("several clusters", "Several clusters"),
+    ("releases", "Releases and upgrades"),
+    ("ZooKeeper mode", "ZooKeeper mode and migration"),
+    ("SQL", "SQL"),
+    ("commands", "Commands"),
+];
+
+fn limits() -> String {
+    let subjects = LIMIT_SUBJECTS.map(|(subject, _)| subject);
+    for (path, subject, _) in LIMIT_COMMENTS {
+        assert!(subjects.contains(subject), "{path}: a limit of `{subject}`, expected one of {subjects:?}");
+    }
+    let mut page = LIMITS.to_owned();
+    for (section, title) in LIMIT_SUBJECTS {
+        page += &format!("\n## {title}\n\n");
+        for &(path, subject, text) in LIMIT_COMMENTS {
+            if subject == section {
+                let (mut text, file) = (escape(text), path.rsplit('/').next().unwrap());
+                text[..1].make_ascii_uppercase();
+                page += &format!("- {text} ([{file}](../../{path}))\n");
+            }
+        }
     }
     page
 }

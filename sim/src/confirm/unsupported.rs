@@ -1,4 +1,6 @@
 //! Finds the parts of a plan that only a simulation can run.
+//!
+//! Limit (releases): `confirm` runs a scenario on the jars of its release, but no `upgrade`.
 
 use scenarios::model::{
     Condition, CrashMode, Disk, FaultAction, Links, MachineProfile, Measure, Network, Operation, PhaseEnd,

@@ -1,5 +1,7 @@
 //! Finds the parts of a plan that cannot run against a real cluster. They are reported before anything is
 //! created.
+//!
+//! Limit (ZooKeeper mode): `drive` does not migrate a real cluster.
 
 use scenarios::model::{Condition, FaultAction, Measure, Operation, PhaseEnd, PhaseKind, Target};
 

@@ -78,6 +78,9 @@ pub(super) fn upgrade(plan: &mut Plan, action: &FaultAction) -> bool {
 
 /// Makes the KRaft controllers the quorum of a plan, if they keep the metadata in this phase. Returns whether
 /// they do.
+///
+/// Limit (ZooKeeper mode): `promises` lists what is at risk before or after a migration, but not the hazards
+/// of the migration itself.
 pub(super) fn migrate(plan: &mut Plan, phase: MigrationPhase) -> bool {
     let has_moved = phase >= MigrationPhase::Hybrid;
     if has_moved {

@@ -34,6 +34,8 @@ impl DataDir {
 
     /// Locks the directory for this plan's cluster, and creates it if necessary.
     ///
+    /// Limit (ZooKeeper mode): `serve` runs a migration under real clients, but not with `--data-dir`.
+    ///
     /// # Errors
     ///
     /// Fails if the directory is not writable, is used by another process, or belongs to another cluster,

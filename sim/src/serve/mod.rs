@@ -14,6 +14,10 @@
 //! | `objects.rs` | a directory as the object store of tiered storage |
 //! | `files.rs` | a disk backed by real files |
 //! | `cluster.toml` | the default cluster, if no scenario is given |
+//!
+//! Limit (several clusters): `serve`, `test`, `drive` and `confirm` take one cluster.
+//!
+//! Limit (ZooKeeper mode): `serve` does not open ZooKeeper's client port.
 
 pub mod control;
 mod data_dir;

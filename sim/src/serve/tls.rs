@@ -1,4 +1,8 @@
 //! TLS for the client listener, and the name in a client's certificate.
+//!
+//! Differs from Kafka: a client's certificate must have version 3 and be signed by another certificate.
+//! `ssl.client.auth` also applies to `SASL_SSL` without the listener's prefix. There are no Java keystores,
+//! principal mapping rules or plugins.
 
 use std::sync::Arc;
 

@@ -72,6 +72,9 @@ fn record(plan: &Plan) -> (Outcome, Recorded) {
 }
 
 /// Finds the first error in a history that none of its expected checks has reported.
+///
+/// Limit (checks): the second opinion of `explore` compares kinds of anomalies for a whole run, not
+/// individual records. Only lost and unread records are matched by offset.
 fn disagreement(history: &Recorded, check_results: &CheckResults) -> Option<Problem> {
     let find = |summary| Problem { check: CHECK.to_owned(), summary };
     let report = match anomaly::read(history.lines.as_bytes(), true) {

@@ -50,6 +50,8 @@ pub(super) struct LogDirState {
 
 impl LogDirState {
     /// Returns whether the directory is cordoned, meaning that it gets no new logs.
+    ///
+    /// Differs from Kafka: `cordoned.log.dirs` may be altered to a directory that does not exist.
     pub fn is_cordoned(&self, config: &BrokerConfig) -> bool {
         config.cordoned_log_dirs.iter().any(|path| path == "*" || *path == self.path)
     }

@@ -11,7 +11,7 @@
 //! | `dead_letters.rs` | builds dead letters |
 //!
 //! Differs from Kafka (affects results): fetch quotas do not apply to share groups, and a ShareFetch does not
-//! stop at the end of a segment.
+//! stop at the end of a segment. A ShareFetch of a deleted topic fails at once.
 
 mod acquire;
 mod dead_letters;

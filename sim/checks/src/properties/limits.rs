@@ -11,6 +11,9 @@ use crate::{Check, Findings, Interest, Measurements, Violation};
 type Measured = (u64, String, Option<String>);
 
 /// Checks `max_unavailable`, `max_lag` and `max_dropped` against the measurements of the report. Source: ours.
+///
+/// Limit (several clusters): `max_unavailable` also limits the recovery time of a failover. If a client never
+/// resumes, a run within that limit is inconclusive.
 #[derive(Debug, Default)]
 pub struct WithinLimits;
 

@@ -107,6 +107,10 @@ pub(super) fn finalized_levels(release: Release, features: FinalizedFeatures) ->
 }
 
 /// Returns why an action cannot be simulated in the present state of the cluster, if that is so.
+///
+/// Limit (releases): the run is `INCONCLUSIVE` after a rollback to a release that lacks a feature level which
+/// the cluster has ever had, and after lowering `streams.version` or `transaction.version` to 0 or
+/// `share.version` to 1.
 pub(super) fn limit(action: &FaultAction, plan: &Plan, view: &ClusterView) -> Option<String> {
     if let Some(release) = action.new_release().and_then(|name| name.parse::<Release>().ok()) {
         let (name, level) =

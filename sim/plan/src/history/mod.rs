@@ -94,6 +94,9 @@ impl Value {
     pub const NONE: Value = Value(u64::MAX);
 
     /// How many times one producer application can start and still get a distinct producer number.
+    ///
+    /// Limit (checks): a client that produces can start 64 times. A further start ends the run as
+    /// `INCONCLUSIVE`.
     pub const INCARNATIONS: u32 = 64;
 
     /// Returns the producer number of an incarnation of the workload with this number in the plan; `None` if

@@ -15,6 +15,12 @@ use crate::{
 ///
 /// A search can add a failover of producers and consumer groups during the run, so these always have successors on a
 /// further cluster. Other clients have them only where a fault of the scenario moves them.
+///
+/// Limit (several clusters): an `[[application]]` runs only on the first cluster, and a failover is then
+/// refused. A `[[consumer]]` has no offsets to translate, and does not move.
+///
+/// Limit (several clusters): `certify` and `explore` move stream applications, transforms and share groups
+/// only to a cluster to which the scenario moves them.
 pub(super) fn add_moved_clients(
     home: &Plan,
     plans: &mut [Plan],
@@ -84,6 +90,9 @@ impl Plan {
     }
 
     /// Returns why the groups of this cluster cannot run on another, and what to do.
+    ///
+    /// Limit (several clusters): a failover of a group is refused if the target has its own group with that
+    /// id, or lacks its protocol.
     fn why_groups_cannot_move(&self, target: &Plan) -> Option<String> {
         for (group, ..) in self.all_members() {
             if target.all_members().any(|(other, ..)| other == group) {

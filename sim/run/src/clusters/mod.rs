@@ -42,6 +42,11 @@ struct Cluster {
 }
 
 /// The observer of a run with several clusters.
+///
+/// Limit (several clusters): the conditions and the `after` of a fault see only its own cluster, and
+/// `certify` searches only the states of the first.
+///
+/// Limit (several clusters): steady state is not skipped.
 pub(super) struct ClusterSet {
     clusters: Vec<Cluster>,
     /// The cluster that each host belongs to.

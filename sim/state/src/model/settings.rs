@@ -21,6 +21,9 @@ use super::config_changes::{initial_overrides, quota_resource};
 pub const LOAD_TIME: Duration = Duration::from_secs(1);
 /// The time without faults, on top of a broker's session timeout, within which a broker in ZooKeeper mode learns of a
 /// change, and a task of tiered storage finishes the work that it began before. Source: ours.
+///
+/// Limit (checks): in a cluster that starts in ZooKeeper mode or has tiered storage, a broker may use the old
+/// value of a changed config until the cluster has been undisturbed for a broker's session timeout + 10 s.
 const PROPAGATION_TIME: Duration = Duration::from_secs(10);
 /// The name under which the configs of all topics without overrides are kept.
 const ANY_TOPIC: &str = "";

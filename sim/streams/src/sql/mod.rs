@@ -11,6 +11,12 @@
 //!
 //! Differs from ksqlDB: a topic without `KAFKA_TOPIC` has the name of its relation as it is written, not in upper case, and
 //! needs no `VALUE_FORMAT`: its values are JSON.
+//!
+//! Limit (SQL): `DROP`, `ALTER`, `DEFINE`, `LIMIT`, `INSERT ... VALUES`, header columns, joins of windowed
+//! streams, two relations on one topic, and `SET` of anything but the default formats are not supported.
+//!
+//! Limit (SQL): functions that are not in the list of SQL functions, such as `CORRELATION`, `STDDEV_SAMPLE`,
+//! `MD5`, `RANDOM` and `UUID`, are not supported.
 
 mod calls;
 mod from;

@@ -1,4 +1,6 @@
 //! The events with which each kind of reader finishes, commits or skips records.
+//!
+//! Limit (checks): the stalls and the lag of external consumers without a group are not measured.
 
 use broker::share::{ShareChange, ShareEvent};
 use broker::wire::share::RecordState;

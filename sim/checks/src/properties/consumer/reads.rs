@@ -22,6 +22,8 @@ use crate::{Check, Findings, Interest};
 /// Between two position changes, delivered offsets increase strictly, and a gap contains no committed record,
 /// except aborted ones for a `read_committed` consumer. `auto.offset.reset` never moves a consumer whose
 /// position is valid. A consumer that switches to another topic of the same name has no position there yet.
+///
+/// Limit (checks): what clients read from a topic after its deletion is not compared.
 #[derive(Debug, Default)]
 pub struct ReadsMonotonic {
     /// The next offset that each consumer should read, by host and partition.

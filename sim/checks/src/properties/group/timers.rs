@@ -21,6 +21,9 @@ const RECOVERY: Duration = Duration::from_secs(120);
 
 /// A coordinator expires a session no earlier than [`GroupSpec::min_session_duration`] after a member stopped
 /// or a [disturbance](Model::disturbed_for) began. Source: CG-3; `session.timeout.ms`, KIP-848.
+///
+/// Limit (checks): `sessions-legal` lets a session expire at any time once the group's partition of
+/// `__consumer_offsets` is permanently unwritable.
 #[derive(Debug, Default)]
 pub struct SessionsLegal {
     /// By group, the times at which members stopped.

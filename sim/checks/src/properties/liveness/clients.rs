@@ -34,6 +34,10 @@ struct Progress {
 /// any member is running, and that the group has committed everything it has read since the partition's last
 /// assignment or position change. A member that starts at the log end through `auto.offset.reset=latest`,
 /// after its predecessor was removed without committing, has nothing to commit. Source: L-G1.
+///
+/// Limit (ZooKeeper mode): in a migration, `groups-converge` has a rare false alarm. It fails if a
+/// coordinator that has just restarted refuses a member's last commit with UNKNOWN_TOPIC_OR_PARTITION, which
+/// a real client retries.
 #[derive(Debug, Default)]
 pub struct GroupsConverge {
     /// Each member's assignment, and the time since which it has had it.

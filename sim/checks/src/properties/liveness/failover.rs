@@ -30,6 +30,8 @@ use crate::{Check, Findings, Interest};
 /// A longer wait across such events counts as skipped. The
 /// quorum is healthy if it commits a record that the controller wrote after the deadline. ZooKeeper has no such
 /// records: it is healthy while it has a quorum and no network, disk or clock fault is active.
+///
+/// Limit (checks): `leader-elected` does not apply to a leader that is paused or isolated.
 #[derive(Debug, Default)]
 pub struct LeaderElected {
     /// The partitions that need a leader, by log.

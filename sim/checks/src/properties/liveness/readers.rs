@@ -26,6 +26,10 @@ const CONNECTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Source: ours.
 ///
 /// The time counts while the reader has everything that it needs, and the timeouts that a fault can start have passed.
+///
+/// Limit (checks): `readers-progress` has no bound for external and mixed groups, and a busy member stops the
+/// clock of its whole group. The bound does not apply on a lossy network, during a fault of any server that
+/// is not minor, or for at least `request.timeout.ms` + 30 s after it. No skip is printed.
 #[derive(Debug, Default)]
 pub struct ReadersProgress {
     /// The waits that count against their bound, by reader and log.

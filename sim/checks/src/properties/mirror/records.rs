@@ -234,6 +234,9 @@ fn copied_late(copied: &CopiedPartition) -> Vec<bool> {
 }
 
 /// After a failover, a group receives every record that it had not passed before, on one cluster or another.
+///
+/// Limit (several clusters): the backlog of a group that is lost with its site and does not move is no
+/// anomaly. The summary says that it was not checked.
 #[derive(Debug, Default)]
 pub struct FailoverReadsAll;
 

@@ -129,6 +129,9 @@ impl<'a> WrongResult<'a> {
     }
 
     /// Returns why it is not known what the result should be, or what it is.
+    ///
+    /// Limit (several clusters): results that a moved stream application computes from mirrored changelogs
+    /// cannot be checked, so such a run is inconclusive.
     fn why_not_comparable(&self) -> Option<&'static str> {
         let (Difference { only_grows, lineage, .. }, application) = (self.difference, self.application);
         if application.model.has_mirrored_state(application.name) {

@@ -1,7 +1,7 @@
 //! Decides which node runs which connector and task (KIP-415).
 //!
-//! Differs from Kafka (affects results): there is no config topic. What the connectors have found travels in
-//! JoinGroup and SyncGroup.
+//! Differs from Kafka (affects results): there are no config and status topics. What the connectors have
+//! found travels in JoinGroup and SyncGroup.
 //!
 //! Differs from Kafka (affects results): tasks are dealt round robin to the nodes in the order of their
 //! names, so more of them may move.

@@ -4,8 +4,9 @@
 //! that the topic does not exist (`rd_kafka_topic_set_notexists`).
 //!
 //! Differs from Kafka (affects results): a record that librdkafka queues without metadata gets its partition
-//! at once, from the last known or the assumed partitions. After a topic's deletion, librdkafka also refuses
-//! records for a second after each failure; here they are queued.
+//! at once, from the last known or the assumed partitions. If the scenario adds partitions to the topic or
+//! lets clients re-create it, none are assumed, and the producer blocks. After a topic's deletion, librdkafka
+//! also refuses records for a second after each failure; here they are queued.
 
 use std::sync::Arc;
 

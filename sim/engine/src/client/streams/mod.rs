@@ -20,7 +20,8 @@
 //! | `protocol.rs` | the messages for assignment by the coordinator (`group.protocol=streams`) |
 //!
 //! Differs from Kafka (affects results): internal topics are created with the scenario's topics, window
-//! changelogs are only compacted, and repartition topics are not purged.
+//! changelogs are only compacted, and repartition topics are not purged. An offset reset therefore replays
+//! all their old records.
 //!
 //! Differs from Kafka (affects results): after any failure but a timeout, a thread drops all tasks and
 //! rejoins, as after a `TaskMigratedException`.

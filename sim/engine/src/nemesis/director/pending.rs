@@ -177,6 +177,10 @@ impl Director {
     }
 
     /// Returns whether a consumer still has time to recover from a long backoff.
+    ///
+    /// Limit (checks): a consumer with a backoff above 30 s, and its group, get the settle timeout again
+    /// after each backoff that it takes, for up to five backoffs in all. Whether the error that made it back
+    /// off was legitimate is not checked.
     pub(super) fn awaits_backoff(&self, view: &ClusterView, start: Instant, now: Instant) -> bool {
         self.pending(view).iter().any(|item| {
             matches!(item.kind, PendingKind::Backoff { .. })

@@ -73,6 +73,9 @@ impl Context<'_> {
     }
 
     /// Checks that one more node can be stopped: all nodes serve, all ISRs are full, and there is a controller.
+    ///
+    /// Limit (ZooKeeper mode): the operator of a migration knows at once which nodes a fault has isolated,
+    /// and does not restart another one meanwhile.
     pub(super) fn check_health(&self, needs_zookeeper: bool) -> Result<(), Wait> {
         self.check_nodes(|host| self.is_serving(host))?;
         let works = |host| !self.active_faults.is_impaired(host, self.control);

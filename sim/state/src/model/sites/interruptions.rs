@@ -21,6 +21,9 @@ const ROUND_TRIPS: u32 = 40;
 /// The time for which an admin call is retried: the default of `default.api.timeout.ms`.
 const ADMIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time in which the timeouts of an admin call, a JoinGroup and a further request pass.
+///
+/// Limit (checks): after a fault, the bounds of a mirror flow resume only when its requests have timed out,
+/// which takes about three minutes with the default configs. A run that ends earlier does not check them.
 const TIMEOUTS: Duration = ADMIN_TIMEOUT.saturating_add(Duration::from_secs(65 + 30));
 
 /// What interrupts a flow.
