@@ -84,7 +84,7 @@ jobs:
           restore-keys: kafkasim-corpus-
       - run: corpus.sh restore corpus
       - if: ${{ !cancelled() }}
-        run: kafkasim explore --time 30m --first "${GITHUB_RUN_NUMBER}000000"
+        run: kafkasim explore --time 30m --seed "${GITHUB_RUN_NUMBER}000000"
       - if: always()
         run: corpus.sh save corpus
       - if: always()

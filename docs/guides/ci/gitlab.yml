@@ -46,7 +46,7 @@ soak:
   cache: { key: kafkasim-corpus, paths: [corpus], when: always }
   script:
     - corpus.sh restore corpus || status=$?
-    - kafkasim explore --time 30m --first ${CI_PIPELINE_IID}000000 || status=$?
+    - kafkasim explore --time 30m --seed ${CI_PIPELINE_IID}000000 || status=$?
     - corpus.sh save corpus
     - exit ${status:-0}
   artifacts: { when: on_failure, paths: [kafkasim-out] }

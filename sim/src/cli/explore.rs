@@ -31,15 +31,18 @@ Examples:
   kafkasim explore quickstart --time 5m
   kafkasim explore recipes/P01-acks-one --runs 1000
   kafkasim explore --time 10m
-  kafkasim explore --kind safe --runs 1000 --first 5000
+  kafkasim explore --kind safe --runs 1000 --seed 5000
   kafkasim explore --runs 100000 --shard 3/16";
+
+const SEED_HELP: &str =
+    "The first of the consecutive seeds that the search uses, instead of `:SEED` [default: 1]";
 
 /// The arguments of `explore`.
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]
 #[command(mut_arg("set", |arg| arg.requires("scenario")))]
 #[command(mut_arg("variant", |arg| arg.requires("scenario")))]
-#[command(mut_arg("seed", |arg| arg.requires("scenario")))]
+#[command(mut_arg("seed", |arg| arg.help(SEED_HELP)))]
 pub struct ExploreArgs {
     /// A scenario file, or a name from `kafkasim list scenarios`. SEED is the first seed [default: random
     /// scenarios].
@@ -54,9 +57,6 @@ pub struct ExploreArgs {
     /// Start no run after this much wall-clock time, e.g. `10m`.
     #[arg(long, value_name = "T")]
     time: Option<String>,
-    /// The first of the consecutive seeds that the search uses [default: 1].
-    #[arg(long, value_name = "SEED")]
-    first: Option<u64>,
     /// Without a scenario: a feature that every random scenario has [default: mixed].
     #[arg(long, value_enum, conflicts_with = "scenario")]
     kind: Option<Kind>,
@@ -95,7 +95,7 @@ pub const OUT: &str = "kafkasim-out/explore";
 /// The number of runs if neither `--runs` nor `--time` is given.
 const RUNS: u64 = 1_000;
 
-/// The default of `--first`.
+/// The default of `--seed`.
 const FIRST_SEED: u64 = 1;
 
 /// The inputs that the shards of a search record for their merge.
@@ -121,14 +121,11 @@ pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
     let shard =
         args.sharding.begin(out, args.jobs, &[args.time.is_some().then_some(Conflict::Time("--runs"))])?;
     let Some(name) = &args.scenario else {
-        let (first, limits) = (args.first.unwrap_or(FIRST_SEED), args.limits(soak::RUNS)?);
+        let (first, limits) = (args.modifiers.seed.unwrap_or(FIRST_SEED), args.limits(soak::RUNS)?);
         return soak::soak(args.kind.unwrap_or(Kind::Mixed), first, limits, shard, out, screen);
     };
     let choice = RunSelector::parse(name, &args.modifiers)?;
-    if args.first.is_some() {
-        choice.reject_seed("--first")?;
-    }
-    let (first, limits) = (args.first.or(choice.seed).unwrap_or(FIRST_SEED), args.limits(RUNS)?);
+    let (first, limits) = (choice.seed.unwrap_or(FIRST_SEED), args.limits(RUNS)?);
     let (origin, _) = choice.load()?;
     screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
     let search_space = SearchSpace::of(&origin.parsed).map_err(Failure::explore)?;

@@ -43,7 +43,7 @@ fn conflicting_arguments_are_usage_errors() {
         "run tiny.toml:1 --seeds 1..2",
         "run tiny.toml@more --variant more",
         "explore tiny.toml --kind safe",
-        "explore tiny.toml:1 --first 2",
+        "explore tiny.toml:1 --seed 2",
         "explore --set cluster.brokers=4",
         "serve --variant more",
         "shrink tiny.toml --save-dir r",

@@ -12,7 +12,7 @@ use crate::support::{TINY, command, directory, kafkasim};
 fn seeds_wrap_around_at_the_maximum() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let ended =
-        kafkasim(dir.path(), &["explore", "tiny.toml", "--first", &u64::MAX.to_string(), "--runs", "50"]);
+        kafkasim(dir.path(), &["explore", "tiny.toml", "--seed", &u64::MAX.to_string(), "--runs", "50"]);
     assert_eq!(ended.code, Some(0), "{ended:?}");
 }
 

@@ -13,7 +13,7 @@ fn a_random_plan_of_each_kind_shows_only_permitted_anomalies() {
         [Safe, Any, Deployments, ZooKeeper, Migration, Queries, Mirrors, Tiered, Shares, Guarantees, Everyday]
     {
         let trial = Trial::run(kind, 3).unwrap_or_else(|error| panic!("{error}"));
-        assert_eq!(trial.problem, None, "kafkasim explore --kind {kind} --first 3 --runs 1");
+        assert_eq!(trial.problem, None, "kafkasim explore --kind {kind} --seed 3 --runs 1");
     }
 }
 
