@@ -233,16 +233,24 @@ impl AvailabilityTracker {
         self.producer_recovered_at.unwrap_or(self.failed_at).max(self.recovered_at)
     }
 
-    /// Records that these sends failed. Those of a fenced producer say nothing about the partition.
-    pub fn failed(&mut self, producer: HostId, values: &[Value], at: Instant, is_fenced: bool) {
+    /// Records that these sends failed. `is_unrelated` is set if that says nothing about the partition.
+    pub fn failed(&mut self, producer: HostId, values: &[Value], at: Instant, is_unrelated: bool) {
         let first = self.complete(producer, values, at);
-        if !is_fenced {
+        if !is_unrelated {
             (self.failed_at, self.failed) = (at, self.failed.into_iter().chain(first).min());
             self.producer_recovered_at = None;
         }
         if self.waiting.values().all(InFlightRecords::is_empty) {
             self.unread_since = None;
         }
+    }
+
+    /// Records that these records failed because their transaction was aborted. That says nothing about the
+    /// partition, unless they had stalled.
+    pub fn aborted(&mut self, producer: HostId, values: &[Value], at: Instant) {
+        let oldest = self.waiting.get(&producer).and_then(InFlightRecords::oldest);
+        let has_stalled = oldest.is_some_and(|sent| at - sent >= STALL_THRESHOLD + self.linger);
+        self.failed(producer, values, at, !has_stalled);
     }
 
     /// Records that a broker rejected these records, or their producer. Like an acknowledgement, that ends an outage.

@@ -289,10 +289,14 @@ impl Meter {
             HistoryEvent::Failed { partition, values, error, .. } => {
                 let tracker = self.partitions.entry(partition.clone()).or_default();
                 self.failing.entry(host).or_default().insert(partition.clone());
-                let is_fenced = model.config().is_fenced_send(host, *error);
-                match is_unrelated_to_outage(*error) && !is_fenced {
-                    true => tracker.rejected(host, values, event.at),
-                    false => tracker.failed(host, values, event.at, is_fenced),
+                if model.config().is_fenced_send(host, *error) {
+                    tracker.failed(host, values, event.at, true);
+                } else if is_unrelated_to_outage(*error) {
+                    tracker.rejected(host, values, event.at);
+                } else if *error == ClientError::TransactionAborted {
+                    tracker.aborted(host, values, event.at);
+                } else {
+                    tracker.failed(host, values, event.at, false);
                 }
             }
             HistoryEvent::Acked { partition, acks, base_offset, values, .. } => {

@@ -4,6 +4,7 @@ pub mod host_failures;
 pub mod partition_waits;
 
 use broker::collections::{VecMap, sort_by_key};
+use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
 use broker::wire::ApiKey;
 use checks::Measurements;
@@ -42,7 +43,8 @@ impl OutageReasons<'_> {
         {
             let Some(partition) = availability.get_mut(&log.id.partition.to_string()) else { continue };
             for window in &mut partition.windows {
-                let Some((root, reason)) = self.diagnose(index, window) else { continue };
+                let affected = self.log_during(&log.id.partition, window).unwrap_or(index);
+                let Some((root, reason)) = self.diagnose(affected, window) else { continue };
                 (window.cause, window.reason) = (Some(root.reason()), reason);
                 if matches!(root.reason(), NoQuorum | NoZookeeperQuorum | NoEligibleReplica) {
                     notices.retain(|notice| notice.kind != NoticeKind::QuorumLost);
@@ -50,6 +52,13 @@ impl OutageReasons<'_> {
             }
             self.explain_read_outage(index, partition);
         }
+    }
+
+    /// Returns the log that a partition had in the middle of an outage. Its topic may have been re-created since.
+    fn log_during(&self, partition: &TopicPartition, window: &Window) -> Option<usize> {
+        let middle = Instant(window.from_us.midpoint(window.to_us));
+        let mut logs = self.model.all_logs().filter(|(_, log)| log.id.partition == *partition);
+        Some(logs.nth(self.partition_waits.recreations_before(partition, middle))?.0)
     }
 
     /// Adds the reason why a group had no consumer, if its members could not connect.

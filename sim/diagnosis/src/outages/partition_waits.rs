@@ -71,6 +71,11 @@ impl PartitionWaits {
         }
     }
 
+    /// Returns how often a partition had been deleted and created again before a time.
+    pub fn recreations_before(&self, partition: &TopicPartition, time: Instant) -> usize {
+        self.deletions.get(partition).map_or(0, |periods| periods.partition_point(|(_, end)| *end <= time))
+    }
+
     /// Returns how long a partition did not exist during a period, after a deletion of its topic.
     pub fn time_deleted(&self, partition: &TopicPartition, period: (Instant, Instant)) -> Duration {
         overlap(&self.deletions, partition, period)
