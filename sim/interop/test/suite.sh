@@ -56,7 +56,7 @@ for language in "${languages[@]}"; do
   node)
     use_node test
     check_example node "$scripts/billing.mjs"
-    expect_failure 'acked-writes-durable' $examples/lost-response.toml --seeds 1..5 -- node "$scripts/orders.mjs"
+    expect_failure 'reused sequence number' $examples/lost-response.toml --seeds 1..5 -- node "$scripts/orders.mjs"
     ;;
   streams)
     use_java_examples
