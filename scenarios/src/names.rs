@@ -21,8 +21,10 @@ pub fn chaos_kinds() -> impl Iterator<Item = (&'static str, &'static str)> {
 }
 
 /// The names that other tools use for a fault type, each with its name here.
-const SYNONYMS: [(&str, &str); 8] = [
+const SYNONYMS: [(&str, &str); 10] = [
     ("kill", "crash"),
+    ("power_loss", "crash"),
+    ("disk_loss", "crash"),
     ("stop", "shutdown"),
     ("isolate", "partition"),
     ("netsplit", "partition"),

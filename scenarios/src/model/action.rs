@@ -102,7 +102,7 @@ pub(crate) const ACTIONS: &[KeySpec] = &[
     action(
         "crash",
         Kind::TargetOr(&CRASH.spec),
-        "Action: the process dies, the machine loses power, or its disk is replaced.",
+        "Action: the process dies; with `mode` the machine loses power (`power`) or its disk (`wipe`).",
         |walk, node| walk.target_or_table(node, &CRASH),
     ),
     action("restart", Kind::Target, "Action: machines that are down boot.", |walk, node| {

@@ -127,7 +127,14 @@ impl<'a> Scanner<'a> {
         let (topic, _) = self.name("a partition such as `orders/0`")?;
         if !self.take("/") {
             let range = self.since(start);
-            let help = format!("write `{topic}/0`, or `{topic}/*` for all partitions");
+            // Kafka's logs and tools write a partition as `orders-0`.
+            let numbered = topic.rsplit_once('-').filter(|(_, number)| number.parse::<u32>().is_ok());
+            let help = match numbered {
+                Some((name, number)) => {
+                    format!("write `{name}/{number}`, or `{topic}/0` if that is the topic")
+                }
+                None => format!("write `{topic}/0`, or `{topic}/*` for all partitions"),
+            };
             return Err(self.error(range, "a partition is written topic/number").with_help(help));
         }
         let partition = if self.take("*") {

@@ -226,6 +226,7 @@ mod tests {
         for (text, range, help) in [
             ("leadr(orders/0)", 0..5, "did you mean `leader`?"),
             ("leader(orders)", 7..13, "write `orders/0`"),
+            ("leader(orders-2)", 7..15, "write `orders/2`"),
             ("broker(0) + ", 12..12, ""),
             ("broker(0) broker(1)", 10..11, ""),
             ("random(0, brokers)", 7..8, ""),

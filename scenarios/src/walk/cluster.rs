@@ -35,11 +35,15 @@ impl Walk<'_> {
             self.wrong_type(node, &format!("`{key}` is a table of rack names"));
             return None;
         };
-        let mut racks = BTreeMap::new();
+        let (mut racks, mut rack_of) = (BTreeMap::new(), BTreeMap::new());
         for entry in &table.entries {
             for item in entry.node.as_array().unwrap_or_default() {
-                if let Some(id) = self.small_int(item, 0, ID_MAX) {
-                    refer(self, id, item);
+                let Some(id) = self.small_int(item, 0, ID_MAX) else { continue };
+                refer(self, id, item);
+                if let Some(other) = rack_of.insert(id, &entry.key) {
+                    let message = format!("node {id} is already in rack `{other}`");
+                    let error = Diagnostic::error("scn::bad_value", message).at(item.span, "");
+                    self.report(error.help("list each node once"));
                 }
             }
             racks.insert(entry.key.clone(), self.ints(&entry.node).unwrap_or_default());

@@ -151,7 +151,9 @@ impl<'a> Walk<'a> {
         match &node.value {
             Val::Table(table) => Some(self.open(spec, table, self.first_line(node.span))),
             _ => {
-                self.wrong_type(node, &format!("{} must be a table", spec.name));
+                let message = format!("{} must be a table, not {}", spec.name, node.kind());
+                let error = Diagnostic::error("scn::wrong_type", message).at(self.first_line(node.span), "");
+                self.report(error.help(format!("write `{{ KEY = VALUE }}`; {}", valid_keys(spec))));
                 None
             }
         }
@@ -200,7 +202,7 @@ impl<'a> Walk<'a> {
         let help = match (self.misplaced_config_hint(spec, entry), meant) {
             (Some(place), _) => place,
             (None, Some(name)) => format!("did you mean `{name}`?"),
-            (None, None) => format!("valid keys: {}", spec.modelled().collect::<Vec<_>>().join(", ")),
+            (None, None) => valid_keys(spec),
         };
         self.report(finding.help(help));
     }
@@ -329,4 +331,9 @@ fn end_of(node: &Node) -> usize {
         }
         _ => node.span.end,
     }
+}
+
+/// Lists the keys of a table, for the help of a diagnostic.
+fn valid_keys(spec: &'static TableSpec) -> String {
+    format!("valid keys: {}", spec.modelled().collect::<Vec<_>>().join(", "))
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use broker::collections::sort;
-use scenarios::shipped::{self, ScenarioFile};
+use scenarios::shipped::{self, FindError, ScenarioFile};
 use scenarios::{Language, LoadError, Overrides, Parsed};
 
 use super::args::{Modifiers, Selection};
@@ -122,8 +122,16 @@ pub fn find(name: &str) -> Result<PathBuf, Failure> {
     if path.is_file() || has_extension(name) {
         return Ok(path.to_owned());
     }
-    let found = shipped::find(&[&local_files()?, &built_in::files(Path::new(SHIPPED))], name)?;
     let similar = PathBuf::from(format!("{name}.toml"));
+    let mut found = shipped::find(&[&local_files()?, &built_in::files(Path::new(SHIPPED))], name);
+    if let Err(FindError::NotFound { hint, .. }) = &mut found {
+        if similar.is_file() {
+            *hint = Some(format!("did you mean `{name}.toml`?"));
+        } else if path.is_dir() {
+            *hint = Some("that is a directory; name a file in it, or use `kafkasim suite`".to_owned());
+        }
+    }
+    let found = found?;
     if similar.is_file() && similar != found {
         eprintln!("kafkasim: `{name}` selects {}; write {name}.toml to use the file here", found.display());
     }

@@ -143,8 +143,12 @@ impl Behaviour for Acks {
         source: "`acks`",
     }];
 
-    const LIMITS: &[&str] = &["**`acks=0`.** If a producer's records can exceed a limit of their topic, \
-        or lack the key that it needs, any of them may be lost."];
+    const LIMITS: &[&str] = &[
+        "**`acks=0`.** If a producer's records can exceed a limit of their topic, or lack the key that it needs, \
+        any of them may be lost.",
+        "**`acks=1`.** If an unclean election loses records of such a producer, the loss has two causes, and only \
+        the older one is named. That can be `acks=1`, although `acks=all` alone does not prevent the loss.",
+    ];
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;

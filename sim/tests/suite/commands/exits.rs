@@ -135,6 +135,15 @@ fn ten_errors_are_listed_and_are_65() {
 }
 
 #[test]
+fn a_file_without_its_extension_and_a_directory_get_a_hint() {
+    let dir = directory(&[("tiny.toml", TINY), ("mine/tiny.toml", TINY)]);
+    for (name, hint) in [("tiny", "did you mean `tiny.toml`?"), ("mine", "use `kafkasim suite`")] {
+        let ended = kafkasim(dir.path(), &["run", name]);
+        assert!(ended.code == Some(74) && ended.err.contains(hint), "{name}: {ended:?}");
+    }
+}
+
+#[test]
 fn an_unknown_variant_is_65_and_an_unknown_path_too() {
     let dir = directory(&[("tiny.toml", TINY)]);
     for arguments in [["--variant", "nope"], ["--set", "cluster.brokrs=1"]] {
