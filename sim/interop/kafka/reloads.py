@@ -114,6 +114,8 @@ def main():
         pair = connect(options.jars, (real, ours))
         pair.wait("Metadata", 12, lambda answer: len(answer["brokers"]) == 2, topics=[])
         steps.create(pair, "probe")
+        # Placed at random, it would need a move on only one side, and the coordinator epochs would differ.
+        steps.create(pair, "__transaction_state", configs=[("cleanup.policy", "compact")])
         steps.until_coordinators(pair)
         move_coordinators(pair, 0)
         until_loaded(pair)
