@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::ids::{LeaderEpoch, Offset, TopicId};
+use broker::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
 use broker::share::{SHARE_STATE_TOPIC, ShareChange, ShareEvent, Trigger, coordinator_key};
 use broker::time::{Duration, Instant};
 use broker::wire::share::{RecordState, StateBatch};
@@ -130,7 +130,9 @@ pub struct Shares {
     pub(super) uncommitted_letters: Vec<DeadLetter>,
     /// The committed end of each log, by its index, when the first member of a group started.
     ends_at_start: VecMap<Arc<str>, Vec<Offset>>,
-    /// The number of partitions that a topic had when a group first loaded one of them.
+    /// The number of partitions that a topic had when one of them was last initialized for a group.
+    partitions_at_initialization: VecMap<(Arc<str>, TopicId), i32>,
+    /// That number when the group was first assigned one of them, which shows that its coordinator knows of the state.
     known_partitions: VecMap<(Arc<str>, TopicId), i32>,
 }
 
@@ -340,7 +342,7 @@ impl Model {
             && self.logs().all(|(_, log)| log.id.is_metadata() || is_stable(log))
     }
 
-    /// Returns whether a partition was added to its topic after a share group had begun to read that.
+    /// Returns whether a partition was added to its topic after the state of a share group had been initialized for that.
     pub fn is_added_share_partition(&self, (group, log): &ShareKey) -> bool {
         let id = &self.log(*log).id;
         let known = self.shares.known_partitions.get(&(group.clone(), id.topic_id));
@@ -375,9 +377,9 @@ impl Model {
 
     pub(super) fn on_share_event(&mut self, event: &TraceEvent, host: HostId, share: &ShareEvent) {
         let key = (share.group.clone(), self.index(&share.log));
-        if matches!(share.change, ShareChange::Loaded { .. }) {
+        if matches!(share.change, ShareChange::Initialized { .. }) {
             let count = self.partition_count(&share.log.partition.topic) as i32;
-            self.shares.known_partitions.entry((share.group.clone(), share.log.topic_id)).or_insert(count);
+            self.shares.partitions_at_initialization.insert((share.group.clone(), share.log.topic_id), count);
         }
         let partition = self.shares.partitions.entry(key).or_default();
         match share.change {
@@ -391,7 +393,21 @@ impl Model {
         self.shares.step = partition.apply(host, &share.change, event);
     }
 
+    fn on_share_assignment(&mut self, host: HostId, partitions: &[TopicPartition]) {
+        let Some((group, _)) = self.config.share_group_of(host) else { return };
+        for partition in partitions {
+            let Some(log) = self.log_of(partition) else { continue };
+            let topic = (group.clone(), self.log(log).id.topic_id);
+            if let Some(count) = self.shares.partitions_at_initialization.get(&topic) {
+                self.shares.known_partitions.entry(topic).or_insert(*count);
+            }
+        }
+    }
+
     pub(super) fn on_share_member_event(&mut self, host: HostId, event: &ShareMemberEvent) {
+        if let ShareMemberEvent::Assigned { partitions, .. } = event {
+            self.on_share_assignment(host, partitions);
+        }
         let (ShareMemberEvent::Polled { log, records } | ShareMemberEvent::Processed { log, records, .. }) =
             event
         else {

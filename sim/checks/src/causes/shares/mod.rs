@@ -136,7 +136,7 @@ impl Behaviour for ShareCause {
         CauseRow {
             kind: CauseKind::ShareStartReset,
             recorded_when: "A leader loads a share-partition with `latest` or `by_duration`, and no write of its start offset \
-                has succeeded. Not in a partition that was added to a topic which the group already read.",
+                has succeeded. Not in a partition that was added to a topic for which the group already had state.",
             scope: "For that group, the committed offsets below the new start offset.",
             closes: "Never.",
             explains: "Unread records",
