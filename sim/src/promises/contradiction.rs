@@ -18,10 +18,11 @@ pub fn contradiction<'a>(
 ) -> Option<(&'a Guarantee, &'a PermittedLoss)> {
     let [injection] = &injections(outcome)[..] else { return None };
     let mode = injection.exact_mode()?;
-    for (_, loss) in outcome.losses() {
+    for (check, loss) in outcome.losses() {
         let Some(mode) = covering_mode(mode, loss) else { continue };
         let of_mode = || guarantees.iter().filter(|guarantee| guarantee.failure_mode == mode);
-        let own = Vec::from_iter(of_mode().filter(|guarantee| is_affected(guarantee, loss, outcome)));
+        let own =
+            Vec::from_iter(of_mode().filter(|guarantee| is_affected(guarantee, (check, loss), outcome)));
         let mut concerned =
             of_mode().filter(|guarantee| is_relied_on(guarantee, loss)).chain(own.iter().copied());
         if concerned.all(|guarantee| guarantee.holds && !guarantee.causes.contains(&loss.cause.kind()))
@@ -47,9 +48,12 @@ fn covering_mode(injected: FailureMode, loss: &PermittedLoss) -> Option<FailureM
 }
 
 /// Returns whether an anomaly is one of a guarantee's subject. If it names no group, all that it can be about count.
-fn is_affected(guarantee: &Guarantee, loss: &PermittedLoss, outcome: &RunOutcome) -> bool {
+fn is_affected(guarantee: &Guarantee, (check, loss): (&str, &PermittedLoss), outcome: &RunOutcome) -> bool {
     let is_of_mirror = loss.is_written_by_mirror || matches!(loss.cause, Cause::Mirror(_));
-    let is_of_reader = loss.group.is_some() || matches!(loss.anomaly, Anomaly::Unread | Anomaly::Aborted);
+    // `exactly-once` names the input that an application has processed twice or not at all.
+    let is_of_reader = loss.group.is_some()
+        || matches!(loss.anomaly, Anomaly::Unread | Anomaly::Aborted)
+        || check == "exactly-once";
     let topic = &*loss.partition.topic;
     match &guarantee.details.subject {
         GuaranteeSubject::Mirror { .. } => is_of_mirror,

@@ -112,6 +112,7 @@ fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
         WorldEvent::Configured { mode: NodeMode::KRaft } => "boots in KRaft mode".to_owned(),
         WorldEvent::MigrationStep { step } => return (Debug, format!("migration step {step:?}")),
         WorldEvent::GroupMoved { group } => format!("group {group} leaves the cluster"),
+        WorldEvent::GroupArrived { group } => format!("group {group} arrives in the cluster"),
         WorldEvent::Paused => "paused".to_owned(),
         WorldEvent::Resumed => "resumed".to_owned(),
         WorldEvent::FaultFired { id, n, what, targets, .. } if targets.is_empty() => {

@@ -183,6 +183,8 @@ pub enum WorldEvent {
     /// Under steady load, the producers hold their records and send them together at `until`. Latency and lag are
     /// not measured before `detailed_at`. Both replace the times of an earlier event.
     RecordsBatched { until: Instant, detailed_at: Instant },
+    /// A failover is about to start the members of this group on this cluster.
+    GroupArrived { group: String },
 }
 
 impl WorldEvent {

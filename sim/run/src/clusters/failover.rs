@@ -220,11 +220,12 @@ impl ClusterSet {
                 self.model.start_groups(to, now);
                 let from = self.clients.0[kind as usize].0;
                 for group in Vec::from_iter(self.model.groups.keys().map(ToString::to_string)) {
-                    self.cluster(from).recorder.event(
-                        now,
-                        None,
-                        EventData::World(WorldEvent::GroupMoved { group }),
-                    );
+                    let moved = WorldEvent::GroupMoved { group: group.clone() };
+                    self.cluster(from).recorder.event(now, None, EventData::World(moved));
+                    if !self.model.is_lost(to) {
+                        let arrived = WorldEvent::GroupArrived { group };
+                        self.cluster(to).recorder.event(now, None, EventData::World(arrived));
+                    }
                 }
             }
         }

@@ -74,16 +74,9 @@ impl Model {
                 let moved = ContributingEvent::event(event, format!("a failover moves group {group}"));
                 self.group_moves.departures.insert(group.clone(), moved);
             }
-            WorldEvent::Started { .. }
-                if let Some(host) = event.host
-                    && let Some(group) = self
-                        .config
-                        .group_of(host)
-                        .or(self.config.share_group_of(host).map(|(id, _)| &**id))
-                    && self.is_on_other_cluster(group) =>
-            {
+            WorldEvent::GroupArrived { group } if self.is_on_other_cluster(group) => {
                 self.group_moves.departures.remove(group);
-                self.group_moves.arrivals.insert(group.to_owned(), event.event);
+                self.group_moves.arrivals.insert(group.clone(), event.event);
                 self.add_failback_topics();
             }
             _ if event.host.is_some_and(|host| self.is_server(host)) => self.faults.changed_at = event.at,

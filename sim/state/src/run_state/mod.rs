@@ -573,6 +573,7 @@ impl ClusterState {
             | WorldEvent::Installed { .. }
             | WorldEvent::MigrationStep { .. }
             | WorldEvent::GroupMoved { .. }
+            | WorldEvent::GroupArrived { .. }
             | WorldEvent::DiskLost { .. }
             | WorldEvent::SyncsLost
             | WorldEvent::SyncsLostOf { .. }

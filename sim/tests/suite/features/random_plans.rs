@@ -13,6 +13,17 @@ fn random_deployments_that_raised_false_alarms_pass() {
     }
 }
 
+#[test]
+fn a_member_that_restarts_at_the_moment_of_a_failover_does_not_bring_its_group_back() {
+    assert_eq!(saved_trial(Kind::Mixed, 254_221_626_200_009).problem, None);
+}
+
+/// A power loss takes a transform's offsets, and it copies records of a topic with `flush.messages=1` again.
+#[test]
+fn an_input_that_is_processed_twice_breaks_no_guarantee_of_its_topic() {
+    assert_eq!(saved_trial(Kind::Mixed, 254_221_626_201_149).problem, None);
+}
+
 /// A stale leader commits a record after its successor has shut down. An unclean election then loses the record.
 #[test]
 fn a_record_can_be_committed_while_its_partition_has_no_leader() {

@@ -92,7 +92,11 @@ impl Readers {
                 self.start(PlannedReader::of(host, model.config())?, model);
             }
             EventData::World(WorldEvent::Started { .. }) if self.all[self.indexes[&host]].is_away => {
-                self.all[self.indexes[&host]].arrive(PlannedReader::of(host, model.config())?, model);
+                let planned = PlannedReader::of(host, model.config())?;
+                // A member that restarts at the moment of a failover does not bring its group back.
+                if !model.is_on_other_cluster(planned.group.as_ref()?) {
+                    self.all[self.indexes[&host]].arrive(planned, model);
+                }
             }
             _ => {}
         }
