@@ -31,6 +31,9 @@ pub struct Findings {
     /// The number of runs with a permitted anomaly.
     #[serde(default)]
     harmed: u64,
+    /// The number of inconclusive runs. They are also in `causes`.
+    #[serde(default)]
+    inconclusive: u64,
     /// For each distinct failure: the number of runs, and the name of the first.
     causes: BTreeMap<String, (u64, String)>,
     /// For each reason for a permitted anomaly: the number of runs, and the name of the first.
@@ -60,6 +63,7 @@ impl Findings {
             novelty.has_new_anomaly |= *count == 1;
         }
         let Some(find) = find else { return novelty };
+        self.inconclusive += u64::from(find.is_inconclusive());
         let (count, _) = self.causes.entry(find.cause()).or_insert_with(|| (0, name()));
         *count += 1;
         novelty.has_new_failure = *count == 1;
@@ -68,11 +72,17 @@ impl Findings {
 
     /// Returns the exit code of the search.
     pub fn exit(&self) -> Exit {
-        match (self.runs, self.failures()) {
-            (0, _) => Exit::Inconclusive,
-            (_, 0) => Exit::AsExpected,
-            _ => Exit::Unexpected,
+        if self.failed_runs() > 0 {
+            Exit::Unexpected
+        } else if self.runs == 0 || self.inconclusive > 0 {
+            Exit::Inconclusive
+        } else {
+            Exit::AsExpected
         }
+    }
+
+    fn failed_runs(&self) -> u64 {
+        self.causes.values().map(|(count, _)| count).sum::<u64>() - self.inconclusive
     }
 
     /// Returns the number of distinct failures.
@@ -83,11 +93,10 @@ impl Findings {
 
 impl std::fmt::Display for Findings {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let bad: u64 = self.causes.values().map(|(count, _)| count).sum();
-        let word = match bad {
-            0 if self.runs == 0 => "INCONCLUSIVE",
-            0 if self.permitted.is_empty() => "PASS",
-            0 => &self.permitted_word,
+        let word = match self.exit() {
+            Exit::AsExpected if self.permitted.is_empty() => "PASS",
+            Exit::AsExpected => &self.permitted_word,
+            Exit::Inconclusive => "INCONCLUSIVE",
             _ => "FAIL",
         };
         let allowed = match word {
@@ -96,7 +105,11 @@ impl std::fmt::Display for Findings {
             }
             _ => String::new(),
         };
-        writeln!(f, "{word}  {}, {bad} failed{allowed}", counted(self.runs, "run"))?;
+        write!(f, "{word}  {}, {} failed", counted(self.runs, "run"), self.failed_runs())?;
+        if self.inconclusive > 0 {
+            write!(f, ", {} inconclusive", self.inconclusive)?;
+        }
+        writeln!(f, "{allowed}")?;
         for (cause, (count, first)) in &self.causes {
             writeln!(f, "  {count:>6}  {cause}  (first: {first})")?;
         }
@@ -232,6 +245,18 @@ mod tests {
         assert!(save(passing, Verdict::Pass).unwrap().is_file());
         assert_eq!(save(passing, Verdict::Violation).unwrap_err().exit, Exit::Internal);
         assert_eq!(save("format = 0", Verdict::Pass).unwrap_err().exit, Exit::Internal);
+    }
+
+    #[test]
+    fn inconclusive_runs_are_neither_a_pass_nor_a_failure() {
+        let mut finds = Findings::new("PASS");
+        for (check, exit, line) in [
+            ("inconclusive", Exit::Inconclusive, "INCONCLUSIVE  1 run, 0 failed, 1 inconclusive"),
+            ("liveness", Exit::Unexpected, "FAIL  2 runs, 1 failed, 1 inconclusive"),
+        ] {
+            finds.add(Some(&Problem { check: check.into(), summary: String::new() }), &[], String::new);
+            assert_eq!((finds.exit(), finds.to_string().lines().next()), (exit, Some(line)));
+        }
     }
 
     #[test]

@@ -73,7 +73,12 @@ impl Problem {
 
     /// Returns whether this is a violation, as opposed to a permitted anomaly or an inconclusive run.
     pub fn is_violation(&self) -> bool {
-        !["permitted", "inconclusive"].contains(&self.check.as_str())
+        self.check != "permitted" && !self.is_inconclusive()
+    }
+
+    /// Returns whether the run has neither passed nor failed.
+    pub fn is_inconclusive(&self) -> bool {
+        self.check == "inconclusive"
     }
 
     /// Returns the check and summary with numbers replaced by `#`, as a key for deduplication.
