@@ -26,6 +26,8 @@ from confluent_kafka.admin import AdminClient, NewTopic
 HERE = Path(__file__).resolve().parent
 BROKERS = [0, 1, 2]
 ASSIGNMENT = [[0, 1, 2], [1, 2, 0], [2, 0, 1]]
+OFFSETS_ASSIGNMENT = [[1, 2, 0]]
+"""That of `__consumer_offsets`, which would otherwise be random on each side."""
 CONFIG = {"offsets.topic.num.partitions": 1, "min.insync.replicas": 2}
 WARM_UP_S, AFTER_S = 15, 45
 """The times before and after the fault. The second covers a request timeout."""
@@ -45,7 +47,7 @@ name = "metrics"
 cluster = {{ brokers = 3, {cluster} }}
 broker.config = {config}
 {controller}
-topic = [{{ name = "orders", assignment = {assignment} }}]
+topic = [{{ name = "orders", assignment = {assignment} }}, {{ name = "__consumer_offsets", assignment = {offsets} }}]
 producer = [{{ topic = "orders", client = "librdkafka", rate = "10/s", keys = {{ dist = "uniform", n = 100 }} }}]
 group = [{{ id = "g", members = 1, topics = ["orders"], client = "librdkafka", config.auto.offset.reset = "earliest" }}]
 fault = [{{ at = "{at}s", {action} = "{target}", for = "60s" }}]
@@ -54,8 +56,6 @@ IS_ZERO_OR_NOT = re.compile("failedproducerequests|isrshrinks")
 """The metrics of which only that is compared. Kafka's dedicated controllers have the first too, always at 0."""
 DEPENDS_ON_TIMING = re.compile("_lag|maxlag|lastheartbeat|errors_total|isrexpands")
 """The metrics whose series are compared, but not their values."""
-DEPENDS_ON_PLACEMENT = re.compile("imbalance")
-"""The metrics to which `__consumer_offsets`, whose replicas are placed at random, may add one on each node."""
 LINE = re.compile(r"(\w+)(?:\{(.*)\})? (\S+)(?: (\S+))?$")
 
 
@@ -137,7 +137,8 @@ def real(arguments, situation):
         nodes, servers = start_nodes(arguments, situation.is_combined, stack)
         admin = AdminClient({"bootstrap.servers": ",".join(servers), "log_level": 0})
         eventually("three brokers", lambda: len(admin.list_topics(timeout=5).brokers) == len(BROKERS))
-        admin.create_topics([NewTopic("orders", len(ASSIGNMENT), replica_assignment=ASSIGNMENT)])["orders"].result()
+        for name, assignment in [("orders", ASSIGNMENT), ("__consumer_offsets", OFFSETS_ASSIGNMENT)]:
+            admin.create_topics([NewTopic(name, len(assignment), replica_assignment=assignment)])[name].result()
         stop = threading.Event()
         threading.Thread(target=run_clients, args=(servers, stop), daemon=True).start()
         stack.callback(stop.set)
@@ -158,7 +159,7 @@ def simulated(arguments, situation):
     config = "{ " + ", ".join(f"{name} = {value}" for name, value in CONFIG.items()) + " }"
     with tempfile.TemporaryDirectory() as home:
         controller = "" if situation.is_combined else f"controller.config.min.insync.replicas = {CONFIG['min.insync.replicas']}"
-        text = SCENARIO.format(cluster=cluster, config=config, controller=controller, assignment=ASSIGNMENT, at=WARM_UP_S, **situation._asdict())
+        text = SCENARIO.format(cluster=cluster, config=config, controller=controller, assignment=ASSIGNMENT, offsets=OFFSETS_ASSIGNMENT, at=WARM_UP_S, **situation._asdict())
         Path(home, "a.toml").write_text(text)
         command = [arguments.kafkasim, "run", "a.toml", "--metrics", "a.txt", "--scrape-interval", "1s", "--reruns", "0", "--format", "json"]
         report = json.loads(subprocess.run(command, cwd=home, capture_output=True).stdout)
@@ -172,8 +173,7 @@ def is_equal(name, theirs, ours):
         return bool(theirs and ours) and any(theirs) == any(ours)
     if len(theirs) != len(ours):
         return False
-    slack = len(ours) if DEPENDS_ON_PLACEMENT.search(name) else 0
-    return bool(DEPENDS_ON_TIMING.search(name)) or abs(sum(theirs) - sum(ours)) <= slack
+    return bool(DEPENDS_ON_TIMING.search(name)) or sum(theirs) == sum(ours)
 
 
 def compare(arguments, title, names):
