@@ -104,7 +104,9 @@ const UNCAUGHT_TWINS: &[(Twin, &[&str])] = &[
     // (R22).
     (Twin::NoEffect, &["C12", "R08", "R10", "R12", "R12b", "R22"]),
     // The schedule depends on KRaft's fencing, its metadata log or its leader epochs.
-    (Twin::NoEffect, &["H01", "R05", "R06", "R14", "R16", "R18", "R19", "R23"]),
+    (Twin::NoEffect, &["H01", "R05", "R06", "R14", "R16", "R18", "R19", "R23", "T02"]),
+    // The brokers finish their controlled shutdowns one after another, so none leads right after its restart.
+    (Twin::NoEffect, &["T04"]),
     // G02: the next LeaderAndIsr request loads the groups again. R15: the schedule needs eligible leader
     // replicas. S02: the start that fails on the old session closes the logs cleanly. S03: the election comes
     // too late.
@@ -277,6 +279,7 @@ const NEED_NO_FAULT: &[&str] = &[
     "museum/K01-vote-not-durable",
     "museum/K06-no-pre-vote",
     "museum/K07-fixed-election-timeout",
+    "museum/M06-position-before-acknowledgement",
     "museum/Q06-added-partition-reset@control",
     "recipes/P38-share-start-offset@planted-bug",
     "recipes/P41-share-dead-letters@planted-bug",
@@ -284,7 +287,10 @@ const NEED_NO_FAULT: &[&str] = &[
     "regressions/274-automatic-commit-passes-a-retry@planted-bug",
     "regressions/289-session-outlives-its-timeout@planted-bug",
     "regressions/295-metadata-lacks-partitions-after-failover@planted-bug",
+    "regressions/343-second-thread-uses-a-dropped-connection@bug-c09",
+    "regressions/347-retention-waits-for-the-startup@bug-c07",
     "regressions/348-offset-is-translated-after-the-failover@bug-c05",
+    "regressions/364-rolling-update-leaves-only-refused-members@planted-bug",
 ];
 
 #[test]
