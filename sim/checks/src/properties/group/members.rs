@@ -88,7 +88,7 @@ impl Check for HeartbeatFencing {
 ///
 /// A member is revoking if an assignment is committed for it in an epoch below that of the target. Removing
 /// it takes a write, so it is reported only when the coordinator has shown that it can write: after the
-/// timeout, it has committed new records [`RevocationsBounded::COMMITS`] times, at least a second apart.
+/// timeout, it has committed new records `RevocationsBounded::COMMITS` times, at least a second apart.
 /// Groups with classic members, which have other timeouts, are left out.
 #[derive(Debug, Default)]
 pub struct RevocationsBounded {

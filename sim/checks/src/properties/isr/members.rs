@@ -200,7 +200,7 @@ impl Check for IsrShrinks {
 /// Checks that no broker is removed twice from the ISR of a partition during fault-free periods. Source: ours
 /// (ISR flapping; liveness of REP-6, REP-7).
 ///
-/// A fault-free period begins [`IsrStable::RECOVERY_TIME`] plus `replica.lag.time.max.ms` after the last
+/// A fault-free period begins `IsrStable::RECOVERY_TIME` plus `replica.lag.time.max.ms` after the last
 /// fault fired or healed, or a host started. There is none if network latency alone can make a follower or a
 /// heartbeat late. A broker in controlled shutdown leaves before it stops, which does not count.
 #[derive(Debug, Default)]

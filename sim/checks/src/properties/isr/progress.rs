@@ -11,7 +11,7 @@ use crate::{Check, Findings, Interest};
 /// [writable](Model::is_writable), its high watermark reaches what every member of the ISR holds. Source:
 /// REP-5.
 ///
-/// The bound is `replica.lag.time.max.ms` × 1.5 plus [`HighWatermarkAdvances::SLACK`]: a replica that the
+/// The bound is `replica.lag.time.max.ms` × 1.5 plus `HighWatermarkAdvances::SLACK`: a replica that the
 /// leader has proposed for the ISR counts too, until the leader removes it.
 #[derive(Debug, Default)]
 pub struct HighWatermarkAdvances {

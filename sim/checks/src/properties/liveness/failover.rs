@@ -227,7 +227,7 @@ impl Check for LeaderElected {
 /// CG-7.
 ///
 /// The bound is two sessions (a member that dies while it joins keeps its place until the rebalance is over),
-/// two polls' work and [`PartitionsReassigned::SLACK`]. It counts from the last change of a node, a member
+/// two polls' work and `PartitionsReassigned::SLACK`. It counts from the last change of a node, a member
 /// or the metadata that the group uses, and only while the coordinator can write and no network, disk or clock
 /// fault disturbs a host that the group needs.
 ///

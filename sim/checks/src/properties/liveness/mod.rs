@@ -2,7 +2,7 @@
 //! active.
 //!
 //! A run that never reached its settle phase is not checked at its end, and work that is younger than
-//! [`GRACE_PERIOD`] is treated as in progress.
+//! `GRACE_PERIOD` is treated as in progress.
 //!
 //! | file | checks |
 //! |---|---|

@@ -24,7 +24,7 @@ const SLACK: Duration = Duration::from_secs(5);
 /// How long a broker waits for a lost request to `__remote_log_metadata`: the default of `request.timeout.ms`.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Checks that each [`Task`] handles a segment within its intervals from when that is due. Each call to the object store for
+/// Checks that each `Task` handles a segment within its intervals from when that is due. Each call to the object store for
 /// the same log extends the bound. Source: RET-1, LOG-3, KIP-405, KAFKA-15047, KAFKA-15272.
 #[derive(Debug, Default)]
 pub struct TasksOnTime {

@@ -222,7 +222,7 @@ impl Check for QuorumRolesLegal {
 }
 
 /// Two running nodes are never both the active controller for longer than
-/// [`SingleActiveController::FETCH_TIMEOUTS`] fetch timeouts. A short overlap is normal: an isolated leader
+/// `SingleActiveController::FETCH_TIMEOUTS` fetch timeouts. A short overlap is normal: an isolated leader
 /// resigns 1.5 fetch timeouts after a majority last fetched, and a new one can be elected after one fetch
 /// timeout. Source: K05, KAFKA-15489, Q-1.
 ///

@@ -25,7 +25,7 @@ pub trait Goal: Default + Send {
     fn problem(&self, model: &Model) -> Option<Problem>;
 }
 
-/// Checks that the same problem does not last for [`PERSISTENT`] in a cluster that has been fault-free for a
+/// Checks that the same problem does not last for `PERSISTENT` in a cluster that has been fault-free for a
 /// session timeout and a request timeout. By then dead sessions have expired and lost requests were repeated.
 #[derive(Debug, Default)]
 pub struct Converges<G> {

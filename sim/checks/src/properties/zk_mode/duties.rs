@@ -22,7 +22,7 @@ fn queue_time(model: &Model) -> Duration {
     model.round_trips(40 + model.logs().count() as u32 / 2)
 }
 
-/// While the controller can work, it does each [`Duty`] in time. A first ISR has every working replica, a reassignment ends
+/// While the controller can work, it does each `Duty` in time. A first ISR has every working replica, a reassignment ends
 /// only after its targets were in sync, and a working leader is replaced only on request. Source: `KafkaController`.
 #[derive(Debug, Default)]
 pub struct ControllerActs {
