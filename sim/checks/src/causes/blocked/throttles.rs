@@ -82,7 +82,7 @@ impl Throttles {
     }
 
     /// Returns whether a broker's throttled traffic can exceed a rate. Up to half of a Fetch response can be
-    /// a partial batch, which is not appended, and a fault can lose any response.
+    /// a partial batch, which is not appended. A leader also counts the responses that a fault loses.
     fn may_exceed(&self, by: HostId, side: ThrottleSide, rate: i64, model: &Model) -> bool {
         let (shortest, longest) = quota_window(model);
         let logs: VecSet<usize> = model
@@ -99,7 +99,7 @@ impl Throttles {
             .map(|transfer| u64::from(transfer.bytes))
             .sum();
         2 * bytes >= rate.unsigned_abs().saturating_mul(shortest.as_secs())
-            || !model.is_fault_free_for(longest, &[])
+            || side == ThrottleSide::Leader && !model.is_fault_free_for(longest, &[])
     }
 
     fn record_lagging(&self, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
