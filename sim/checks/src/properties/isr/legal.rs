@@ -21,6 +21,7 @@ use crate::{Check, Findings, Interest};
 ///   when `min.insync.replicas` changed (ELR-5) or the feature was disabled.
 /// - Eligible leader replicas are replicas outside the ISR, and there are none while the ISR is large enough.
 /// - Epochs never decrease.
+/// - In KRaft, the record that removes a leader elects another member of the ISR if one can lead.
 /// - Unless the topic enables unclean elections, a new leader is in sync, eligible, or the last known leader
 ///   of a partition that has no such replica.
 ///
@@ -51,6 +52,7 @@ fn check_partition_state(
         .or_else(|| check_isr(model, change.before.as_ref(), current))
         .or_else(|| check_elr(current))
         .or_else(|| check_transition(model, change, current, proposal))
+        .or_else(|| check_successor(model, change, current))
 }
 
 /// Returns a violation message unless the controller's `min.insync.replicas` is one that the plan or an
@@ -172,6 +174,24 @@ fn check_transition(
     }
 }
 
+/// Returns a violation message if a KRaft controller has removed the leader and passed over a member of the ISR.
+fn check_successor(model: &Model, change: &PartitionStep, current: &PartitionSnapshot) -> Option<String> {
+    let removed = change.before.as_ref()?.leader?;
+    if current.leader.is_some() || model.cluster().is_zookeeper_mode() {
+        return None;
+    }
+    for &member in &current.isr {
+        let is_active =
+            model.cluster().broker(member).is_some_and(|it| !it.is_fenced && !it.is_shutting_down);
+        if member != removed && is_active && !model.is_offline(model.log(change.log), member) {
+            return Some(format!(
+                "leader {removed} has no successor, expected broker {member}, which is in the ISR and unfenced"
+            ));
+        }
+    }
+    None
+}
+
 /// Returns whether this record completes a reassignment and the old leader proposed the new one for the ISR.
 /// The new leader is either an added replica, or an existing one that caught up last.
 fn completes_reassignment(
@@ -245,6 +265,15 @@ mod tests {
     use super::*;
     use crate::CheckResult;
     use crate::fixture::*;
+
+    #[test]
+    fn a_leader_is_removed_without_a_successor_only_if_no_other_member_can_lead() {
+        for (isr, expected) in [(0, CheckResult::Held), (1, CheckResult::Violated)] {
+            let mut trace = TraceBuilder::started(config());
+            trace.elect(None, 1, &[isr]);
+            assert_eq!(trace.outcome("isr-legal"), expected, "ISR [{isr}]");
+        }
+    }
 
     #[test]
     fn leader_candidates_are_cleared_only_when_min_isr_changes() {
