@@ -41,6 +41,10 @@ pub struct ReceivedRecord {
     pub applied_at: u64,
     /// The events from its first delivery to its last delivery or commit.
     pub events: RangeInclusive<u64>,
+    /// Whether a thread has learned that its commit of this record has succeeded.
+    is_acknowledged: bool,
+    /// The first event at which a thread has learned the same about another delivery of the record.
+    pub committed_again_at: Option<u64>,
 }
 
 /// What one thread has received from one partition since it last started at the committed offset.
@@ -55,6 +59,8 @@ struct Reading {
     accepted: usize,
     /// How many of them are committed.
     committed: usize,
+    /// How many of them the thread knows to be committed.
+    acknowledged: usize,
 }
 
 /// The input of an application from one partition, and from those of deleted topics with its name.
@@ -87,6 +93,7 @@ impl StreamInput {
             events: Vec::new(),
             accepted: 0,
             committed: 0,
+            acknowledged: 0,
         });
         self.readings.len() - 1
     }
@@ -108,6 +115,8 @@ impl StreamInput {
                     follows_task_start: false,
                     applied_at: event,
                     events: event..=event,
+                    is_acknowledged: false,
+                    committed_again_at: None,
                 });
             }
             let record = &mut self.records[index];
@@ -127,6 +136,24 @@ impl StreamInput {
             if let Some(index) = delivered.find(|index| self.records[**index].offset == *offset) {
                 self.records[*index].content = Some(content.clone());
             }
+        }
+    }
+
+    /// Notes that a thread's commit of this offset has succeeded.
+    fn acknowledge(&mut self, thread: HostId, offset: Offset, event: u64) {
+        let Some(reading) = self.readings.iter_mut().rfind(|reading| reading.thread == thread) else {
+            return;
+        };
+        for &index in &reading.records[reading.acknowledged..] {
+            let record = &mut self.records[index];
+            if record.offset >= offset {
+                break;
+            }
+            if record.is_acknowledged {
+                record.committed_again_at.get_or_insert(event);
+            }
+            record.is_acknowledged = true;
+            reading.acknowledged += 1;
         }
     }
 
@@ -210,6 +237,7 @@ impl StreamRecords {
             HistoryEvent::OffsetsCommitted { offsets, .. } => {
                 for (partition, offset) in offsets {
                     self.input(partition).commit(*offset, InputStage::Committed, false, event.event);
+                    self.input(partition).acknowledge(thread, *offset, event.event);
                 }
             }
             HistoryEvent::OffsetsFetched { offsets, .. } => {

@@ -159,6 +159,21 @@ impl<'a> WrongResult<'a> {
         None
     }
 
+    /// Returns whether the input was delivered often enough to account for the result.
+    fn may_repeat_input(&self) -> bool {
+        let repetitions: i64 = self.received.iter().map(|record| i64::from(record.deliveries - 1)).sum();
+        !self.difference.lineage.counts_records || self.difference.surplus <= repetitions + self.pending
+    }
+
+    /// Returns the event at which the result's input was first committed twice, if that accounts for a duplicate.
+    /// A cause that repeats the same input later does not explain it.
+    fn duplicated_at(&self) -> Option<u64> {
+        if self.difference.surplus <= 0 || !self.may_repeat_input() {
+            return None;
+        }
+        self.received.iter().filter_map(|record| record.committed_again_at).min()
+    }
+
     /// Returns the ways in which a cause can have changed the result: input was delivered again, or something
     /// happened to a record that was written for it. What happens to input after its only delivery has no effect.
     fn scopes(&self) -> Vec<Scope> {
@@ -169,8 +184,7 @@ impl<'a> WrongResult<'a> {
         {
             scopes.push(Subject::Rows(QueryRule::Row(cause)).whole());
         }
-        let repetitions: i64 = self.received.iter().map(|record| i64::from(record.deliveries - 1)).sum();
-        if !difference.lineage.counts_records || difference.surplus <= repetitions + self.pending {
+        if self.may_repeat_input() {
             for &ReceivedRecord { log, offset, .. } in
                 self.received.iter().copied().filter(|record| record.deliveries > 1)
             {
@@ -206,11 +220,12 @@ impl<'a> WrongResult<'a> {
         };
         let received = self.received.iter().map(|record| &record.events);
         let events = received.chain(self.written.iter().map(|(_, record)| &record.events));
+        let last_change = events.clone().map(|events| *events.end()).fold(rewritten_at, u64::max);
         Anomaly::new(kind, self.scopes(), format!("{topic}: {}", difference.what))
             .in_topic(topic)
             .with_record_count(difference.surplus.unsigned_abs().max(1))
-            .since(events.clone().map(|events| *events.start()).min().unwrap_or(0))
-            .occurred_at(events.map(|events| *events.end()).fold(rewritten_at, u64::max))
+            .since(events.map(|events| *events.start()).min().unwrap_or(0))
+            .occurred_at(self.duplicated_at().unwrap_or(last_change))
     }
 }
 

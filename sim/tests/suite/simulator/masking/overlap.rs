@@ -118,6 +118,27 @@ fn a_later_deletion_does_not_hide_skipped_records() {
 }
 
 #[test]
+fn a_later_fault_does_not_hide_a_throttle_below_its_rate() {
+    let files = museum_files().filter(|file| file.contains("/C16-"));
+    assert_eq!(hidden(files, Position::After, |case| case.title.contains("delete-records")), [""; 0]);
+}
+
+#[test]
+fn a_second_fault_does_not_hide_a_missing_election() {
+    let files = museum_files().filter(|file| file.contains("/C10-"));
+    assert_eq!(hidden(files, Position::During, |case| case.title.contains("election-with-loss")), [""; 0]);
+}
+
+#[test]
+fn a_later_loss_of_commits_does_not_hide_the_commit_of_a_zombie() {
+    let files = museum_files().filter(|file| file.contains("/W05-"));
+    assert_eq!(
+        hidden(files, Position::During, |case| case.title.contains("coordinator-state-lost")),
+        [""; 0]
+    );
+}
+
+#[test]
 #[ignore = "a campaign"]
 fn no_concurrent_prelude_hides_a_museum_bug() {
     assert_eq!(hidden(rotated(museum_files()), Position::During, Case::is_selected), [""; 0]);
