@@ -629,4 +629,9 @@ pub enum Observation {
     /// The coordinator has appended this epoch for the InitProducerId request on a connection. It is not committed yet.
     /// `is_abort`: it aborts the open transaction, and the producer must ask again (TXN-3).
     ProducerInitialized { connection: ConnectionId, producer: (ProducerId, ProducerEpoch), is_abort: bool },
+
+    // ---- share groups ----
+    /// The group coordinator has committed that a share group has state for partitions of this topic. A partition that
+    /// is added later begins at offset 0 (KAFKA-20742).
+    ShareTopicInitialized { group: Arc<str>, topic_id: TopicId },
 }

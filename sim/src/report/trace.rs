@@ -299,6 +299,9 @@ fn node(data: &Observation) -> (TraceLevel, String) {
             let ms = throttle_time.as_millis();
             (Debug, format!("{quota} of {client_id}: {bytes} bytes, throttle time {ms} ms"))
         }
+        Observation::ShareTopicInitialized { group, topic_id } => {
+            (Debug, format!("share group {group}: the state for topic {topic_id} is initialized"))
+        }
         Observation::SessionExpired { group } => {
             (Debug, format!("group {group}: a member's session expired"))
         }

@@ -8,13 +8,14 @@ use std::sync::Arc;
 
 use super::group::ShareGroup;
 use super::offsets;
-use crate::collections::VecMap;
+use crate::collections::{VecMap, VecSet};
 use crate::group::context::{CoordinatorContext, client_error};
 use crate::group::groups::{Groups, PendingOperation};
 use crate::ids::Offset;
 use crate::rpc::{CallResult, Caller, ReplyTo};
 use crate::share::{PartitionState, RemoteOperation, RetryingClient, ShareKey, StateOperation, StateResult};
 use crate::time::{Duration, Instant};
+use crate::trace::Observation;
 use crate::wire::ErrorCode;
 use crate::wire::share::{AlteredTopic, DeletedTopic, GroupOffsets};
 
@@ -234,18 +235,22 @@ impl Groups {
             }
             return self.update_share((*partition, id), context, |_| ShareGroup::tombstones());
         }
-        let mut known = group.known.clone();
+        let (mut known, mut topics) = (group.known.clone(), VecSet::new());
         for (ShareKey { partition: key, .. }, call) in operation.calls.iter() {
             if *call != StateOperation::Delete {
                 let is_initialized =
                     known.initializing.remove(key) && failures().all(|(failed, _)| failed != *key);
                 if is_initialized {
                     known.initialized.insert(*key);
+                    topics.insert(key.0);
                 }
             } else if failures().all(|(failed, _)| failed.0 != key.0) {
                 known.deleting.remove(&key.0);
             }
         }
-        self.update_share((*partition, id), context, |_| vec![known.to_record(image)])
+        self.update_share((*partition, id), context, |_| vec![known.to_record(image)])?;
+        let event = |topic_id| Observation::ShareTopicInitialized { group: id.clone(), topic_id };
+        self.emit_on_commit(*partition, topics.into_iter().map(event).collect(), context);
+        Ok(())
     }
 }

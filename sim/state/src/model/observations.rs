@@ -251,6 +251,9 @@ impl Model {
                 }
             }
             Observation::Share(share) => self.on_share_event(event, host, share),
+            Observation::ShareTopicInitialized { group, topic_id } => {
+                self.on_share_topic_initialized(group, *topic_id)
+            }
             Observation::QuorumStatePersisted { .. }
             | Observation::VoteGranted { .. }
             | Observation::PreVoteGranted { .. }

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
+use broker::ids::{LeaderEpoch, Offset, TopicId};
 use broker::share::{SHARE_STATE_TOPIC, ShareChange, ShareEvent, Trigger, coordinator_key};
 use broker::time::{Duration, Instant};
 use broker::wire::share::{RecordState, StateBatch};
@@ -130,9 +130,7 @@ pub struct Shares {
     pub(super) uncommitted_letters: Vec<DeadLetter>,
     /// The committed end of each log, by its index, when the first member of a group started.
     ends_at_start: VecMap<Arc<str>, Vec<Offset>>,
-    /// The number of partitions that a topic had when one of them was last initialized for a group.
-    partitions_at_initialization: VecMap<(Arc<str>, TopicId), i32>,
-    /// That number when the group was first assigned one of them, which shows that its coordinator knows of the state.
+    /// The number of partitions that a topic had when a group's coordinator first stored that the group has state for it.
     known_partitions: VecMap<(Arc<str>, TopicId), i32>,
 }
 
@@ -377,10 +375,6 @@ impl Model {
 
     pub(super) fn on_share_event(&mut self, event: &TraceEvent, host: HostId, share: &ShareEvent) {
         let key = (share.group.clone(), self.index(&share.log));
-        if matches!(share.change, ShareChange::Initialized { .. }) {
-            let count = self.partition_count(&share.log.partition.topic) as i32;
-            self.shares.partitions_at_initialization.insert((share.group.clone(), share.log.topic_id), count);
-        }
         let partition = self.shares.partitions.entry(key).or_default();
         match share.change {
             // An external client has altered or deleted the offsets of its group, so earlier acknowledgements do not count.
@@ -393,21 +387,12 @@ impl Model {
         self.shares.step = partition.apply(host, &share.change, event);
     }
 
-    fn on_share_assignment(&mut self, host: HostId, partitions: &[TopicPartition]) {
-        let Some((group, _)) = self.config.share_group_of(host) else { return };
-        for partition in partitions {
-            let Some(log) = self.log_of(partition) else { continue };
-            let topic = (group.clone(), self.log(log).id.topic_id);
-            if let Some(count) = self.shares.partitions_at_initialization.get(&topic) {
-                self.shares.known_partitions.entry(topic).or_insert(*count);
-            }
-        }
+    pub(super) fn on_share_topic_initialized(&mut self, group: &Arc<str>, topic: TopicId) {
+        let count = self.logs().filter(|(_, log)| log.id.topic_id == topic).count();
+        self.shares.known_partitions.entry((group.clone(), topic)).or_insert(count as i32);
     }
 
     pub(super) fn on_share_member_event(&mut self, host: HostId, event: &ShareMemberEvent) {
-        if let ShareMemberEvent::Assigned { partitions, .. } = event {
-            self.on_share_assignment(host, partitions);
-        }
         let (ShareMemberEvent::Polled { log, records } | ShareMemberEvent::Processed { log, records, .. }) =
             event
         else {
