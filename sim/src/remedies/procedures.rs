@@ -118,6 +118,9 @@ fn of_block(reason: &BlockReason, names: ClientNames) -> Option<String> {
                 &format!("keeping a majority of the {}s", quorum.host_name())
             }
             HostLoss::InternalTopic => "a lower replication factor for the coordinator's internal topic",
+            HostLoss::RemoteMetadataTopic => {
+                "a lower rlmm.config.remote.log.metadata.topic.replication.factor"
+            }
             _ => return None,
         },
         _ => return None,

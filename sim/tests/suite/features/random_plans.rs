@@ -109,3 +109,13 @@ fn random_plans_that_combine_features_and_raised_false_alarms_pass() {
         assert_eq!(saved_trial(Kind::Mixed, seed).problem.unwrap().check, "inconclusive", "{seed}");
     }
 }
+
+#[test]
+fn a_broker_can_register_in_a_session_that_a_fault_has_just_expired() {
+    assert_eq!(saved_trial(Kind::Mixed, 149_083_617_202_220).problem, None);
+}
+
+#[test]
+fn brokers_exit_if_too_few_remain_to_create_the_remote_log_metadata_topic() {
+    assert_eq!(saved_trial(Kind::Mixed, 149_083_617_200_728).problem, None);
+}

@@ -1,6 +1,7 @@
 //! What hosts that stay out of service block: themselves, partitions, the quorum, and the clients of those.
 
 use broker::ids::Offset;
+use broker::tiered::REMOTE_METADATA_TOPIC;
 use broker::time::Duration;
 use plan::HostId;
 use state::{LogModel, Model, PermanentOutage};
@@ -24,6 +25,22 @@ fn taint(loss: HostLoss, scope: Scope, selects: impl Fn(HostId) -> bool, model: 
 /// Returns the cause for an internal topic that does not exist, if any node is out of service.
 pub fn missing_internal_topic(scope: Scope, model: &Model) -> Option<Taint> {
     taint(HostLoss::InternalTopic, scope, |host| model.is_server(host), model)
+}
+
+/// Returns the cause for a partition whose brokers have all exited, because too few were left to create the topic of
+/// the remote log metadata manager (`TopicBasedRemoteLogMetadataManager`).
+fn missing_remote_metadata_topic(index: usize, log: &LogModel, model: &Model) -> Option<Taint> {
+    let config = model.config();
+    let brokers = model.cluster().nodes().filter(|(node, _)| !model.is_node_out_of_service(*node));
+    let remaining = brokers.filter(|(node, _)| model.cluster().broker(*node).is_some()).count() as i32;
+    if config.tiered_storage.is_none()
+        || model.partition_count(REMOTE_METADATA_TOPIC) > 0
+        || remaining >= config.broker().remote_topic_replication_factor
+        || log.partition.as_ref()?.replicas.iter().any(|node| model.is_node_running(*node))
+    {
+        return None;
+    }
+    taint(HostLoss::RemoteMetadataTopic, Subject::Log(index).whole(), |host| model.is_server(host), model)
 }
 
 fn quorum(model: &Model) -> Option<Taint> {
@@ -72,7 +89,8 @@ pub fn partition_blocks(model: &Model) -> Vec<Blocking> {
     let has_lost_hosts = model.has_lost_hosts();
     let may_be_stuck = |log: &LogModel| log.resent_write.is_some() || model.election_block(log).is_some();
     for (index, log) in model.logs().filter(|(_, log)| has_lost_hosts || may_be_stuck(log)) {
-        let Some(block) = partition(index, log, model).map(Blocking::permanent) else { continue };
+        let cause = missing_remote_metadata_topic(index, log, model).or_else(|| partition(index, log, model));
+        let Some(block) = cause.map(Blocking::permanent) else { continue };
         let topic = &*log.id.partition.topic;
         for producer in &config.producers {
             let id = producer.transactional_id.as_ref();
@@ -176,6 +194,8 @@ pub enum HostLoss {
     Outage(state::PermanentOutage),
     /// The topic of a coordinator cannot be created.
     InternalTopic,
+    /// `__remote_log_metadata` cannot be created, so the other brokers exit.
+    RemoteMetadataTopic,
 }
 
 /// Describes what follows from hosts that stay out of service.
@@ -197,6 +217,9 @@ pub fn host_loss(loss: &HostLoss) -> String {
         }
         HostLoss::InternalTopic => {
             "too few brokers remain to create the coordinator's internal topic".to_owned()
+        }
+        HostLoss::RemoteMetadataTopic => {
+            format!("the brokers exited, because too few remained to create {REMOTE_METADATA_TOPIC}")
         }
     }
 }

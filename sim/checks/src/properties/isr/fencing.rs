@@ -4,6 +4,8 @@ use broker::collections::VecSet;
 use broker::ids::NodeId;
 use broker::time::Duration;
 use broker::trace::{MetadataEvent, Observation, QuorumRole};
+use broker::zk::znodes;
+use broker::zookeeper::{SessionId, ZooKeeperEvent};
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
 use plan::{HostId, MetadataQuorum};
 use scenarios::model::FaultType;
@@ -25,6 +27,8 @@ pub struct FencingLegal {
     /// In ZooKeeper mode, the processes that are shutting down. One whose session expires meanwhile registers
     /// again.
     stopping: VecSet<HostId>,
+    /// The sessions that a fault is ending. A registration that is in flight is still committed in them.
+    expired: VecSet<SessionId>,
 }
 
 /// After a disturbance, the time for a broker to find the controller again.
@@ -69,6 +73,18 @@ fn check_session_expired(broker: NodeId, model: &Model) -> Option<String> {
 }
 
 impl FencingLegal {
+    fn on_session_event(&mut self, event: &ZooKeeperEvent) {
+        match event {
+            ZooKeeperEvent::SessionExpired { session, is_forced: true, .. } => {
+                _ = self.expired.insert(*session)
+            }
+            ZooKeeperEvent::SessionClosed { session, deleted } if self.expired.remove(session) => {
+                self.active.retain(|node| !deleted.contains(&znodes::broker(*node)));
+            }
+            _ => {}
+        }
+    }
+
     /// Returns whether a broker's session can only come from the data directory of an earlier `serve` process, because the
     /// broker has not completed its startup in this one.
     fn is_session_of_earlier_run(&self, broker: NodeId, model: &Model) -> bool {
@@ -107,6 +123,7 @@ impl Check for FencingLegal {
             {
                 self.active.retain(|node| model.host_of(*node).is_none_or(|host| !targets.contains(&host)));
             }
+            EventData::Node(Observation::ZooKeeper(data)) => self.on_session_event(data),
             EventData::Node(Observation::MetadataCommitted { record, .. }) if step.is_new_metadata => {
                 match record {
                     MetadataEvent::BrokerUnfenced { broker }
@@ -174,6 +191,20 @@ mod tests {
                 TraceBuilder::started(state::CheckerConfig { has_external_clients: true, ..config() });
             trace.node(1, Observation::BrokerState { state }).wait(9_000).commit_metadata(FENCED);
             assert_eq!(trace.outcome("fencing-legal"), expected, "{state}");
+        }
+    }
+
+    #[test]
+    fn only_the_session_that_a_fault_has_expired_may_end_early() {
+        for (session, expected) in [(7, Vacuous), (8, Violated)] {
+            let expired =
+                ZooKeeperEvent::SessionExpired { session: 7, clock: Default::default(), is_forced: true };
+            let closed =
+                ZooKeeperEvent::SessionClosed { session, deleted: [znodes::broker(NodeId(1))].into() };
+            let mut trace = TraceBuilder::started(config());
+            trace.node(0, Observation::ZooKeeper(expired)).node(0, Observation::ZooKeeper(closed));
+            trace.wait(10).commit_metadata(FENCED);
+            assert_eq!(trace.outcome("fencing-legal"), expected, "session {session}");
         }
     }
 
