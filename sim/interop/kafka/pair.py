@@ -127,7 +127,8 @@ class Pair:
             for key in real | ours:
                 yield from self._differences(real.get(key, "absent"), ours.get(key, "absent"), f"{path}[{key}]", name)
         elif _general(real, name) != _general(ours, name):
-            yield f"{path}: {_general(real, name)!s:.60} / {_general(ours, name)!s:.60}"
+            is_shorter = name == "records" and real and ours and len(ours) < len(real)
+            yield f"{path}: {_general(real, name)!s:.60} / {_general(ours, name)!s:.60}{' (shorter)' if is_shorter else ''}"
         elif name in IDENTITIES:
             self.stands_for.setdefault((name, real), ours)
 
