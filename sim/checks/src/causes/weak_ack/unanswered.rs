@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
+use broker::trace::Observation;
 use plan::HostId;
 use plan::history::{Acks, HistoryEvent, Value};
 use plan::trace::EventData;
@@ -64,6 +65,9 @@ impl UnansweredWrites {
                 EventData::Client(HistoryEvent::Acked { acks: Acks::None, partition, values, .. }),
                 Some(host),
             ) => self.on_write((host, partition.clone()), values, observed),
+            (EventData::Node(Observation::ProduceRejected { log, .. }), _) => {
+                self.on_rejection(&log.partition, model)
+            }
             (EventData::Client(HistoryEvent::Polled { partition, records, .. }), _)
                 if !self.writes.is_empty() =>
             {
@@ -134,6 +138,15 @@ impl UnansweredWrites {
                 at: event.at,
                 may_be_misdirected,
             });
+        }
+    }
+
+    /// Notes that a broker closes the connection of a producer whose write may have gone to the wrong broker.
+    fn on_rejection(&mut self, partition: &TopicPartition, model: &Model) {
+        for ((host, written), writes) in &self.writes {
+            if written == partition && writes.undelivered.iter().any(|write| write.may_be_misdirected) {
+                self.disconnected_until.insert(*host, model.now() + model.round_trips(1));
+            }
         }
     }
 
