@@ -66,6 +66,15 @@ pub(super) fn add_for_group(own: &mut [Guarantee], plan: &Plan, id: &str) {
             break;
         }
     }
+    if members.iter().any(|member| member.stream.is_some()) {
+        let stopping = stopping_modes(own, plan);
+        add(
+            own,
+            stopping,
+            "unless a timeout ends a stream thread while its topics are unavailable",
+            &[Blocked],
+        );
+    }
     add_consequences(own, &[Rebalance]);
 }
 

@@ -9,7 +9,7 @@ use reports::model::FailureMode::{
 
 use super::rules::{Rule, Setting, with_remedy};
 use super::settings::Log;
-use crate::client::ProducerConfig;
+use crate::client::{CONNECTION_SETUP_TIMEOUT, ProducerConfig};
 
 const ABORTED: &str = "may be aborted when their transaction times out, which can end the producer's process";
 
@@ -94,7 +94,10 @@ fn short_transaction_timeout(log: &Log, waits: u32) -> Option<Setting> {
 /// part of it that passes without a failure.
 fn short_timeout(log: &Log, (key, own): (&str, Duration), used: Duration, waits: u32) -> Option<Setting> {
     let config = &log.writer.config;
-    let needed = |response: Duration| used + log.failover + response * waits;
+    // After a request has timed out, the client can wait for a new connection to the same broker before it asks
+    // another one for metadata (`NetworkClient.leastLoadedNode`).
+    let failover = if waits > 0 { log.failover.max(CONNECTION_SETUP_TIMEOUT) } else { log.failover };
+    let needed = |response: Duration| used + failover + response * waits;
     if own > needed(config.response_timeout()) {
         return None;
     }

@@ -26,7 +26,7 @@ use rand::Rng;
 use crate::host::Outputs;
 
 /// `socket.connection.setup.timeout.ms` (KIP-601).
-const SETUP_TIMEOUT: Duration = Duration::from_secs(10);
+pub const CONNECTION_SETUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// `socket.connection.setup.timeout.max.ms` (KIP-601).
 const SETUP_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 
@@ -125,7 +125,7 @@ impl<T> Peer<T> {
 
     /// Returns the time that an attempt to connect may take.
     fn setup_timeout(&self) -> Duration {
-        SETUP_TIMEOUT.saturating_mul(1 << self.failures.min(4)).min(SETUP_TIMEOUT_MAX)
+        CONNECTION_SETUP_TIMEOUT.saturating_mul(1 << self.failures.min(4)).min(SETUP_TIMEOUT_MAX)
     }
 
     /// Returns whether the open connection can take another request now.

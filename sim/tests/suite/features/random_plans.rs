@@ -119,3 +119,17 @@ fn a_broker_can_register_in_a_session_that_a_fault_has_just_expired() {
 fn brokers_exit_if_too_few_remain_to_create_the_remote_log_metadata_topic() {
     assert_eq!(saved_trial(Kind::Mixed, 149_083_617_200_728).problem, None);
 }
+
+/// The broker closes the connection later than usual, and a write to another partition is lost with it.
+#[test]
+fn a_rejected_write_with_acks_0_can_lose_the_next_one() {
+    assert_eq!(saved_trial(Kind::Mixed, 227_499_107_200_520).problem, None);
+}
+
+/// A producer waits for a connection to an isolated leader; a stream thread fails while all brokers are down.
+#[test]
+fn no_guarantee_covers_a_failure_that_outlasts_a_timeout() {
+    for seed in [227_499_107_200_904, 227_499_107_101_323] {
+        assert_eq!(saved_trial(Kind::Mixed, seed).problem, None, "{seed}");
+    }
+}
