@@ -29,6 +29,11 @@ pub(super) fn add_for_topic(own: &mut [Guarantee], plan: &Plan, writer: &Writer,
         }
         add(own, stopping, &format!("unless writes stop for {limit}"), &causes);
     }
+    if writer.has_keys && plan.is_zookeeper_mode() {
+        let condition =
+            "unless a broker lists too few partitions, which reorders keys (a defect of Kafka 3.9)";
+        add(own, INTERRUPTIONS, condition, &[CauseKind::PartialMetadata]);
+    }
     add(own, &[LongOutage], &format!("unless the lag exceeds {}", storage.downtime_limit()), &[]);
     add_consequences(own, &[ProducerRetry, LongOutage]);
 }

@@ -28,6 +28,8 @@ pub(super) struct Writer {
     pub resends: bool,
     /// Whether it is a `[[producer]]`. An application that also consumes can write failed records again.
     pub is_producer: bool,
+    /// Whether it is a `[[producer]]` whose records have keys.
+    pub has_keys: bool,
     /// Whether it exits without waiting for its records or committing its transaction.
     pub exits_without_flush: bool,
     /// Whether the scenario sets `delivery.timeout.ms`, which overrides librdkafka's own key.
@@ -54,6 +56,7 @@ impl Writer {
                 config: producer.config.typed().clone(),
                 resends: producer.resends,
                 is_producer: true,
+                has_keys: producer.keys != scenarios::model::Keys::None,
                 exits_without_flush: producer.exit == Some(plan::ProducerExit::WithoutFlush),
                 sets_java_key: plan.source.java_names.iter().any(|name| name == "delivery.timeout.ms"),
                 shared_transactional_id: plan.shared_transactional_id(producer).map(str::to_owned),

@@ -1,4 +1,8 @@
 //! Runs a random plan and extracts its notable result.
+//!
+//! Limit (checks): about one random scenario in 1,000 fails although no bug is planted. Those that were examined
+//! combine several features in a way that no recorded cause or guarantee covers. `sim/tests/plans/open/` has the
+//! unresolved ones.
 
 use broker::collections::sort;
 use reports::model::{CauseKind, Guarantee, Verdict};

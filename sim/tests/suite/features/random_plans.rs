@@ -133,3 +133,8 @@ fn no_guarantee_covers_a_failure_that_outlasts_a_timeout() {
         assert_eq!(saved_trial(Kind::Mixed, seed).problem, None, "{seed}");
     }
 }
+
+#[test]
+fn no_guarantee_covers_the_order_of_keys_while_a_broker_lists_too_few_partitions() {
+    assert_eq!(saved_trial(Kind::Mixed, 161_978_535_100_683).problem, None);
+}
