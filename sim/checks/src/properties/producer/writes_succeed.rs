@@ -311,6 +311,29 @@ mod tests {
         }
     }
 
+    /// Record 1 is sent after an election and arrives. Record 2 is rejected a second later, and record 3 is lost.
+    #[test]
+    fn a_rejection_explains_the_loss_of_acks_0_records_for_one_round_trip() {
+        let written = |number: u64| HistoryEvent::Acked {
+            partition: partition(),
+            acks: Acks::None,
+            is_idempotent: false,
+            base_offset: None,
+            values: values(number..number + 1),
+        };
+        for (ms, expected) in [(50, CheckResult::PermittedLoss), (500, CheckResult::Violated)] {
+            let mut trace =
+                TraceBuilder::started(config().with_producer(|producer| producer.acks = Acks::None));
+            trace.wait(1_000).elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 0);
+            trace.wait(10).client(PRODUCER, written(1)).poll(0, values(1..2));
+            trace.client(PRODUCER, written(2)).wait(1_000);
+            let rejection = broker::trace::ProduceRejection::NotLeader;
+            trace.node(0, Observation::ProduceRejected { log: log(), rejection });
+            trace.wait(ms).client(PRODUCER, written(3)).add_final_records(0, None, values(1..2));
+            assert_eq!(trace.outcome(NAME), expected, "{ms} ms after the rejection");
+        }
+    }
+
     #[test]
     fn record_refused_by_the_client_has_no_partition() {
         let mut trace =
