@@ -4,8 +4,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
-    BenchReport, Certificate, Confirmation, Explanation, HistoryReport, MuseumReport, RealRun, Report,
-    RunDiff, RunMeta, SuiteReport, SweepReport,
+    Certificate, Confirmation, Explanation, HistoryReport, MuseumReport, RealRun, Report, RunDiff, RunMeta,
+    SuiteReport, SweepReport,
 };
 
 /// A document whose first field is a versioned schema name.
@@ -50,7 +50,6 @@ documents! {
     SuiteReport: "kafkasim.suite/2" in "suite.json",
     SweepReport: "kafkasim.sweep/2" in "sweep.json",
     RunMeta: "kafkasim.run-meta/2" in "run-meta.json",
-    BenchReport: "kafkasim.bench/2" in "bench.json",
     MuseumReport: "kafkasim.museum/2" in "museum.json",
     HistoryReport: "kafkasim.history-report/2" in "history-report.json",
     Certificate: "kafkasim.certificate/2" in "certificate.json",

@@ -49,4 +49,4 @@ pub mod stats;
 pub mod time;
 pub mod write;
 
-pub use model::{BenchReport, Report, RunMeta, SuiteReport};
+pub use model::{Report, RunMeta, SuiteReport};

@@ -10,12 +10,11 @@ pub struct CommittedSchema {
 }
 
 /// All schemas of this crate.
-pub const SCHEMAS: [CommittedSchema; 11] = [
+pub const SCHEMAS: [CommittedSchema; 10] = [
     CommittedSchema { name: "report", text: include_str!("../schema/report.v2.json") },
     CommittedSchema { name: "suite", text: include_str!("../schema/suite.v2.json") },
     CommittedSchema { name: "sweep", text: include_str!("../schema/sweep.v2.json") },
     CommittedSchema { name: "run-meta", text: include_str!("../schema/run-meta.v2.json") },
-    CommittedSchema { name: "bench", text: include_str!("../schema/bench.v2.json") },
     CommittedSchema { name: "museum", text: include_str!("../schema/museum.v2.json") },
     CommittedSchema { name: "history-report", text: include_str!("../schema/history-report.v2.json") },
     CommittedSchema { name: "certificate", text: include_str!("../schema/certificate.v2.json") },
@@ -32,8 +31,8 @@ mod tests {
 
     use super::*;
     use crate::model::{
-        BenchReport, Certificate, Confirmation, Explanation, HistoryReport, MuseumReport, Report, RunDiff,
-        RunMeta, SuiteReport, SweepReport,
+        Certificate, Confirmation, Explanation, HistoryReport, MuseumReport, Report, RunDiff, RunMeta,
+        SuiteReport, SweepReport,
     };
 
     /// Generates the schema of `T` as it is serialized, in which nullable fields are still required.
@@ -66,7 +65,6 @@ mod tests {
             generated::<SuiteReport>(),
             generated::<SweepReport>(),
             generated::<RunMeta>(),
-            generated::<BenchReport>(),
             generated::<MuseumReport>(),
             generated::<HistoryReport>(),
             generated::<Certificate>(),

@@ -12,7 +12,6 @@
 //! | `suite.rs` | [`SuiteReport`] | `kafkasim.suite/2`, one per suite |
 //! | `sweep.rs` | [`SweepReport`] | `kafkasim.sweep/2` |
 //! | `run_meta.rs` | [`RunMeta`] | `kafkasim.run-meta/2`: machine-dependent data |
-//! | `bench.rs` | [`BenchReport`] | `kafkasim.bench/2` |
 //! | `certificate.rs` | [`Certificate`] | `kafkasim.certificate/2` |
 //! | `confirmation.rs` | [`Confirmation`], [`RealRun`] | `kafkasim.confirmation/1`, `kafkasim.real-run/1` |
 //! | `explanation.rs` | [`Explanation`] | `kafkasim.explanation/3` |
@@ -46,7 +45,6 @@
 mod advice;
 mod alert;
 mod application;
-mod bench;
 mod cause;
 mod certificate;
 mod check;
@@ -86,7 +84,6 @@ pub use alert::{
 pub use application::{
     DropKind, DroppedRecords, Notice, NoticeKind, Stall, StallKind, Truncation, WITHIN_LIMITS,
 };
-pub use bench::{BenchReport, Limit, Measurement, Threshold};
 pub use cause::CauseKind;
 pub use certificate::{Certificate, FaultTypeResult};
 pub use check::{

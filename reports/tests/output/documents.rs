@@ -4,8 +4,7 @@ use super::support;
 use kafkasim_reports::digest;
 use kafkasim_reports::json::{self, Document, ReadError, to_canonical_json};
 use kafkasim_reports::model::{
-    BenchReport, CheckResult, EndReason, Host, Limit, Measurement, Outcome, Panic, PermittedAnomaly, Report,
-    RunMeta, SuiteReport, Threshold,
+    CheckResult, EndReason, Host, Outcome, Panic, PermittedAnomaly, Report, RunMeta, SuiteReport,
 };
 use kafkasim_reports::schema::SCHEMAS;
 
@@ -16,19 +15,6 @@ fn round_trip<T: Document + PartialEq + std::fmt::Debug>(document: &T) {
     assert_eq!(to_canonical_json(&back), text);
     assert!(text.ends_with("}\n") && !text.contains('\r'));
     assert!(text.starts_with(&format!("{{\n  \"schema\": \"{}\",\n", T::SCHEMA)), "{text}");
-}
-
-fn bench() -> BenchReport {
-    BenchReport::new(vec![
-        Measurement {
-            name: "messages_per_cpu_s".into(),
-            value: 2_700_000,
-            unit: "1/cpu_s".into(),
-            definition: "frames delivered between 3 hosts, 100 in flight, 200 B each".into(),
-            threshold: Some(Threshold { limit: Limit::AtLeast, value: 1_500_000 }),
-        },
-        Measurement { name: "bare_loop_events_per_cpu_s".into(), ..Measurement::default() },
-    ])
 }
 
 fn meta() -> RunMeta {
@@ -50,7 +36,6 @@ fn every_document_survives_a_round_trip() {
         round_trip(&report);
     }
     round_trip(&support::suite());
-    round_trip(&bench());
     round_trip(&meta());
 }
 

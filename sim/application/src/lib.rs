@@ -41,4 +41,4 @@ mod test;
 pub use application::{Application, ExitStatus};
 pub use connection::Connection;
 pub use store::Store;
-pub use test::{Failure, Summary, Test};
+pub use test::{Failure, Test};

@@ -4,7 +4,6 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use kafkasim::cli::Exit;
 use kafkasim::language::LANGUAGE;
@@ -23,7 +22,7 @@ use crate::{Application, ExitStatus};
 /// The variable that makes [`Test::run`] execute a command instead of its seeds.
 const COMMAND_VARIABLE: &str = "KAFKASIM_COMMAND";
 /// One in this many passing seeds runs twice, to detect nondeterminism.
-const REPEAT_EVERY: u64 = 10;
+const REPEAT_EVERY: usize = 10;
 const USUAL_CAUSES: &str = "\
 A seed can be replayed only if the application depends on nothing else. Look for statics that outlive a run, \
 threads, files, addresses of values, and random numbers that do not come from the standard library. \
@@ -36,15 +35,6 @@ pub struct Test {
     overrides: Overrides,
     programs: Programs,
     seeds: RangeInclusive<u64>,
-}
-
-/// What a passing test has covered.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Summary {
-    /// The number of seeds.
-    pub seeds: u64,
-    /// The total simulated time of the seeds.
-    pub simulated: Duration,
 }
 
 /// The reason why a test has failed. It prints as the verdict and the commands that debug it.
@@ -122,15 +112,14 @@ impl Test {
     ///
     /// Fails if the scenario is invalid, a seed does not have the scenario's expected verdict, or two runs of
     /// a seed differ. The first seed, every tenth and a failing one run twice.
-    pub fn try_run(self) -> Result<Summary, Failure> {
+    pub fn try_run(self) -> Result<(), Failure> {
         let source = self.load().map_err(Failure::before_run)?;
-        let mut summary = Summary::default();
-        for seed in self.seeds.clone() {
+        for (index, seed) in self.seeds.clone().enumerate() {
             let plan = Plan::build(&source.parsed, Seed(seed))
                 .map_err(|error| Failure::before_run(format!("{}:{seed}: {error}", source.path)))?;
             let (outcome, journal) = self.simulate(&plan, false);
             let has_failed = outcome.conclusion.exit_code != 0;
-            if has_failed || summary.seeds % REPEAT_EVERY == 0 {
+            if has_failed || index % REPEAT_EVERY == 0 {
                 let (again, other) = self.simulate(&plan, has_failed);
                 if again.fingerprint != outcome.fingerprint {
                     return Err(Failure::of_divergence(seed, journal.first_difference(&other)));
@@ -138,10 +127,8 @@ impl Test {
                     return Err(Failure::of_run(&again, &source));
                 }
             }
-            summary.seeds += 1;
-            summary.simulated += Duration::from_micros(outcome.at.0);
         }
-        Ok(summary)
+        Ok(())
     }
 
     fn load(&self) -> Result<ScenarioSource, String> {

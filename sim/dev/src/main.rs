@@ -11,7 +11,7 @@ use clap::Parser;
 use kafkasim::cli::Exit;
 use kafkasim::cli::screen::{Colour, Screen};
 
-/// The allocator of the installed binary, which the benchmarks must measure.
+/// The allocator of the installed binary, so that campaigns run at its speed.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -23,7 +23,7 @@ enum Command {
     Museum(museum::MuseumArgs),
     /// Print the results of many runs, to compare two commits.
     Baseline(baseline::BaselineArgs),
-    /// Measure the speed and memory use of the simulator.
+    /// Measure the CPU time and peak memory of kafkasim, alone or beside another commit.
     Bench(bench::BenchArgs),
     /// Verify that skipping steady state changes no result.
     Skipping(skipping::SkippingArgs),

@@ -45,10 +45,8 @@ fn a_defect_that_is_not_caught_fails() {
 }
 
 #[test]
-fn an_unknown_defect_or_benchmark_selects_nothing() {
-    for line in ["museum --only no-such-defect", "bench --only no-such-figure"] {
-        assert_eq!(dev(line, &[]).0, Exit::NothingSelected, "{line}");
-    }
+fn an_unknown_defect_selects_nothing() {
+    assert_eq!(dev("museum --only no-such-defect", &[]).0, Exit::NothingSelected);
 }
 
 /// The scenario is quiet between the end of a crashed broker's session and the controller's next check.

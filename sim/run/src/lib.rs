@@ -70,7 +70,7 @@ pub use checker::KafkaChecker;
 pub use checking::{FinalState, NoChecker, RunChecker};
 pub use factory::{KafkaPrograms, ProgramFactory, RunError};
 pub use idle_limits::idle_spec;
-pub use monitor::{bytes_in, next_progress_line, planned_length};
+pub use monitor::{next_progress_line, planned_length};
 pub use network_limits::is_network_steady;
 pub use outcome::{RunOutcome, run_key};
 pub use programs::node_program;

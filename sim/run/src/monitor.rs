@@ -113,7 +113,7 @@ fn memory_budget() -> Option<u64> {
 }
 
 /// Returns a size from a file such as `/proc/meminfo`, which gives it in kB, in bytes.
-pub fn bytes_in(text: &str, key: &str) -> Option<u64> {
+fn bytes_in(text: &str, key: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(':'))?;
     line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()?.checked_mul(1_024)
 }

@@ -33,8 +33,6 @@ pub struct RunOutcome {
     pub skipped_us: u64,
     /// The number of inputs (frames, timers, connection and disk events) delivered to nodes and clients.
     pub inputs: u64,
-    /// The number of network frames delivered to nodes and clients.
-    pub frames: u64,
     /// The traffic between each pair of machines that communicated.
     pub traffic: Vec<Traffic>,
     /// The phases of the run, in order.

@@ -135,7 +135,6 @@ fn run_live(
         reason: run.reason.clone(),
         at: run.at,
         inputs: run.inputs,
-        frames: run.frames,
         traffic: run.traffic.clone(),
         disks: std::mem::take(&mut run.disks),
     };

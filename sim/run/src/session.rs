@@ -157,7 +157,7 @@ impl Session {
             checker.observe(event);
         }
         let (reason, traffic, disks) = (EndReason::Ended, Vec::new(), Vec::new());
-        let end = SimulationEnd { reason, at: now, skipped_us: 0, inputs: 0, frames: 0, traffic, disks };
+        let end = SimulationEnd { reason, at: now, skipped_us: 0, inputs: 0, traffic, disks };
         RunOutcome {
             trace: Some(recorder.trace.clone()),
             ..conclude(recorder, &mut checker, recorder.stats.clone(), end, FinalData::default())

@@ -191,7 +191,6 @@ fn run_recorded(
                 at: Instant::ZERO,
                 skipped_us: 0,
                 inputs: 0,
-                frames: 0,
                 traffic: Vec::new(),
                 disks: Vec::new(),
             };
@@ -210,15 +209,8 @@ fn run_recorded(
     };
     let (reason, disks) = (run.reason.clone(), std::mem::take(&mut run.disks));
     let traffic = std::mem::take(&mut run.traffic);
-    let end = SimulationEnd {
-        reason,
-        at: run.at,
-        skipped_us: run.skipped_us,
-        inputs: run.inputs,
-        frames: run.frames,
-        traffic,
-        disks,
-    };
+    let end =
+        SimulationEnd { reason, at: run.at, skipped_us: run.skipped_us, inputs: run.inputs, traffic, disks };
     let observer: Box<dyn Any> = run.observer;
     let (outcome, lines) =
         match observer.downcast::<Recorder>().map_err(|other| other.downcast::<ClusterSet>()) {
@@ -264,7 +256,6 @@ pub(super) struct SimulationEnd {
     pub at: Instant,
     pub skipped_us: u64,
     pub inputs: u64,
-    pub frames: u64,
     pub traffic: Vec<Traffic>,
     /// The disk of each machine; empty if the logs need not be read.
     pub disks: Vec<Box<dyn Disk>>,
@@ -363,7 +354,6 @@ pub(super) fn conclude(
         at: end.at,
         skipped_us: end.skipped_us,
         inputs: end.inputs,
-        frames: end.frames,
         traffic: end.traffic,
         phases: recorder.nemesis.phases().to_vec(),
         unsettled,

@@ -28,8 +28,6 @@ enum SchemaKind {
     Sweep,
     /// `run-meta.json`.
     RunMeta,
-    /// The output of `cargo dev bench --format json`.
-    Bench,
     /// The output of `cargo dev museum --format json`.
     Museum,
     /// The output of `check --format json`.
@@ -52,7 +50,6 @@ pub fn schema(args: &SchemaArgs, screen: &Screen) -> Result<Exit, Failure> {
         SchemaKind::Suite => "suite",
         SchemaKind::Sweep => "sweep",
         SchemaKind::RunMeta => "run-meta",
-        SchemaKind::Bench => "bench",
         SchemaKind::Museum => "museum",
         SchemaKind::HistoryReport => "history-report",
         SchemaKind::Certificate => "certificate",

@@ -1,56 +1,73 @@
-//! Benchmarks, measured per CPU-second. They are never part of a test, because tests must not depend on the
-//! machine's speed.
+//! `cargo dev bench`: the CPU time and peak memory of some command lines of `kafkasim`.
 //!
 //! | file | contents |
 //! |---|---|
-//! | `benchmarks.rs` | [`BENCHMARKS`]: every benchmark with its definition, threshold and measurement |
-//! | `workloads.rs` | the scenarios that are measured |
-//! | `storage.rs` | the log cleaner and log recovery, without a cluster |
-//! | `history.rs` | the history on which `kafkasim check` is measured |
-//! | `memory.rs` | peak memory of a run, measured in a child process |
-//! | `command.rs` | the command line |
-//!
-//! To add a benchmark, add a function and a row in `benchmarks.rs`.
+//! | `rows.rs` | the command lines |
+//! | `binaries.rs` | builds the working tree and other commits |
+//! | `measure.rs` | runs a command line with one or two binaries |
+//! | `table.rs` | the output |
 
-mod benchmarks;
-mod command;
-mod history;
-mod memory;
-mod storage;
-mod workloads;
+mod binaries;
+mod measure;
+mod rows;
+mod table;
 
-use kafkasim::cli::{Exit, Failure, Stopwatch};
+use std::io;
+use std::num::NonZeroUsize;
+use std::path::Path;
 
-use benchmarks::BENCHMARKS;
-pub use command::{BenchArgs, bench};
-use memory::run_and_get_peak_rss;
+use clap::Args;
+use clap::builder::PossibleValuesParser;
+use kafkasim::cli::screen::Screen;
+use kafkasim::cli::{Exit, Failure};
 
-/// The reason a benchmark could not be measured.
-#[derive(Debug, thiserror::Error)]
-pub enum BenchError {
-    /// A built-in benchmark scenario is invalid or failed to run. This is a bug in kafkasim.
-    #[error("bench {name}: {why}")]
-    BenchScenario {
-        /// The name of the benchmark scenario.
-        name: &'static str,
-        /// The reason that the benchmark scenario is invalid or failed.
-        why: String,
-    },
-    /// No benchmark scenario has this name.
-    #[error("unknown benchmark scenario {0}")]
-    Unknown(String),
-    /// The peak memory could not be obtained from the operating system.
-    #[error("failed to measure memory in a child process: {0}")]
-    Memory(String),
+use rows::ROWS;
+
+const HELP: &str = "\
+Measures a release build of the working tree, or the binary in the variable KAFKASIM. With --beside, both binaries run \
+at the same time, on Linux on one core, so that changes in the machine's speed affect them alike.
+
+Examples:
+  cargo dev bench
+  cargo dev bench quickstart chaos --beside main --rounds 5";
+
+/// The arguments of `dev bench`.
+#[derive(Debug, Args)]
+#[command(after_help = HELP)]
+pub struct BenchArgs {
+    /// The rows to measure [default: all].
+    #[arg(value_name = "ROW", value_parser = PossibleValuesParser::new(ROWS.iter().map(|row| row.name)))]
+    rows: Vec<String>,
+    /// Also measure this commit, which is built once, or this binary.
+    #[arg(long, value_name = "COMMIT|BINARY")]
+    beside: Option<String>,
+    /// Measure each row this many times, and print the medians.
+    #[arg(long, value_name = "N", default_value = "1")]
+    rounds: NonZeroUsize,
 }
 
-impl From<BenchError> for Failure {
-    fn from(error: BenchError) -> Failure {
-        let exit = match error {
-            BenchError::BenchScenario { .. } => Exit::Internal,
-            BenchError::Unknown(_) => Exit::Usage,
-            BenchError::Memory(_) => Exit::Io,
-        };
-        Failure::new(exit, error.to_string())
+/// Measures the selected rows, and prints a line for each.
+pub fn bench(args: &BenchArgs, screen: &Screen) -> Result<Exit, Failure> {
+    let failure = |error: io::Error| Failure::new(Exit::Io, error.to_string());
+    let binaries = binaries::prepare(args.beside.as_deref()).map_err(failure)?;
+    // After the builds, which use all cores.
+    #[cfg(target_os = "linux")]
+    measure::use_one_core().map_err(failure)?;
+    screen.print(&table::header(args.beside.is_some()))?;
+    for row in ROWS {
+        if !args.rows.is_empty() && !args.rows.iter().any(|name| name == row.name) {
+            continue;
+        }
+        let mut rounds = Vec::new();
+        for _ in 0..args.rounds.get() {
+            rounds.push(measure::measure(&binaries, &row.arguments()).map_err(failure)?);
+        }
+        screen.print(&table::line(row.name, &rounds))?;
     }
+    Ok(Exit::AsExpected)
+}
+
+/// Returns the root of the repository, to which the paths in the rows are relative.
+fn root() -> &'static Path {
+    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
 }

@@ -158,7 +158,8 @@ impl<'a> Live<'a> {
     /// Closes the connections of a world that has ended, and returns its result without its disks.
     pub(super) fn finish(&mut self) -> RunEnd {
         let core = &mut self.sim.core;
-        let (at, inputs, frames) = (Instant(core.now), core.inputs, core.frames);
+        let at = Instant(core.now);
+        let inputs = core.inputs;
         let reason = core.end.take().unwrap_or(EndReason::Ended);
         let observer = self.sim.observer.take().expect("it is absent only while it acts");
         self.shut_down();
@@ -171,7 +172,6 @@ impl<'a> Live<'a> {
             reason,
             at,
             inputs,
-            frames,
             traffic: self.sim.core.net.traffic(),
             disks: Vec::new(),
             metrics: Default::default(),

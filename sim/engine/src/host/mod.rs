@@ -8,9 +8,7 @@
 //! | `processes.rs` | [`Processes`]: a world whose external hosts are real processes, on a shared clock |
 //! | `scheduler.rs` | the madsim tasks: one for the event queue and one per machine |
 //! | `step.rs` | one step of a machine: its input, effects and events |
-//! | `bench.rs` | benchmarks of the simulator itself |
 
-pub mod bench;
 mod live;
 mod processes;
 mod run;

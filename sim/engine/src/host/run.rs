@@ -34,8 +34,6 @@ pub struct RunEnd {
     pub skipped_us: u64,
     /// The number of inputs (frames, timers, connection and disk events) delivered to all hosts.
     pub inputs: u64,
-    /// The number of delivered inputs that were frames.
-    pub frames: u64,
     /// The traffic between each pair of machines that communicated.
     pub traffic: Vec<Traffic>,
     /// The disk of each machine, by host id; empty if the world could not be run.
@@ -60,7 +58,6 @@ impl std::fmt::Debug for RunEnd {
             .field("reason", &self.reason)
             .field("at", &self.at)
             .field("inputs", &self.inputs)
-            .field("frames", &self.frames)
             .finish_non_exhaustive()
     }
 }
@@ -160,7 +157,6 @@ impl World {
                 at: Instant::ZERO,
                 skipped_us: 0,
                 inputs: 0,
-                frames: 0,
                 traffic: Vec::new(),
                 disks: Vec::new(),
                 metrics: SampledMetrics::new(),
@@ -196,7 +192,8 @@ fn finish(shared: &Shared, result: Result<(), String>) -> RunEnd {
         Err(message) => EndReason::Failed { message },
         Ok(()) => core.end.take().unwrap_or(EndReason::Quiet),
     };
-    let (at, inputs, frames) = (Instant(core.now), core.inputs, core.frames);
+    let at = Instant(core.now);
+    let inputs = core.inputs;
     let observer = sim.observer.take().unwrap_or_else(|| Box::new(NullObserver));
     RunEnd {
         observer,
@@ -204,7 +201,6 @@ fn finish(shared: &Shared, result: Result<(), String>) -> RunEnd {
         at,
         skipped_us: sim.core.skipper.skipped_us,
         inputs,
-        frames,
         traffic: sim.core.net.traffic(),
         disks,
         metrics: sim.core.metrics.take().map(|sampler| sampler.series).unwrap_or_default(),

@@ -76,7 +76,6 @@ fn boot_failure(error: &dyn std::error::Error) -> ExitReason {
 fn step(sim: &mut Sim, host: u32, input: Input) -> Option<StopKind> {
     let (core, out) = (&mut sim.core, &mut sim.outputs);
     core.inputs += 1;
-    core.frames += u64::from(matches!(input, Input::FrameReceived { .. }));
     if let Some(observer) = &mut sim.observer {
         observer.input(Instant(core.now), HostId(host), &input);
     }

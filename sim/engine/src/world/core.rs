@@ -74,7 +74,6 @@ pub(crate) struct Core {
     pub(crate) lifecycle: Vec<Lifecycle>,
     pub(crate) end: Option<EndReason>,
     pub(crate) inputs: u64,
-    pub(crate) frames: u64,
     pub(crate) event_budget: u64,
     /// Wakes the task that processes the event queue, which sleeps until `pump_until`.
     pub(crate) pump: TaskWaker,
@@ -126,7 +125,6 @@ impl Core {
             lifecycle: Vec::new(),
             end: None,
             inputs: 0,
-            frames: 0,
             event_budget: spec.event_budget,
             pump: TaskWaker::default(),
             pump_until: 0,

@@ -67,7 +67,6 @@ fn schemas_are_the_committed_ones() {
         ("suite", "reports/schema/suite.v2.json"),
         ("sweep", "reports/schema/sweep.v2.json"),
         ("run-meta", "reports/schema/run-meta.v2.json"),
-        ("bench", "reports/schema/bench.v2.json"),
     ] {
         let ended = kafkasim(&root(), &["schema", name]);
         assert_eq!(ended.out, std::fs::read_to_string(root().join(file)).unwrap(), "{name}");
