@@ -4,15 +4,15 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
-    Certificate, Confirmation, Explanation, HistoryReport, MuseumReport, RealRun, Report, RunDiff, RunMeta,
-    SuiteReport, SweepReport,
+    Certificate, Confirmation, HistoryReport, MuseumReport, RealRun, Report, RunMeta, SuiteReport,
+    SweepReport,
 };
 
 /// A document whose first field is a versioned schema name.
 ///
 /// The methods are not generic, so that serde's large code for a report is compiled once, in this crate.
 pub trait Document: Serialize + DeserializeOwned {
-    /// Name and major version, e.g. `kafkasim.report/2`.
+    /// Name and major version, e.g. `kafkasim.report/3`.
     const SCHEMA: &'static str;
     /// The file name of the document in its output directory.
     const FILE_NAME: &'static str;
@@ -46,15 +46,13 @@ macro_rules! documents {
 }
 
 documents! {
-    Report: "kafkasim.report/2" in "report.json",
+    Report: "kafkasim.report/3" in "report.json",
     SuiteReport: "kafkasim.suite/2" in "suite.json",
-    SweepReport: "kafkasim.sweep/2" in "sweep.json",
+    SweepReport: "kafkasim.sweep/3" in "sweep.json",
     RunMeta: "kafkasim.run-meta/2" in "run-meta.json",
     MuseumReport: "kafkasim.museum/2" in "museum.json",
     HistoryReport: "kafkasim.history-report/2" in "history-report.json",
     Certificate: "kafkasim.certificate/2" in "certificate.json",
-    Explanation: "kafkasim.explanation/3" in "explanation.json",
-    RunDiff: "kafkasim.diff/2" in "diff.json",
     Confirmation: "kafkasim.confirmation/1" in "confirmation.json",
     RealRun: "kafkasim.real-run/1" in "real-run.json",
 }

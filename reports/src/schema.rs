@@ -3,23 +3,21 @@
 /// A committed schema: the name that `kafkasim schema NAME` takes, and its text.
 #[derive(Debug, Clone, Copy)]
 pub struct CommittedSchema {
-    /// The short name, e.g. `report` for `kafkasim.report/2`.
+    /// The short name, e.g. `report` for `kafkasim.report/3`.
     pub name: &'static str,
     /// The schema as JSON, with a newline at the end.
     pub text: &'static str,
 }
 
 /// All schemas of this crate.
-pub const SCHEMAS: [CommittedSchema; 10] = [
-    CommittedSchema { name: "report", text: include_str!("../schema/report.v2.json") },
+pub const SCHEMAS: [CommittedSchema; 8] = [
+    CommittedSchema { name: "report", text: include_str!("../schema/report.v3.json") },
     CommittedSchema { name: "suite", text: include_str!("../schema/suite.v2.json") },
-    CommittedSchema { name: "sweep", text: include_str!("../schema/sweep.v2.json") },
+    CommittedSchema { name: "sweep", text: include_str!("../schema/sweep.v3.json") },
     CommittedSchema { name: "run-meta", text: include_str!("../schema/run-meta.v2.json") },
     CommittedSchema { name: "museum", text: include_str!("../schema/museum.v2.json") },
     CommittedSchema { name: "history-report", text: include_str!("../schema/history-report.v2.json") },
     CommittedSchema { name: "certificate", text: include_str!("../schema/certificate.v2.json") },
-    CommittedSchema { name: "explanation", text: include_str!("../schema/explanation.v3.json") },
-    CommittedSchema { name: "diff", text: include_str!("../schema/diff.v2.json") },
     CommittedSchema { name: "confirmation", text: include_str!("../schema/confirmation.v1.json") },
 ];
 
@@ -31,8 +29,7 @@ mod tests {
 
     use super::*;
     use crate::model::{
-        Certificate, Confirmation, Explanation, HistoryReport, MuseumReport, Report, RunDiff, RunMeta,
-        SuiteReport, SweepReport,
+        Certificate, Confirmation, HistoryReport, MuseumReport, Report, RunMeta, SuiteReport, SweepReport,
     };
 
     /// Generates the schema of `T` as it is serialized, in which nullable fields are still required.
@@ -68,8 +65,6 @@ mod tests {
             generated::<MuseumReport>(),
             generated::<HistoryReport>(),
             generated::<Certificate>(),
-            generated::<Explanation>(),
-            generated::<RunDiff>(),
             generated::<Confirmation>(),
         ];
         for (committed, fresh) in SCHEMAS.iter().zip(fresh) {

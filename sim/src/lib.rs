@@ -8,7 +8,7 @@
 //! Each module may use only the modules to its left; `tests/suite/repository/architecture.rs` enforces the order.
 //!
 //! ```text
-//! console < yaml < http < language < promises < remedies < soak < explore < report < metrics < alerts < triage < page < suite < sweep < serve < harness < remote < init < drive < confirm < ui < cli
+//! console < yaml < http < language < remedies < soak < explore < report < metrics < alerts < triage < page < suite < sweep < serve < harness < remote < init < drive < confirm < ui < cli
 //! ```
 //!
 //! | module | purpose |
@@ -17,14 +17,13 @@
 //! | `yaml` | loads YAML files |
 //! | `http` | what the HTTP servers have in common |
 //! | [`language`] | the scenario language, with the names that the simulator implements |
-//! | [`promises`] | the guarantees of a configuration, derived without running it |
 //! | `remedies` | tests the remedies that a run prints |
 //! | [`soak`] | generates random plans and records their notable results |
 //! | [`explore`] | branches runs to inject short fault sequences during state transitions |
 //! | [`report`] | builds a report from an outcome |
 //! | [`metrics`] | Kafka's metrics as Prometheus series |
 //! | `alerts` | evaluates Prometheus alert rules on them, with promtool |
-//! | [`triage`] | shrinks, explains, compares and saves failing runs |
+//! | [`triage`] | shrinks and saves failing runs |
 //! | `page` | builds the data of a run's HTML page from its trace |
 //! | `suite` | runs suites across machines and commits: shards, journal, merge |
 //! | `sweep` | compares configurations on the same seeds |
@@ -91,7 +90,6 @@ mod init;
 pub mod language;
 pub mod metrics;
 mod page;
-pub mod promises;
 mod remedies;
 mod remote;
 pub mod report;

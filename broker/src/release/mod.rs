@@ -4,7 +4,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `table.rs` | one row for each release, with its [`Behaviour`] |
+//! | `table.rs` | one row for each release, with its [`Behaviour`]; the [`KNOWN_BUGS`] |
 //! | `facts.tsv` | feature levels, API versions and config defaults, derived from each release's jars |
 //! | `coordination.rs` | the APIs and configs that exist only with KRaft, or only with ZooKeeper |
 
@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use crate::metadata::{METADATA_VERSION, SupportedLevels};
 use crate::wire::{self, ApiKey};
 pub use coordination::Coordination;
-pub use table::Behaviour;
+pub use table::{Behaviour, KNOWN_BUGS, KnownBug};
 use table::{ROWS, WHEN_ABSENT};
 
 /// The oldest `metadata.version` that is simulated, 3.3-IV3.
@@ -82,6 +82,13 @@ impl Release {
     /// Returns what follows the release's binaries.
     pub fn behaviour(self) -> Behaviour {
         ROWS[usize::from(self.0)].behaviour
+    }
+
+    /// Returns whether the release has a known bug.
+    pub fn has_bug(self, bug: &KnownBug) -> bool {
+        let [first, last] =
+            bug.releases.map(|name| name.parse().expect("the table names simulated releases"));
+        (first..=last).contains(&self)
     }
 
     fn fact(self, kind: &str, name: &str) -> Option<&'static str> {
@@ -252,6 +259,16 @@ mod tests {
         let measured = Vec::from_iter(Release::all().map(|release| Some(release.measured())));
         assert_eq!(FACTS[&("kind", "name")], measured);
         assert!(FACTS.values().all(|values| values.len() == ROWS.len()));
+    }
+
+    #[test]
+    fn a_release_has_the_bugs_that_were_fixed_later() {
+        let ids = |name| -> Vec<&str> {
+            KNOWN_BUGS.iter().filter(|bug| release(name).has_bug(bug)).map(|bug| bug.defect.id()).collect()
+        };
+        assert_eq!(ids("3.9"), ["K06", "K07", "T04"]);
+        assert_eq!(ids("4.0"), ["R12b", "G12", "T04"]);
+        assert_eq!(ids("4.4"), [""; 0]);
     }
 
     #[test]

@@ -3,10 +3,12 @@
 //! To add a release: append a row, and run `sim/interop/run releases --update`.
 //!
 //! Limit (releases): each release is simulated as one patch release. With KRaft, of the bugs that a later
-//! release fixed, only those in the table of releases, such as the missing pre-vote, are simulated without
-//! `defects`.
+//! release fixed, only the behaviours in the table of releases, such as the missing pre-vote, are simulated
+//! without `defects`.
 //!
 //! Limit (releases): clients do not follow the cluster's release. Each library is simulated in one version.
+
+use crate::defects::Defect;
 
 /// What follows the binaries of a release, whatever the feature levels are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,6 +40,19 @@ pub(super) struct Row {
     pub behaviour: Behaviour,
 }
 
+/// A bug of the museum that some simulated releases have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct KnownBug {
+    /// The switch that enables it.
+    pub defect: Defect,
+    /// Its issue, such as `KAFKA-16164`.
+    pub issue: &'static str,
+    /// The oldest release that was checked and has it, and the last one that has it.
+    pub(super) releases: [&'static str; 2],
+    /// What it does, with the patch releases if it affects only some.
+    pub effect: &'static str,
+}
+
 const V3_7: Behaviour = Behaviour {
     has_pre_vote: false,
     elects_uncleanly: false,
@@ -66,6 +81,58 @@ pub(super) const ROWS: &[Row] = &[
     Row { name: "4.2", measured: "4.2.2", behaviour: V4_1 },
     Row { name: "4.3", measured: "4.3.2", behaviour: V4_3 },
     Row { name: "4.4", measured: "4.4.0", behaviour: V4_3 },
+];
+
+/// The known bugs of the releases. Source: the history and the sources of Apache Kafka.
+pub const KNOWN_BUGS: &[KnownBug] = &[
+    KnownBug {
+        defect: Defect::NoPreVote,
+        issue: "KAFKA-16164",
+        releases: ["3.7", "3.9"],
+        effect: "a controller that was cut off or paused forces an election; simulated without `defects`",
+    },
+    KnownBug {
+        defect: Defect::FixedElectionTimeout,
+        issue: "KAFKA-18345",
+        releases: ["3.9", "3.9"],
+        effect: "in 3.9.0, controller elections can tie repeatedly",
+    },
+    KnownBug {
+        defect: Defect::FencedLastKnownLeader,
+        issue: "KAFKA-19522",
+        releases: ["4.0", "4.0"],
+        effect: "with ELR, a fenced broker can be elected",
+    },
+    KnownBug {
+        defect: Defect::RejectEpochZero,
+        issue: "KAFKA-19233",
+        releases: ["4.0", "4.1"],
+        effect: "with group.protocol=consumer, a member may be unable to rejoin",
+    },
+    KnownBug {
+        defect: Defect::RemoveEpochsAfterAdd,
+        issue: "KAFKA-16147",
+        releases: ["3.7", "3.7"],
+        effect: "with the early consumer protocol, a partition can get two owners",
+    },
+    KnownBug {
+        defect: Defect::EpochCheckpointLost,
+        issue: "KAFKA-16541",
+        releases: ["3.7", "3.7"],
+        effect: "a power loss can damage the leader epoch checkpoint",
+    },
+    KnownBug {
+        defect: Defect::UnfinishedUploadsCounted,
+        issue: "KAFKA-17062",
+        releases: ["3.7", "3.8"],
+        effect: "before 3.8.1, failed uploads count towards remote retention.bytes",
+    },
+    KnownBug {
+        defect: Defect::LocalLogCountedTwice,
+        issue: "KAFKA-20732",
+        releases: ["3.7", "4.3"],
+        effect: "before 4.3.2, local segments can count twice towards retention.bytes",
+    },
 ];
 
 /// The broker configs whose absence in a release is not like their later default, each with the value that it is like.

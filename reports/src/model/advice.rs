@@ -62,18 +62,27 @@ pub struct Reduction {
     pub partitions: u32,
 }
 
-/// A risk of the configuration that a fault of the run could have realised and did not.
+/// The results of the seeds that were tried after a run had passed its faults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Risk {
-    /// The settings responsible, e.g. `acks=1`.
-    pub reason: String,
+pub struct OtherSeeds {
     /// The number of seeds that ran, that of the report included.
     pub seeds: u32,
-    /// The worst anomaly of the other seeds; null if they had none.
+    /// The worst anomaly that the reported run lacks, by its kind and cause; null if there was none.
     pub effect: Option<RunEffect>,
-    /// The seeds with an anomaly of that kind.
+    /// The seeds with an anomaly of that kind and cause.
     pub affected_seeds: Vec<Seed>,
+    /// The seeds that violated a check or a limit.
+    pub violating_seeds: Vec<Seed>,
+    /// The seeds that gave no verdict.
+    pub inconclusive_seeds: Vec<Seed>,
+}
+
+impl OtherSeeds {
+    /// Returns whether another seed had a violation or a new anomaly.
+    pub fn is_worse(&self) -> bool {
+        self.effect.is_some() || !self.violating_seeds.is_empty()
+    }
 }
 
 /// The first entry of `changes` for an anomaly or an outage.

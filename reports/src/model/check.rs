@@ -120,7 +120,7 @@ pub struct Witness {
     pub final_bad_event: Option<u64>,
 }
 
-/// One event of a run, as listed in the evidence for a violation, an explanation or a diff.
+/// One event of a run, as listed in the evidence for a violation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Step {

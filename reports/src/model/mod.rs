@@ -8,27 +8,24 @@
 //!
 //! | file | type | document or part |
 //! |---|---|---|
-//! | `run.rs` | [`Report`] | `kafkasim.report/2`, one per run |
+//! | `run.rs` | [`Report`] | `kafkasim.report/3`, one per run |
 //! | `suite.rs` | [`SuiteReport`] | `kafkasim.suite/2`, one per suite |
-//! | `sweep.rs` | [`SweepReport`] | `kafkasim.sweep/2` |
+//! | `sweep.rs` | [`SweepReport`] | `kafkasim.sweep/3` |
 //! | `run_meta.rs` | [`RunMeta`] | `kafkasim.run-meta/2`: machine-dependent data |
 //! | `certificate.rs` | [`Certificate`] | `kafkasim.certificate/2` |
 //! | `confirmation.rs` | [`Confirmation`], [`RealRun`] | `kafkasim.confirmation/1`, `kafkasim.real-run/1` |
-//! | `explanation.rs` | [`Explanation`] | `kafkasim.explanation/3` |
-//! | `diff.rs` | [`RunDiff`] | `kafkasim.diff/2` |
 //! | `history.rs` | [`HistoryReport`] | `kafkasim.history-report/2` |
 //! | `museum.rs` | [`MuseumReport`] | `kafkasim.museum/2` |
 //! | `verdict.rs` | [`Verdict`], [`Outcome`], [`EndReason`] | the result of a run |
 //! | `identity.rs` | [`Tool`], [`Scenario`], [`Reproduce`], [`Fingerprint`] | what was run, and how to reproduce it |
 //! | `fault.rs` | [`Fault`], [`UnfiredFault`], [`Goal`] | injected and unfired faults, and goals |
 //! | `cause.rs` | [`CauseKind`] | what can explain an anomaly |
-//! | `advice.rs` | [`AdvisedChange`], [`Risk`] | advice, and the results of reruns |
+//! | `advice.rs` | [`AdvisedChange`], [`OtherSeeds`] | advice, and the results of reruns |
 //! | `effect.rs` | [`RunEffect`] | the rows of the summary |
 //! | `alert.rs` | [`AlertResults`] | what Prometheus alert rules did |
 //! | `wait.rs` | [`WaitReason`] | why a client makes no progress |
 //! | `check.rs` | [`Check`], [`Witness`], [`Anomaly`], [`PermittedAnomaly`] | the results of the checks |
 //! | `operations.rs` | [`Operations`], [`ProcessExit`] | process exits; faults that were kept, undone or cut short |
-//! | `guarantee.rs` | [`Guarantee`] | the guarantees of the configuration |
 //! | `cluster.rs` | [`Failover`], [`Availability`], [`IsrChange`], [`Elections`] | cluster events and availability |
 //! | `external.rs` | the totals of external clients |
 //! | `failover_summary.rs` | [`FailoverSummary`], [`SeedFailovers`] | failover statistics for one run and for many seeds |
@@ -53,13 +50,10 @@ mod cluster;
 mod confirmation;
 mod consistency;
 mod delay;
-mod diff;
 mod effect;
-mod explanation;
 mod external;
 mod failover_summary;
 mod fault;
-mod guarantee;
 mod history;
 mod identity;
 mod ledger;
@@ -77,7 +71,7 @@ mod tiered;
 mod verdict;
 mod wait;
 
-pub use advice::{Advice, AdvisedChange, ChangeStatus, Reduction, Risk};
+pub use advice::{Advice, AdvisedChange, ChangeStatus, OtherSeeds, Reduction};
 pub use alert::{
     Alert, AlertDelay, AlertExpectation, AlertResults, AlertState, FirstAlert, Harm, Period, ResolvedAlert,
 };
@@ -97,13 +91,10 @@ pub use confirmation::{
     RealRun, SimulatedVerdict,
 };
 pub use delay::{Delay, DelayKind};
-pub use diff::{Difference, RunDiff};
 pub use effect::{EffectKind, EffectLevel, EffectSubject, EffectUnit, RunEffect};
-pub use explanation::{CriticalEvent, CurvePoint, Effect, Experiment, Explanation, Sample, StopReason};
 pub use external::{ExternalClient, ExternalClients, ExternalGroup, RepeatedEviction};
 pub use failover_summary::{FailoverSummary, RunFailovers, SeedFailovers};
 pub use fault::{Fault, Goal, UnfiredFault, UnfiredReason};
-pub use guarantee::{FailureMode, Guarantee, GuaranteeDetails, GuaranteeSubject, KnownBug};
 pub use history::{AnomalyCount, HistoryAnomaly, HistoryReport, HistoryStep, Severity};
 pub use identity::{Checkpoint, Expected, Fingerprint, Phase, Reproduce, Scenario, TimeSpan, Tool};
 pub use ledger::{Ledger, ReaderTotals, RecordOutcome, RecordRange};

@@ -1,4 +1,4 @@
-//! The report of one run: `kafkasim.report/2`.
+//! The report of one run: `kafkasim.report/3`.
 
 use std::collections::BTreeMap;
 
@@ -6,16 +6,16 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Availability, Check, CheckResult, Clients, Config, Coverage, Elections, EndReason, Expected, Failover,
-    FailoverSummary, Fault, Fingerprint, Goal, Group, Guarantee, IsrChange, Outcome, Panic, PermittedAnomaly,
-    Reproduce, Scenario, Seed, TimeSpan, Tool, UnfiredFault, Verdict,
+    FailoverSummary, Fault, Fingerprint, Goal, Group, IsrChange, Outcome, Panic, PermittedAnomaly, Reproduce,
+    Scenario, Seed, TimeSpan, Tool, UnfiredFault, Verdict,
 };
 
 /// The complete result of one run. The same build, scenario, seed and `--reruns` always give the same bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Report {
-    /// Always `kafkasim.report/2`.
-    #[cfg_attr(test, schemars(extend("const" = "kafkasim.report/2")))]
+    /// Always `kafkasim.report/3`.
+    #[cfg_attr(test, schemars(extend("const" = "kafkasim.report/3")))]
     pub schema: String,
     /// The build that wrote the report.
     pub tool: Tool,
@@ -41,9 +41,10 @@ pub struct Report {
     /// The changes that may reduce them, the best first. Only `kafkasim run` with one seed reruns them.
     #[serde(default)]
     pub changes: Vec<super::AdvisedChange>,
-    /// A risk that the faults of the run could have realised; null if there is none, or if the run has an anomaly.
+    /// The results of further seeds; null if none was tried. Only `kafkasim run` with one seed tries them, after a run that
+    /// has passed its faults.
     #[serde(default)]
-    pub risk: Option<super::Risk>,
+    pub other_seeds: Option<super::OtherSeeds>,
     /// What the rules of `--alerts` did. Omitted without that option.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alerts: Option<Box<super::AlertResults>>,
@@ -77,9 +78,6 @@ pub struct Report {
     pub checks: Vec<Check>,
     /// Anomalies that the configuration allows: losses, duplicates and the others.
     pub permitted_anomalies: Vec<PermittedAnomaly>,
-    /// The guarantees of the configuration, regardless of what happened in this run.
-    #[serde(default)]
-    pub guarantees: Vec<Guarantee>,
     /// Panics of nodes.
     pub panics: Vec<Panic>,
     /// The partition leader changes, in chronological order.
@@ -157,7 +155,7 @@ impl Report {
             reasons: Vec::new(),
             effects: Vec::new(),
             changes: Vec::new(),
-            risk: None,
+            other_seeds: None,
             alerts: None,
             expected,
             outcome: Outcome::Inconclusive,
@@ -173,7 +171,6 @@ impl Report {
             goals: Vec::new(),
             checks: Vec::new(),
             permitted_anomalies: Vec::new(),
-            guarantees: Vec::new(),
             panics: Vec::new(),
             failovers: Vec::new(),
             failover_summary: FailoverSummary::default(),
@@ -217,6 +214,11 @@ impl Report {
         let of_share_groups = self.share_groups.iter().map(|(id, group)| (id, &group.stalls));
         let all = self.groups.iter().map(|(id, group)| (id, &group.stalls)).chain(of_share_groups);
         all.flat_map(|(id, stalls)| stalls.iter().map(move |stall| (&**id, stall)))
+    }
+
+    /// Returns whether the run had a fault and has passed. Another seed may give the fault a worse timing or target.
+    pub fn has_passed_faults(&self) -> bool {
+        self.verdict == Verdict::Pass && !self.faults.is_empty()
     }
 
     /// Returns the violated checks, in report order.

@@ -1,4 +1,4 @@
-//! A comparison of configurations on the same seeds: `kafkasim.sweep/2`.
+//! A comparison of configurations on the same seeds: `kafkasim.sweep/3`.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use crate::stats::Quantiles;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct SweepReport {
-    /// Always `kafkasim.sweep/2`.
-    #[cfg_attr(test, schemars(extend("const" = "kafkasim.sweep/2")))]
+    /// Always `kafkasim.sweep/3`.
+    #[cfg_attr(test, schemars(extend("const" = "kafkasim.sweep/3")))]
     pub schema: String,
     /// The build that wrote the report.
     pub tool: Tool,
@@ -110,10 +110,8 @@ pub struct Cell {
     /// The reason why the cell is invalid, inconclusive or violated.
     pub reason: Option<String>,
     /// The number of a Pareto-optimal cell that dominates this one: better in one measure, worse in none, and
-    /// with at least the same guarantees.
+    /// with the same replication factors, `min.insync.replicas`, unclean elections, `acks` and idempotence.
     pub dominated_by: Option<u64>,
-    /// The guarantees that the configuration does not give, as `subject: failure mode`, sorted.
-    pub at_risk: Vec<String>,
     /// The measurements by name. A measure without a value in any run is absent.
     pub measurements: BTreeMap<String, Distribution>,
     /// The command that reruns the cell's worst seed; null if none ran.

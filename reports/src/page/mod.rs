@@ -34,7 +34,7 @@ pub use recording::{
 };
 
 use self::findings::{ClusterEvent, Finding};
-use crate::model::{Explanation, Report, RunEffect, Step, SuiteReport, SweepReport};
+use crate::model::{Report, RunEffect, SuiteReport, SweepReport};
 use crate::render::{self, Style};
 
 const STYLE: &str = include_str!("style.css");
@@ -61,7 +61,6 @@ pub struct RunData<'a> {
     summary: String,
     /// The description of the scenario.
     about: &'a str,
-    explanation: Option<ExplanationData<'a>>,
     findings: Vec<Finding>,
     /// The subject, the description and the reason of each effect.
     effects: Vec<[String; 3]>,
@@ -85,13 +84,6 @@ pub struct Advice {
     notes: Vec<String>,
 }
 
-/// The result of `kafkasim explain`, as shown on the page.
-#[derive(Serialize)]
-struct ExplanationData<'a> {
-    events: &'a [Step],
-    experiments: String,
-}
-
 impl<'a> RunData<'a> {
     /// Collects the data of a run. `about` is the scenario's description.
     pub fn new(report: &'a Report, recording: &'a Recording, about: &'a str) -> RunData<'a> {
@@ -109,7 +101,6 @@ impl<'a> RunData<'a> {
             verdict,
             summary,
             about,
-            explanation: None,
             findings: findings::collect(report),
             effects: report.effects.iter().map(effect).collect(),
             advice: Advice::new(report),
@@ -127,7 +118,7 @@ impl Advice {
     /// Collects the advice of a report.
     pub fn new(report: &Report) -> Advice {
         let mut notes = render::operations::notes(report);
-        notes.extend(report.risk.as_ref().map(render::changes::risk));
+        notes.extend(report.other_seeds.as_ref().map(render::changes::other_seeds));
         let mut changes = Vec::new();
         for change in &report.changes {
             changes.push([change.description.clone(), render::changes::result(change, report)]);
@@ -137,13 +128,9 @@ impl Advice {
 }
 
 /// Renders the page of a run. `about` is the scenario's description. The same arguments give the same bytes.
-pub fn run(report: &Report, recording: &Recording, about: &str, explanation: Option<&Explanation>) -> String {
+pub fn run(report: &Report, recording: &Recording, about: &str) -> String {
     let style = Style { has_details: true, width: 100, colour: false };
-    let explanation = explanation.map(|explanation| ExplanationData {
-        events: &explanation.events,
-        experiments: render::explanation::experiments(explanation, &style),
-    });
-    let data = RunData { explanation, ..RunData::new(report, recording, about) };
+    let data = RunData::new(report, recording, about);
     let scripts = [&RUN_SCRIPTS[..], &["begin(showRun);\n"]].concat();
     page(&format!("{}: {}", data.verdict, report.key()), &data, &render::run(report, &style), &scripts)
 }

@@ -183,11 +183,6 @@ function eventList(run, events) {
   return make('ol', { class: 'events' }, events.map(row));
 }
 
-function explanationSection(run) {
-  if (!run.explanation) return null;
-  return make('section', { id: 'why' }, make('h2', {}, 'Why'), eventList(run, run.explanation.events), make('pre', {}, run.explanation.experiments));
-}
-
 function findingsSection(run) {
   const { findings } = run;
   if (findings.length === 0) return null;
@@ -267,7 +262,6 @@ function runSections(run) {
       make('div', { class: 'player' }, run.controls.element, run.controls.slider), run.timeline.element, legend(),
       run.resolution ? make('p', {}, `This run is long, so offsets and counts are sampled every ${seconds(run.resolution)}. Use replay --at for exact values.`) : null),
     make('section', {}, make('h2', {}, 'Cluster state at the selected time'), run.tables),
-    explanationSection(run),
     findingsSection(run),
     clientsSection(run.client_summary),
     clusterEventsSection(run),

@@ -73,7 +73,6 @@ class Sweep {
     this.chosen.replaceChildren(make('article', { class: 'finding warning' },
       make('h3', {}, `Cell ${cell.number}: ${cell.values.map((value, axis) => `${this.labels[axis]} = ${value}`).join(', ')}`),
       cell.reason && make('p', {}, cell.reason),
-      cell.at_risk.length > 0 ? make('p', { class: 'note' }, `At risk: ${cell.at_risk.join('; ')}`) : null,
       cell.command && (seed ? command(`seed ${seed}`, cell.command.replace(/:\d+(?= --|$)/, `:${seed}`)) : command('worst seed', cell.command))));
     this.chosen.scrollIntoView({ block: 'nearest' });
   }

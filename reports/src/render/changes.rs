@@ -2,7 +2,7 @@
 
 use super::style::counted;
 use crate::model::{
-    AdvisedChange, ChangeStatus, EffectLevel, EffectUnit, Reduction, Report, Risk, RunEffect,
+    AdvisedChange, ChangeStatus, EffectLevel, EffectUnit, OtherSeeds, Reduction, Report, RunEffect, Seed,
 };
 
 /// Describes what is known about a change: `no reads 185s -> 30s`.
@@ -69,17 +69,25 @@ pub(crate) fn best(report: &Report) -> Vec<&AdvisedChange> {
     [first, others].concat()
 }
 
-/// Describes a risk with the result of further seeds.
-pub(crate) fn risk(Risk { reason, seeds, effect, affected_seeds }: &Risk) -> String {
-    match (effect, affected_seeds.first()) {
-        (Some(effect), Some(seed)) => format!(
-            "this seed was lucky: records {} on {} of {seeds} seeds, such as seed {seed} ({reason})",
-            effect.kind.label(),
-            affected_seeds.len()
-        ),
-        _ if *seeds > 1 => {
-            format!("no anomaly on {}, but at risk: {reason}", counted((*seeds).into(), "seed"))
-        }
-        _ => format!("at risk, and no other seed was tried: {reason}"),
+/// Describes the results of further seeds.
+pub(crate) fn other_seeds(others: &OtherSeeds) -> String {
+    let share = |seeds: &[Seed]| {
+        let example = seeds.first().map(|seed| format!(", such as seed {seed}")).unwrap_or_default();
+        format!("on {} of {} seeds{example}", seeds.len(), others.seeds)
+    };
+    let mut findings = Vec::new();
+    if !others.violating_seeds.is_empty() {
+        findings.push(format!("FAIL {}", share(&others.violating_seeds)));
     }
+    if let Some(effect) = &others.effect {
+        let reason = effect.reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
+        findings.push(format!("records {} {}{reason}", effect.kind.label(), share(&others.affected_seeds)));
+    }
+    if others.is_worse() {
+        return format!("this seed was lucky: {}", findings.join("; "));
+    }
+    if !others.inconclusive_seeds.is_empty() {
+        return format!("INCONCLUSIVE {}; the others have no new anomaly", share(&others.inconclusive_seeds));
+    }
+    format!("no new anomaly on {}", counted(u64::from(others.seeds).saturating_sub(1), "other seed"))
 }

@@ -9,12 +9,9 @@
 //! | terminal | [`suite`](fn@suite) in `suite.rs` | many runs |
 //! | terminal | [`museum`](fn@museum) in `museum.rs` | which known defects the checks catch |
 //! | terminal | [`certificate`](fn@certificate) in `certificate.rs` | the faults that a configuration survived |
-//! | terminal | [`guarantees`](fn@guarantees) in `guarantees.rs` | the guarantees of a configuration |
 //! | terminal | [`history`](fn@history) in `history.rs` | the anomalies in a history of real clients |
 //! | terminal | [`cluster_state`](fn@cluster_state) in `cluster_state.rs` | the cluster at one time |
 //! | terminal | [`confirmation`](fn@confirmation) in `confirmation.rs` | a run on Kafka beside the simulated ones |
-//! | terminal | [`explanation_start`], [`explanation_rest`] in `explanation.rs` | the causes of a finding |
-//! | terminal | [`diff`](fn@diff) in `diff.rs` | the differences between two runs |
 //! | terminal, CSV | [`sweep`](fn@sweep), [`csv`] in `sweep.rs` | a comparison of configurations |
 //! | JUnit XML | [`junit`](fn@junit) in `junit.rs` | a suite for a CI server |
 //! | annotations, Markdown | [`github`] | a suite for GitHub Actions |
@@ -46,13 +43,10 @@ mod cluster_state;
 mod confirmation;
 mod delays;
 mod details;
-mod diff;
-pub(crate) mod explanation;
 mod external;
 mod failovers;
 pub mod github;
 mod groups;
-mod guarantees;
 mod history;
 mod junit;
 pub(crate) mod measurements;
@@ -75,9 +69,6 @@ pub(crate) mod witness;
 pub use certificate::certificate;
 pub use cluster_state::cluster_state;
 pub use confirmation::confirmation;
-pub use diff::diff;
-pub use explanation::{explanation_rest, explanation_start, headline};
-pub use guarantees::{guarantees, known_bugs};
 pub use history::history;
 pub use junit::junit;
 pub use museum::museum;
@@ -86,4 +77,4 @@ pub use suite::{failure_details, suite};
 pub use sweep::{csv, sweep};
 pub use terminal::{SCREEN_LINES, run, run_rest, run_start, written};
 pub use unmodelled::unmodelled;
-pub use verdict::{control_plane_failure, counts_records, is_about_records, is_pass, verdict_line};
+pub use verdict::{control_plane_failure, counts_records, headline, is_about_records, is_pass, verdict_line};

@@ -8,7 +8,7 @@ pub struct Style {
     /// The screen width in columns. Sentences are wrapped to it. Commands and paths are not, so that they can
     /// be copied.
     pub width: usize,
-    /// Whether to show details (`-v`): every check, failover, group and guarantee.
+    /// Whether to show details (`-v`): every check, failover and group.
     pub has_details: bool,
 }
 

@@ -8,15 +8,17 @@ use super::rows::{Row, fit, shortened};
 use super::style::{Style, Tone, columns, counted, printable, right};
 use super::verdict::VerdictLine;
 use super::{alerts, changes, details, measurements, notes, timeline, witness};
-use crate::model::{ChangeStatus, EffectLevel, EffectSubject, Report, RunEffect, Verdict, scenario_key};
+use crate::model::{
+    ChangeStatus, EffectLevel, EffectSubject, OtherSeeds, Report, RunEffect, Verdict, scenario_key,
+};
 use crate::time::{rounded_seconds, seconds};
 
 /// The most lines of a summary without `-v`.
 pub const SCREEN_LINES: usize = 24;
 /// The lines that are kept for the table of changes, with its titles.
 const CHANGE_LINES: usize = 6;
-/// The lines that are kept for the result of further seeds.
-const RISK_LINES: usize = 2;
+/// The lines that are kept for the result of further seeds, with the empty one before it.
+const SEED_LINES: usize = 3;
 
 /// Renders a run report for the terminal.
 pub fn run(report: &Report, style: &Style) -> String {
@@ -27,7 +29,7 @@ pub fn run(report: &Report, style: &Style) -> String {
 pub fn run_start(report: &Report, path: Option<&str>, style: &Style) -> String {
     let reserved = footer(report, path, style).lines().count()
         + change_lines(report, style)
-        + if report.risk.is_none() { 0 } else { RISK_LINES };
+        + if report.has_passed_faults() { SEED_LINES } else { 0 };
     let room = |used: &[&str]| remaining(used, style).saturating_sub(reserved);
     // The notes of other runs matter less than their effects.
     let share = if matches!(report.verdict, Verdict::Violation | Verdict::Inconclusive) { 3 } else { 4 };
@@ -55,9 +57,8 @@ fn change_lines(report: &Report, style: &Style) -> usize {
 pub fn run_rest(report: &Report, path: Option<&str>, style: &Style) -> String {
     let (start, footer) = (run_start(report, path, style), footer(report, path, style));
     let mut out = String::new();
-    if let Some(risk) = &report.risk {
-        let limit = if style.has_details { usize::MAX } else { RISK_LINES };
-        out += &Row::new("  ! ", Tone::Warning, changes::risk(risk)).render(limit, style);
+    if let Some(others) = &report.other_seeds {
+        out += &other_seeds(others, style);
     }
     out += &advice(report, remaining(&[&start, &out, &footer], style), style);
     let results = measurements::results(report).into_iter().chain(acceptance(report));
@@ -79,6 +80,18 @@ pub fn run_rest(report: &Report, path: Option<&str>, style: &Style) -> String {
         }
     }
     out + &footer
+}
+
+/// Renders an empty line and the result of further seeds.
+fn other_seeds(others: &OtherSeeds, style: &Style) -> String {
+    let text = changes::other_seeds(others);
+    let row = if others.is_worse() {
+        Row::new("  ! ", Tone::Warning, text)
+    } else {
+        Row::new("  - ", Tone::Plain, text)
+    };
+    let limit = if style.has_details { usize::MAX } else { SEED_LINES - 1 };
+    format!("\n{}", row.render(limit, style))
 }
 
 /// Renders the line that gives the path of a written report.

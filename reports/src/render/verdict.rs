@@ -1,6 +1,6 @@
 //! The verdict line of a run.
 
-use super::style::{Tone, columns, counted};
+use super::style::{Style, Tone, columns, counted};
 use super::{external, witness};
 use crate::effects;
 use crate::model::{
@@ -81,6 +81,14 @@ pub fn verdict_line(report: &Report) -> (&'static str, String) {
     (line.word, line.text(usize::MAX).to_owned())
 }
 
+/// Renders the first line for a permitted anomaly or a violation, regardless of what the scenario expects.
+pub fn headline(verdict: Verdict, sentence: &str, style: &Style) -> String {
+    match verdict {
+        Verdict::PermittedLoss => style.headline("PERMITTED", Tone::Warning, sentence),
+        _ => style.headline("FAIL", Tone::Bad, sentence),
+    }
+}
+
 /// Says in a few words why a run is inconclusive.
 fn shortfall(report: &Report) -> String {
     match report.unfired_faults.first() {
@@ -113,11 +121,7 @@ fn of_effects(report: &Report) -> Vec<String> {
     let has_held = |name: &str| {
         report.checks.iter().any(|check| check.name == name && check.result == CheckResult::Held)
     };
-    let scope = match report.risk {
-        _ if !report.operations.pending.is_empty() => " so far",
-        Some(_) => " on this seed",
-        None => "",
-    };
+    let scope = scope(report);
     let Some(worst) = report.effects.first().map(|worst| total(worst, &report.effects)) else {
         let words =
             Vec::from_iter(RULED_OUT.iter().filter(|(name, _)| has_held(name)).map(|(_, word)| *word));
@@ -138,6 +142,18 @@ fn of_effects(report: &Report) -> Vec<String> {
         None => None,
     };
     full.into_iter().chain([worst.to_string(), worst.description]).collect()
+}
+
+/// Returns the words that limit a statement such as `no records lost` to what was observed.
+fn scope(report: &Report) -> &'static str {
+    if !report.operations.pending.is_empty() {
+        " so far"
+    } else if report.has_passed_faults() && report.external.is_empty() {
+        // With external clients, the seed does not decide the run.
+        " on this seed"
+    } else {
+        ""
+    }
 }
 
 /// Makes each form of a text name the reports that the applications of `serve` have not made.

@@ -144,47 +144,6 @@ fn shrink() -> IsrChange {
     }
 }
 
-/// The details of a guarantee about all producers of a topic.
-pub fn details_of_topic(name: &str) -> GuaranteeDetails {
-    let subject = GuaranteeSubject::Topic { name: name.into(), producers: None };
-    GuaranteeDetails { subject, cluster: None, internal_topics: Vec::new(), initially_unsynced: false }
-}
-
-/// The guarantees for a producer with `acks=1`.
-pub fn guarantees() -> Vec<Guarantee> {
-    let guarantee =
-        |failure_mode, otherwise: Option<&str>, reason: Option<&str>, remedy: Option<&str>| Guarantee {
-            subject: "orders".into(),
-            failure_mode,
-            holds: otherwise.is_none(),
-            condition: None,
-            risk: otherwise.map(Into::into),
-            reason: reason.map(Into::into),
-            remedy: remedy.map(Into::into),
-            causes: otherwise
-                .map(|_| kafkasim_reports::model::CauseKind::CommittedSuffixLost)
-                .into_iter()
-                .collect(),
-            source: otherwise.map(|_| "KIP-966".into()),
-            details: GuaranteeDetails {
-                initially_unsynced: reason == Some(Guarantee::UNSYNCED),
-                ..details_of_topic("orders")
-            },
-        };
-    let lost = Some("records may be lost");
-    vec![
-        guarantee(FailureMode::BrokerCrash, lost, Some("acks=1"), Some("acks=all")),
-        guarantee(FailureMode::DiskLoss, lost, Some("acks=1"), Some("acks=all")),
-        guarantee(
-            FailureMode::ClusterPowerLoss,
-            lost,
-            Some("flush.messages above 1"),
-            Some("flush.messages=1"),
-        ),
-        guarantee(FailureMode::ProducerRetry, None, None, None),
-    ]
-}
-
 /// A leader crash that the cluster survives.
 pub fn pass() -> Report {
     let mut report = draft("failover/leader-crash", 7, Verdict::Pass, None);
@@ -211,7 +170,6 @@ pub fn pass() -> Report {
     ];
     report.groups.insert("reader".into(), Group { rebalances: 1, ..Group::default() });
     report.warnings = vec!["broker config `log.dirs` is known and has no effect here".into()];
-    report.guarantees = guarantees();
     report
 }
 

@@ -39,11 +39,6 @@ fn a_read_outage_below_one_second_is_not_reported() {
 }
 
 #[test]
-fn guarantees() {
-    insta::assert_snapshot!(render::guarantees(&support::guarantees(), &narrow()));
-}
-
-#[test]
 fn unexpected_permitted_loss() {
     let mut report = support::permitted_loss();
     report.expected.verdict = Verdict::Pass;
@@ -378,7 +373,7 @@ fn an_outage_is_a_warning_beyond_a_minute_or_the_limit_of_the_scenario() {
         report.effects = effects::of(&report, Limits { max_unavailable_us: limit, has_max_lag: false });
         assert_eq!(
             render::verdict_line(&report),
-            (word, format!("no records lost; topic t: no writes for {seconds}s"))
+            (word, format!("no records lost on this seed; topic t: no writes for {seconds}s"))
         );
     }
 }

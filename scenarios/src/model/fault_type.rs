@@ -56,8 +56,6 @@ fault_types! {
     LoseSite = "lose_site", is_instant: true;
     PartitionSites = "partition_sites", is_instant: true;
     Failover = "failover", is_instant: true;
-    // Takes the place of a fault that a rerun leaves out.
-    Suppressed = "none", is_instant: true;
 }
 
 impl fmt::Display for FaultType {

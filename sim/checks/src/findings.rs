@@ -31,8 +31,6 @@ pub struct Violation {
     pub offsets: Option<(Offset, Offset)>,
     /// The consumer group concerned.
     pub group: Option<String>,
-    /// Whether the violation is about the offset that is stored for `group` and `partition`.
-    pub is_about_stored_offset: bool,
     /// The rule that is violated, as the place in its check that reports it. It identifies the violation in other runs.
     pub rule: &'static Location<'static>,
     /// A one-sentence description of the violation.
@@ -60,7 +58,6 @@ impl Violation {
             partition: log.map(|log| model.log(log).id.partition.clone()),
             offsets: None,
             group: None,
-            is_about_stored_offset: false,
             rule: Location::caller(),
             summary,
             steps,

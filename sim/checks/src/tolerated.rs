@@ -210,7 +210,6 @@ fn violation(
     violation.rule = anomaly.rule;
     violation.offsets = offsets.map(inclusive);
     violation.group.clone_from(&anomaly.group);
-    violation.is_about_stored_offset = anomaly.is_about_stored_offset;
     let evidence = anomaly
         .evidence
         .iter()

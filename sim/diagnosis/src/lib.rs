@@ -28,4 +28,4 @@ mod witness;
 pub use diagnoser::{Diagnoser, Diagnosis};
 pub use exits::ExplainedExit;
 pub use overload::Overload;
-pub use witness::{ExplainQuery, Explanation, evidence, explain, record_name};
+pub use witness::{ExplainQuery, Explanation, explain, record_name};

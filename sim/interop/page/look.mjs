@@ -110,13 +110,6 @@ const looks = {
     const explained = await page.locator('.finding:target').innerText();
     assert.ok(witness.steps.some(step => explained.includes(step.description)), explained);
   },
-  async explained(page) {
-    const { events, settings } = JSON.parse(readFileSync(join(folder, 'explanation.json'), 'utf8'));
-    const why = (await page.locator('#why').innerText()).replace(/\s+/g, ' ');
-    for (const words of [...events.map(line => line.description), ...settings.map(row => row.change)]) assert.ok(why.includes(words), words);
-    await page.locator('#why button').nth(1).click();
-    assert.equal(await page.locator('.now').innerText(), `${seconds(events[1].t_us)}, event ${events[1].event}`);
-  },
   async permitted(page, report) {
     const [loss] = report.permitted_anomalies;
     const explained = await page.locator('.finding.permitted').first().innerText();

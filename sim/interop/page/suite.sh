@@ -12,8 +12,6 @@ page healthy run $here/healthy.toml
 page museum run museum/R01-truncate-to-high-watermark
 page crowded run chaos/groups
 page permitted run replaced-disk
-page explained run replaced-disk
-"$KAFKASIM" explain replaced-disk --runs 4 --html "$scripts/explained.html" --format json >"$scripts/explanation.json"
 page suite run $here/failover.toml --seeds 1..200
 page sweep sweep sweeps/durability --seeds 1..4
 node "$scripts/look.mjs" "$scripts"

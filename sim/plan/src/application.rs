@@ -31,13 +31,6 @@ pub struct PlannedTransactions {
 }
 
 impl PlannedTransactions {
-    /// Returns how long a checkpointed transaction of Flink can be open, in microseconds. Without `commit_delay`,
-    /// its checkpoint is assumed to take as long as the interval.
-    pub fn longest_open_us(&self) -> Option<u64> {
-        let is_assumed = self.commit_delay_us? == self.commit_interval_us;
-        Some(self.commit_interval_us.saturating_mul(if is_assumed { 2 } else { 1 }))
-    }
-
     /// Plans the transactions of a producer. librdkafka does not implement KIP-890.
     pub(super) fn of(table: &Producer, scenario: &Scenario) -> Self {
         let level = super::release::initial_level(scenario, TRANSACTION_VERSION);
@@ -125,14 +118,6 @@ impl Plan {
     /// Returns the clients of the scenario's table with this name.
     pub fn clients_of_table(&self, name: &str) -> Vec<HostId> {
         (0..).map_while(|n| self.client(&format!("{name}-{n}"))).collect()
-    }
-
-    /// Returns the `transactional.id` of a producer if another producer has it too.
-    pub fn shared_transactional_id<'a>(&self, producer: &'a PlannedProducer) -> Option<&'a str> {
-        let id = &producer.config.typed().transactional_id;
-        let mut others = self.producers.iter().filter(|other| other.host != producer.host);
-        let name = id.as_deref()?;
-        if others.any(|other| other.config.typed().transactional_id == *id) { Some(name) } else { None }
     }
 
     /// Marks the group members that stay down until a fault starts them. The members of a group's first `[[group]]`

@@ -27,6 +27,7 @@
 //! | `time_limits.rs` | the settle timeout and the time limit |
 //! | `error.rs` | [`PlanError`] |
 //! | `replication_keys.rs` | [`ReplicationKeys`]: the names of the configs that determine a topic's replication |
+//! | `durability.rs` | [`Durability`]: the values of these configs, and the `acks` and idempotence of writers |
 //! | `stream.rs` | streams applications and their topics |
 //! | `initial_offsets.rs` | the committed offsets with which groups start |
 //! | `share.rs` | share groups and their members |
@@ -67,6 +68,7 @@ mod chaos;
 mod client_names;
 mod clocks;
 pub mod config;
+mod durability;
 mod error;
 mod external_clients;
 mod fault;
@@ -98,6 +100,7 @@ pub use application::{PlannedTransactions, ProducerExit};
 pub use batching::Batching;
 pub use client_names::{ClientNames, ClientRole};
 pub use clocks::{ClockErrors, clock_errors, max_timestamp_age};
+pub use durability::Durability;
 pub use error::PlanError;
 pub use external_clients::{NoSpareHost, ServedHosts};
 pub use fault::{FaultScope, PlannedFault, PlannedPoint, PlannedTrigger};

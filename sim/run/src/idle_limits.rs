@@ -16,7 +16,7 @@ use scenarios::model::ConfigMap;
 const LOWEST_LIMIT: Duration = Duration::from_secs(1);
 
 /// Returns the idle limits of the network, the brokers and the applications' clients.
-pub fn idle_spec(plan: &Plan) -> IdleSpec {
+pub(super) fn idle_spec(plan: &Plan) -> IdleSpec {
     let network = plan.infrastructure.network.idle.as_ref();
     let limits = |given: &ConfigMap, max_idle: Option<Duration>, has_keepalive: bool| IdleLimits {
         close_after_us: if network.is_some() || given.contains_key(MAX_IDLE) {

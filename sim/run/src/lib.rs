@@ -14,7 +14,7 @@
 //! | `usual_latency.rs` | the latency of records that were batched under steady load |
 //! | `monitor.rs` | shows the progress of a long run, and stops it at the memory budget |
 //! | `strategy.rs` | [`SearchStrategy`]: a search strategy that steers a run in progress |
-//! | `branch_point.rs` | [`BranchPoint`]: a new seed and fewer faults from a given event on |
+//! | `branch_point.rs` | [`BranchPoint`]: a new seed from a given event on |
 //! | `checking.rs` | [`RunChecker`]: the interface between a run and its checker |
 //! | `checker.rs` | [`KafkaChecker`]: connects the checker of the `checks` crate to a run |
 //! | `producers.rs` | the producers' settings, as the checker needs them |
@@ -69,7 +69,6 @@ pub use campaign::{Campaign, campaign, median};
 pub use checker::KafkaChecker;
 pub use checking::{FinalState, NoChecker, RunChecker};
 pub use factory::{KafkaPrograms, ProgramFactory, RunError};
-pub use idle_limits::idle_spec;
 pub use monitor::{next_progress_line, planned_length};
 pub use network_limits::is_network_steady;
 pub use outcome::{RunOutcome, run_key};

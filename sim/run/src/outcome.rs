@@ -95,14 +95,6 @@ impl RunOutcome {
         self.other_clusters.iter().find(has_finding).unwrap_or(self)
     }
 
-    /// Returns the traced event with this number, and the plan of its cluster, which names its hosts.
-    pub fn traced_event(&self, number: u64) -> Option<(&TraceEvent, &Plan)> {
-        self.clusters().find_map(|cluster| {
-            let trace = cluster.trace.as_deref()?;
-            Some((&trace[trace.binary_search_by_key(&number, |traced| traced.event).ok()?], &cluster.plan))
-        })
-    }
-
     /// Returns the anomalies that the configuration permits, as found by checks of level `error`,
     /// deduplicated, each with the check that found it.
     pub fn losses(&self) -> Vec<(&str, &PermittedLoss)> {

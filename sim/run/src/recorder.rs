@@ -3,7 +3,7 @@
 use broker::io::{Effect, Input};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use engine::nemesis::{ClusterView, Director, StateChanges, SuppressedFaults};
+use engine::nemesis::{ClusterView, Director, StateChanges};
 use engine::world::{Control, Leaders, Observer, SkipWindow};
 use plan::history::{ExternalEvent, FrameDecoder, HistoryEvent, Value};
 use plan::trace::{EventData, Fingerprint, TraceEvent, WorldEvent};
@@ -132,12 +132,8 @@ impl Recorder {
         Recorder { strategy: Some(strategy), ..self }
     }
 
-    /// Sets the event after which the run continues with another seed or fewer faults. A single omitted fault
-    /// is disabled from the start, because it may be due in the same step as the branch point's event.
-    pub fn with_branch_point(mut self, branch_point: Option<BranchPoint>) -> Recorder {
-        if let Some(BranchPoint { left_out: suppressed @ SuppressedFaults::Fault(_), .. }) = branch_point {
-            self.nemesis.suppressed = suppressed;
-        }
+    /// Sets the event after which the run continues with another seed.
+    pub fn with_branch_point(self, branch_point: Option<BranchPoint>) -> Recorder {
         Recorder { branch_point, ..self }
     }
 
@@ -287,7 +283,6 @@ impl Recorder {
                 self.branch_point.take_if(|branch_point| self.fingerprint.events() >= branch_point.after)
             {
                 control.reseed(branch_point.seed);
-                self.nemesis.suppressed = branch_point.left_out;
             }
             let events = self.nemesis.step(&self.view, change, control);
             if events.is_empty() {

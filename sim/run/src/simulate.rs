@@ -200,7 +200,7 @@ fn run_recorded(
     let keep = recorder.options;
     let recorder_of = |cluster, other: Plan| {
         let checker = (setup.checker)(&other);
-        let branch_point = options.branch_point.map(|point| point.for_cluster(cluster, &plan));
+        let branch_point = options.branch_point.map(|point| point.for_cluster(cluster));
         Recorder::new(other, options.inert_faults, checker, keep).with_branch_point(branch_point)
     };
     let mut run = match &plan.sites {

@@ -50,7 +50,6 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         partition: Some(partition),
         offsets: None,
         group: None,
-        is_about_stored_offset: false,
         rule: std::panic::Location::caller(),
         summary: "it is gone".to_owned(),
         steps: Vec::new(),

@@ -8,8 +8,8 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use super::screen::{Colour, Screen};
 use super::{
-    Exit, Failure, certify, check, completions, confirm, ctl, diff, drive, explain, explore, init, list,
-    merge, promises, replay, run, schema, serve, show, shrink, sql, suite, sweep, test, ui,
+    Exit, Failure, certify, check, completions, confirm, ctl, drive, explore, init, list, merge, replay, run,
+    schema, serve, show, shrink, sql, suite, sweep, test, ui,
 };
 use crate::report::tool;
 
@@ -25,14 +25,14 @@ pub const START: &str = "\
 Get started:
   kafkasim ui                    Study a failover in a browser
   kafkasim run replaced-disk     Run an example in which a disk replacement loses data
-  kafkasim promises FILE.toml    Show which faults a configuration survives
+  kafkasim certify FILE.toml     Test which faults a configuration survives
   kafkasim list scenarios        List scenarios to start from";
 
 /// The title and the commands of each group, in the order of the help.
 pub const GROUPS: [(&str, &[&str]); 5] = [
     ("Run", &["run", "ui", "suite", "merge", "sweep"]),
-    ("Find failures", &["promises", "certify", "explore"]),
-    ("Debug", &["replay", "explain", "shrink", "diff"]),
+    ("Find failures", &["certify", "explore"]),
+    ("Debug", &["replay", "shrink"]),
     ("Real systems", &["test", "serve", "ctl", "init", "confirm", "drive", "check"]),
     ("Reference", &["list", "show", "schema", "completions", "sql"]),
 ];
@@ -64,20 +64,14 @@ pub enum Command {
     Merge(merge::MergeArgs),
     /// Compare configurations by data loss, unavailability and latency.
     Sweep(sweep::SweepArgs),
-    /// Show which faults a configuration survives, without running it.
-    Promises(promises::PromisesArgs),
     /// Inject each fault type at every distinct state of a run.
     Certify(certify::CertifyArgs),
     /// Search for failures in a scenario, or in random clusters.
     Explore(explore::ExploreArgs),
     /// Repeat a run and print its trace or the cluster's state.
     Replay(replay::ReplayArgs),
-    /// Show what caused a failure and what would have prevented it.
-    Explain(explain::ExplainArgs),
     /// Reduce a failing run to a minimal scenario.
     Shrink(shrink::ShrinkArgs),
-    /// Compare two runs and show where they diverge.
-    Diff(diff::DiffArgs),
     /// Test your own application under a scenario's faults.
     Test(test::TestArgs),
     /// Serve a simulated cluster to real Kafka clients.
@@ -122,13 +116,10 @@ impl Command {
             Command::Suite(args) => suite::suite(args, screen),
             Command::Merge(args) => merge::merge(args, screen),
             Command::Sweep(args) => sweep::sweep(args, screen),
-            Command::Promises(args) => promises::promises(args, screen),
             Command::Certify(args) => certify::certify(args, screen),
             Command::Explore(args) => explore::explore(args, screen),
             Command::Replay(args) => replay::replay(args, screen),
-            Command::Explain(args) => explain::explain(args, screen),
             Command::Shrink(args) => shrink::shrink(args, screen),
-            Command::Diff(args) => diff::diff(args, screen),
             Command::Test(args) => test::test(args, screen),
             Command::Serve(args) => serve::serve(args, screen),
             Command::Ctl(args) => ctl::ctl(args, screen),

@@ -38,7 +38,7 @@ pub fn write_run(
 ) -> Result<(), Failure> {
     match (&args.html, recording) {
         (Some(file), Some(recording)) => {
-            open_in_browser(args, &write(file, &reports::page::run(report, recording, about, None))?)
+            open_in_browser(args, &write(file, &reports::page::run(report, recording, about))?)
         }
         _ => Ok(()),
     }

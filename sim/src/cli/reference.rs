@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use broker::release::{Behaviour, Release};
+use broker::release::{Behaviour, KNOWN_BUGS, Release};
 use scenarios::catalogue::Effect;
 use scenarios::model::{ClientBehaviour, ClientLibrary, CommitPoint, Heartbeats, RetryUnit};
 
@@ -88,7 +88,7 @@ the Java model with other defaults and the parameters below. Their configs have 
 
 A file is refused if it needs more of such a library: a config that is not listed below, transactions, `group.protocol=consumer`, an `error` fault,
 the group keys `static`, `in_background`, `failures`, `poison` and `on_commit_failure`, added partitions for a kafka-go group, or the deletion of a
-topic of franz-go or kafka-python. Streams and share groups have no `client`, and `promises` does not cover these libraries. `kafkasim test` runs the real library instead.
+topic of franz-go or kafka-python. Streams and share groups have no `client`. `kafkasim test` runs the real library instead.
 
 ## Limits
 
@@ -448,6 +448,8 @@ const RELEASES: &str = "\
 
 The values of `[cluster] release`. See [Rehearse an upgrade](../guides/upgrade.md). The levels are those of a new cluster; `kraft.version`
 is 0 for a static quorum. [facts.tsv](../../broker/src/release/facts.tsv) also has the API versions and the defaults of all configs.
+
+The last rows are the known bugs of each release. To simulate one, add its id to the scenario: `defects = [\"G12\"]`.
 ";
 
 fn releases() -> String {
@@ -471,6 +473,10 @@ fn releases() -> String {
     behaviour("a reassignment waits for all target replicas", |own| own.reassignment_awaits_all_replicas);
     behaviour("a static quorum can be made dynamic", |own| own.upgrades_static_quorum);
     behaviour("ZooKeeper mode is simulated", |own| own.has_zookeeper_mode);
+    for bug in KNOWN_BUGS {
+        let title = format!("bug {} ({}): {}", code(bug.defect.id()), bug.issue, bug.effect);
+        page += &row(&title, &|release| if release.has_bug(bug) { "yes" } else { "no" }.to_owned());
+    }
     page
 }
 

@@ -34,10 +34,6 @@ enum SchemaKind {
     HistoryReport,
     /// The output of `certify --format json`.
     Certificate,
-    /// The output of `explain --format json`.
-    Explanation,
-    /// The output of `diff --format json`.
-    Diff,
     /// The output of `confirm --format json`.
     Confirmation,
 }
@@ -53,8 +49,6 @@ pub fn schema(args: &SchemaArgs, screen: &Screen) -> Result<Exit, Failure> {
         SchemaKind::Museum => "museum",
         SchemaKind::HistoryReport => "history-report",
         SchemaKind::Certificate => "certificate",
-        SchemaKind::Explanation => "explanation",
-        SchemaKind::Diff => "diff",
         SchemaKind::Confirmation => "confirmation",
     };
     let schema = reports::schema::SCHEMAS.iter().find(|schema| schema.name == name);

@@ -15,7 +15,8 @@ use super::{Exit, Failure, findings, interrupt, page, regress};
 use crate::triage::{Shrinker, Size};
 
 const HELP: &str = "\
-Removes parts of the scenario for as long as the same failure still occurs.
+Removes parts of the scenario for as long as the same failure still occurs. Replication factors, \
+min.insync.replicas, unclean elections, acks and idempotence stay as they are.
 
 Examples:
   kafkasim shrink kafkasim-out/replaced-disk/seed-1/report.json
@@ -65,7 +66,7 @@ pub fn shrink(args: &ShrinkArgs, screen: &Screen) -> Result<Exit, Failure> {
     let (shrinker, file, exit) = minimize(&failing, &args.budget, screen)?;
     let file = file.display();
     screen.print(&format!(
-        "\n{}\n  reproduce  kafkasim run {file}\n  explain    kafkasim explain {file}\n",
+        "\n{}\n  reproduce  kafkasim run {file}\n  details    kafkasim run {file} -v\n",
         shrinker.file()
     ))?;
     Ok(exit)

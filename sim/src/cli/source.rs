@@ -38,7 +38,11 @@ impl FailingRun {
             let message = format!("--check {check}: unknown check; see `kafkasim list checks`");
             return Err(Failure::new(Exit::Usage, message));
         }
-        let (origin, seed, old) = find_complete(&args.run.choice()?)?;
+        let (mut origin, seed, mut old) = find(&args.run.choice()?)?;
+        if let Some(stop_time) = origin.until.take() {
+            eprintln!("kafkasim: {} was stopped at {stop_time}; using the complete run", args.run.source);
+            old = None;
+        }
         let outcome = run_traced(&select::plan(&origin, seed)?);
         if old.is_some_and(|old| old.fingerprint.last != outcome.fingerprint) {
             eprintln!("kafkasim: this run differs from the one in the report; using the new run");
@@ -79,15 +83,6 @@ pub fn find(args: &RunSelector) -> Result<(ScenarioSource, u64, Option<Report>),
         return Ok((origin, seed, Some(old)));
     }
     let (origin, seed) = args.load()?;
-    Ok((origin, seed, None))
-}
-
-/// Like [`find`], for commands that need the complete run. Ignores the stop time and the report of a run
-/// that was stopped early.
-pub fn find_complete(args: &RunSelector) -> Result<(ScenarioSource, u64, Option<Report>), Failure> {
-    let (mut origin, seed, old) = find(args)?;
-    let Some(stop_time) = origin.until.take() else { return Ok((origin, seed, old)) };
-    eprintln!("kafkasim: {} was stopped at {stop_time}; using the complete run", args.source);
     Ok((origin, seed, None))
 }
 

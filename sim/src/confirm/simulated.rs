@@ -14,7 +14,6 @@ use super::topics::InitialTopics;
 use crate::checks::CheckResults;
 use crate::diagnosis::Diagnosis;
 use crate::history::UnansweredRequest;
-use crate::nemesis::SuppressedFaults;
 use crate::plan::{HostId, Plan};
 use crate::report::{ScenarioSource, report};
 use crate::run::{
@@ -122,7 +121,7 @@ impl<'a> Simulations<'a> {
                 result: sender.clone(),
             })
         };
-        let branch_point = Some(BranchPoint { after: 0, seed, left_out: SuppressedFaults::Nothing });
+        let branch_point = Some(BranchPoint { after: 0, seed });
         let setup = RunSetup { factory: &self.topics, checker: &checker };
         let outcome = simulate(
             self.plan,

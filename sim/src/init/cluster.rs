@@ -232,7 +232,7 @@ fn groups(description: &mut ClusterDescription, coordinator: &mut ClusterClient)
                 group.config.extend(known.config);
             }
             None => {
-                // Brokers do not know this config, and its default would be reported as a risk.
+                // Brokers do not know this config, and its default is unsafe.
                 group.config.insert("auto.offset.reset".into(), "earliest".into());
                 description.note("groups without a --from consumer.properties are assumed to have auto.offset.reset=earliest, and otherwise the defaults of the Java client");
             }

@@ -17,7 +17,7 @@
 //! | `variants.rs` | [`fault_variants`]: five variants, each with its faults |
 //!
 //! A config that a file omits has the default of Kafka, or of the image, chart or service. A part of the system that no
-//! file describes is assumed to be set up safely, with a note, so that each reported risk comes from the user's files.
+//! file describes is assumed to be set up safely, with a note, so that the harm in a run comes from the user's files.
 //!
 //! *Invariant:* a config's value is written or printed only if the simulator models the config, or Kafka defines
 //! it as a number, a boolean or one of some words. Secrets therefore never are. A SQL script is copied as it is.

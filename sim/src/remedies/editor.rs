@@ -5,7 +5,7 @@ use broker::metadata::{METADATA_VERSION, required_metadata_version};
 use reports::model::{Anomaly, EffectKind, EffectSubject, RunEffect};
 use scenarios::catalogue::Section;
 use scenarios::draft::{Draft, Part};
-use scenarios::model::{CORRECTIONS, ConfigMap, Producer};
+use scenarios::model::{ConfigMap, Producer};
 
 use super::change::{Change, Edit};
 use super::clients::ClientTable;
@@ -92,8 +92,6 @@ pub(super) enum Setting<'a> {
     /// Liveness probes that allow ten times as long.
     PatientProbes,
     OwnTransactionalIds,
-    /// Neither planted defects nor those of tiered storage in Kafka.
-    NoDefects,
     /// A commit every second, for producers that commit less often.
     FrequentCommits,
 }
@@ -131,11 +129,6 @@ fn value_of<'a>(config: &'a ConfigMap, section: Section, name: &str) -> &'a str 
 }
 
 impl<'a> Editor<'a> {
-    /// Creates an editor for all tables of a cluster.
-    pub fn of_cluster(file: File<'a>, cluster: ClusterTables<'a>) -> Editor<'a> {
-        Editor { file, cluster, topic: None, group: None, is_about_writes: false, change: Change::default() }
-    }
-
     pub fn new(file: File<'a>, effect: &'a RunEffect) -> Editor<'a> {
         let (mut cluster, mut topic, mut group) = (file.clusters[0], effect.topic.as_deref(), None);
         let mut local = |name: &'a str| {
@@ -233,7 +226,6 @@ impl<'a> Editor<'a> {
             Setting::Vacate(ref brokers) => self.vacate(brokers),
             Setting::Quorum(count) => self.grow(0, count),
             Setting::Feature(name) => self.enable_feature(name),
-            Setting::NoDefects => self.remove_defects(),
             Setting::FrequentCommits => self.commit_frequently(),
             Setting::AwaitReady => self.await_ready(),
             Setting::RestartPolicy => self.add_restart_policy(),
@@ -493,23 +485,12 @@ impl<'a> Editor<'a> {
         let levels = Vec::from_iter(features.iter().map(|(name, level)| format!("{name:?} = {level}")));
         let path = |key: &str| self.cluster.path(format!("cluster.{key}"));
         let mut edits = vec![Edit::Set(path("features"), format!("{{ {} }}", levels.join(", ")))];
-        edits.extend(
-            plan.release.needed_for(name).map(|release| Edit::Set(path("release"), format!("\"{release}\""))),
-        );
-        self.change.add("cluster", &crate::promises::describe_feature(name, plan.release), edits);
-    }
-
-    fn remove_defects(&mut self) {
-        let plan = self.cluster.plan;
-        if !plan.defects.is_empty() {
-            let text = format!("without the planted defect {}", plan.defects.join(", "));
-            self.change.add("", &text, [Edit::Set("defects".to_owned(), "[]".to_owned())]);
-        } else if plan.has_tiered_storage()
-            && plan.infrastructure.tiered_storage.corrected.len() < CORRECTIONS.len()
-        {
-            let edit = Edit::Set("tiered_storage.corrected".to_owned(), format!("{CORRECTIONS:?}"));
-            self.change.add("", "without the defects of tiered storage in Kafka 4.4.0", [edit]);
+        let mut description = format!("{name}=1");
+        if let Some(release) = plan.release.needed_for(name) {
+            edits.push(Edit::Set(path("release"), format!("\"{release}\"")));
+            description += &format!(" (needs Kafka {release})");
         }
+        self.change.add("cluster", &description, edits);
     }
 
     fn commit_frequently(&mut self) {

@@ -4,7 +4,6 @@
 //! | file | contents |
 //! |---|---|
 //! | `table.rs` | the settings to try for each cause, wait reason and kind of effect |
-//! | `variations.rs` | the further settings that `explain` varies |
 //! | `procedures.rs` | what to try where a scenario cannot express the change |
 //! | `editor.rs`, `clients.rs`, `cluster.rs` | turn settings into a change of the user's file |
 //! | `change.rs` | [`Change`]: edits of a scenario file |
@@ -15,7 +14,6 @@ pub(crate) mod cluster;
 mod editor;
 mod procedures;
 mod table;
-mod variations;
 
 use checks::causes::blocked::BlockReason;
 use checks::causes::mirror::{FlowWait, MirrorCause};
@@ -29,7 +27,7 @@ use scenarios::Parsed;
 use scenarios::draft::Draft;
 
 use crate::checks::{Cause, PermittedLoss};
-use crate::plan::{ClientNames, Plan};
+use crate::plan::ClientNames;
 use crate::run::RunOutcome;
 pub use change::Change;
 pub(crate) use clients::mirror_keys;
@@ -70,28 +68,12 @@ pub fn candidates(report: &Report, outcome: &RunOutcome, parsed: &Parsed) -> Vec
     if count == 0 || report.violated().any(|check| check.name != WITHIN_LIMITS) {
         return Vec::new();
     }
-    with_file(parsed, &outcome.plan, |file| of_effects(&report.effects[..count], report, outcome, file))
-}
-
-/// Returns the changes that `explain` tries whatever has happened. `check` has reported the symptom.
-pub fn variations(parsed: &Parsed, plan: &Plan, check: &str) -> Vec<Change> {
-    with_file(parsed, plan, |file| {
-        let mut all = Vec::new();
-        for cluster in file.clusters {
-            let editor = Editor::of_cluster(file, *cluster);
-            all.extend(
-                variations::of(cluster.plan, check).iter().filter_map(|settings| editor.change(settings)),
-            );
-        }
-        all
-    })
-}
-
-fn with_file<T>(parsed: &Parsed, plan: &Plan, work: impl FnOnce(editor::File<'_>) -> T) -> T {
     let draft = Draft::of(parsed);
-    let clusters = Vec::from_iter(ClusterTables::all(&draft, &parsed.scenario, plan));
-    let (parts, clients) = (draft.parts(), clients::tables(&clusters));
-    work(editor::File { draft: &draft, parts: &parts, clusters: &clusters, clients: &clients })
+    let parts = draft.parts();
+    let clusters: Vec<_> = ClusterTables::all(&draft, &parsed.scenario, &outcome.plan).collect();
+    let clients = clients::tables(&clusters);
+    let file = editor::File { draft: &draft, parts: &parts, clusters: &clusters, clients: &clients };
+    of_effects(&report.effects[..count], report, outcome, file)
 }
 
 fn of_effects(

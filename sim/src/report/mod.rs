@@ -31,11 +31,10 @@ use reports::model::{Anomaly, Check, Clients, Config, Expected, Report, Seed, To
 use scenarios::catalogue::Section;
 use scenarios::model::{Bound, ExpectedAlert, ExpectedVerdict, Micros};
 
-pub(crate) use findings::{node, step};
+pub(crate) use findings::node;
 pub(crate) use origin::relative;
 pub use origin::{ScenarioSource, quoted};
 pub use reruns::{RerunEvent, Reruns};
-pub(crate) use trace::metadata_record;
 pub use trace::{TraceLevel, TracePrinter};
 
 use crate::checks::Measurements;
@@ -73,7 +72,6 @@ pub fn report_with_candidates(outcome: &RunOutcome, origin: &ScenarioSource) -> 
         has_max_lag: limit("max_lag").is_some(),
     };
     report.effects = reports::effects::of(&report, limits);
-    report.risk = reruns::risk(&report, outcome);
     let candidates = remedies::candidates(&report, outcome, &origin.parsed);
     report.changes = candidates.iter().map(Candidate::untested).collect();
     reports::effects::copy_advice(&mut report);
@@ -105,7 +103,6 @@ fn measured_report(outcome: &RunOutcome, origin: &ScenarioSource) -> Report {
     report.goals = outcome.reach.clone();
     report.checks = findings::checks(outcome);
     report.permitted_anomalies = findings::permitted_losses(outcome);
-    report.guarantees = crate::promises::promises(plan);
     report.panics = outcome.stats.panics.clone();
     report.delays = outcome.stats.delays(plan, outcome.at);
     report.elections = events::elections(outcome);

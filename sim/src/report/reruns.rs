@@ -7,8 +7,8 @@ use std::sync::atomic::AtomicBool;
 
 use reports::effects::{copy_advice, rank};
 use reports::model::{
-    AdvisedChange, Anomaly, ChangeStatus, EffectKind, EffectLevel, EffectUnit, EndReason, ProcessExit,
-    Reduction, Report, Risk, RunEffect, Verdict, WITHIN_LIMITS, WaitReason,
+    AdvisedChange, Anomaly, ChangeStatus, EffectKind, EffectLevel, EffectUnit, EndReason, OtherSeeds,
+    ProcessExit, Reduction, Report, RunEffect, Verdict, WITHIN_LIMITS,
 };
 use scenarios::Parsed;
 use scenarios::draft::Draft;
@@ -18,14 +18,14 @@ use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::remedies::{Candidate, Change};
 use crate::run::suite::parallel_map;
-use crate::run::{RunOptions, RunOutcome, RunSetup, simulate_cancellable};
+use crate::run::{RunOptions, RunSetup, simulate_cancellable};
 use crate::seed::Seed;
 
 /// The most reruns by default.
 const DEFAULT_RUNS: u64 = 20;
 /// The simulated events that they may take together by default: about half a CPU-minute.
 const DEFAULT_EVENTS: u64 = 6_000_000;
-/// The number of further seeds for a risk.
+/// The number of further seeds after a run that has passed its faults.
 const OTHER_SEEDS: usize = 9;
 /// The share of an effect that a remedy may leave. A smaller difference can come from the timing of a rerun.
 const MAX_REMAINING_PERCENT: u64 = 80;
@@ -53,18 +53,6 @@ pub enum RerunEvent {
     Finished,
 }
 
-/// Returns the risk of a run that has passed a failure against which its configuration gives no guarantee.
-pub(super) fn risk(report: &Report, outcome: &RunOutcome) -> Option<Risk> {
-    let is_realised = report.effects.iter().any(|effect| effect.wait == Some(WaitReason::OffsetsGone));
-    if is_realised || report.verdict != Verdict::Pass || !report.permitted_anomalies.is_empty() {
-        return None;
-    }
-    let injected = crate::promises::injected_failures(outcome);
-    let mut broken =
-        report.guarantees.iter().filter(|own| !own.causes.is_empty() && injected.contains(&own.failure_mode));
-    Some(Risk { reason: broken.find_map(|own| own.reason.clone())?, seeds: 1, ..Risk::default() })
-}
-
 impl Reruns<'_> {
     /// Returns the number of reruns for a report without `--reruns`.
     pub fn default_limit(report: &Report) -> usize {
@@ -73,10 +61,12 @@ impl Reruns<'_> {
 
     /// Adds the results of reruns to a report with these candidates. Returns every change that the report then lists.
     pub fn add_to(&self, report: &mut Report, candidates: Vec<Candidate>) -> Vec<Change> {
-        let kept = if report.risk.is_some() { OTHER_SEEDS.min(self.limit / 3) } else { 0 };
+        let wanted_seeds = if report.has_passed_faults() { OTHER_SEEDS } else { 0 };
+        let kept = wanted_seeds.min(self.limit / 3);
         let (used, changes) = self.try_changes(report, candidates, self.limit - kept);
-        if let Some(risk) = report.risk.take() {
-            report.risk = Some(self.try_seeds(report, risk, OTHER_SEEDS.min(self.limit - used)));
+        let seeds = wanted_seeds.min(self.limit - used);
+        if seeds > 0 {
+            report.other_seeds = Some(self.try_seeds(report, seeds));
         }
         copy_advice(report);
         changes
@@ -155,28 +145,26 @@ impl Reruns<'_> {
         (result, further.map(|change| Candidate { change, effects: candidate.effects.clone() }))
     }
 
-    fn try_seeds(&self, report: &Report, mut risk: Risk, count: usize) -> Risk {
-        let run = |index: usize| {
-            self.run(self.origin.parsed.clone(), report.seed.0.wrapping_add(index as u64 + 1), report)
+    /// Runs the scenario with the `count` seeds that follow that of the report.
+    fn try_seeds(&self, report: &Report, count: usize) -> OtherSeeds {
+        let seed = |index: usize| report.seed.0.wrapping_add(index as u64 + 1);
+        let runs = self.in_parallel(count, |index| self.run(self.origin.parsed.clone(), seed(index), report));
+        let others: Vec<Report> = runs.into_iter().flatten().map(|(other, _)| other).collect();
+        let seeds_with = |is_selected: &dyn Fn(&Report) -> bool| {
+            others.iter().filter(|other| is_selected(other)).map(|other| other.seed).collect()
         };
-        let others = self.in_parallel(count, run).into_iter().flatten().map(|(other, _)| other);
-        let others = Vec::from_iter(others.filter(|other| {
-            matches!(other.verdict, Verdict::Pass | Verdict::PermittedLoss)
-                || !other.permitted_anomalies.is_empty()
-        }));
-        risk.seeds += others.len() as u32;
-        let anomalies = others
+        let new_anomalies = others
             .iter()
             .flat_map(|other| &other.effects)
-            .filter(|effect| matches!(effect.kind, EffectKind::Anomaly(_)));
-        if let Some(worst) = anomalies.min_by_key(|effect| rank(effect)) {
-            let affected =
-                others.iter().filter(|other| other.effects.iter().any(|effect| effect.kind == worst.kind));
-            risk.affected_seeds = affected.map(|other| other.seed).collect();
-            risk.reason = worst.reason.clone().unwrap_or(risk.reason);
-            risk.effect = Some(worst.clone());
+            .filter(|effect| matches!(effect.kind, EffectKind::Anomaly(_)) && !has_similar(report, effect));
+        let worst = new_anomalies.min_by_key(|effect| rank(effect));
+        OtherSeeds {
+            seeds: others.len() as u32 + 1,
+            effect: worst.cloned(),
+            affected_seeds: seeds_with(&|other| worst.is_some_and(|worst| has_similar(other, worst))),
+            violating_seeds: seeds_with(&|other| other.verdict == Verdict::Violation),
+            inconclusive_seeds: seeds_with(&|other| other.verdict == Verdict::Inconclusive),
         }
-        risk
     }
 
     /// Runs a scenario for at most a few times the events of the original run.
@@ -201,6 +189,11 @@ impl Reruns<'_> {
         };
         parallel_map(count, self.workers, self.cancelled, counted).into_iter().flatten().collect()
     }
+}
+
+/// Returns whether a run has an effect of this kind and with this cause. `[expect] accept` tells no others apart.
+fn has_similar(report: &Report, effect: &RunEffect) -> bool {
+    report.effects.iter().any(|other| other.kind == effect.kind && other.cause == effect.cause)
 }
 
 /// Returns what a candidate has achieved in its rerun.

@@ -398,7 +398,7 @@ fn node(data: &Observation) -> (TraceLevel, String) {
 
 /// Describes a committed metadata record, prefixed with its offset in the metadata log.
 /// Describes a metadata record, and returns the trace level from which it is shown.
-pub(crate) fn metadata_record(data: &MetadataEvent) -> (TraceLevel, String) {
+fn metadata_record(data: &MetadataEvent) -> (TraceLevel, String) {
     let what = match data {
         MetadataEvent::BrokerRegistered { broker, broker_epoch } => {
             return (Debug, format!("broker {broker} registered, epoch {broker_epoch}"));

@@ -106,13 +106,7 @@ impl BaseScenario {
         // Two transactional producers fence each other.
         let count = if has.transactional_producer && !has.deployment { 1 } else { rng.pick(&[1, 1, 1, 2]) };
         let is_costly = has.stream || has.mirror || has.migration || has.deployment;
-        let rate = if is_costly {
-            "<1|2|5>"
-        } else if has.single_fault {
-            "<5|5|20>"
-        } else {
-            "<5|20|50>"
-        };
+        let rate = if is_costly { "<1|2|5>" } else { "<5|20|50>" };
         self.add(&format!("[[producer]] \n topic = 'orders' \n count = {count} \n rate = '{rate}/s'"), rng);
         self.name_clients("p", count);
         if has.stream {
@@ -128,7 +122,7 @@ impl BaseScenario {
         }
         let timeout = rng.pick(&[1_000, 3_000, 7_000]);
         self.library(timeout, rng);
-        let longer = if has.transactional_producer && !has.single_fault { "" } else { "|30000|60000" };
+        let longer = if has.transactional_producer { "" } else { "|30000|60000" };
         self.add(&format!("config.delivery.timeout.ms = <{}{longer}>", timeout + 1_000), rng);
         self.add("config.linger.ms = <0|5|100>", rng);
         self.guarantees(rng);
@@ -142,9 +136,7 @@ impl BaseScenario {
             let keys = "checkpoints = <true|false>
                 commit_interval = '2s'
                 config.transactional.id = 'job'";
-            // Only a timeout that outlasts a failover has a guarantee to test.
-            let timeout = if self.has.single_fault { 60_000 } else { 10_000 };
-            self.add(&format!("config.transaction.timeout.ms = {timeout}"), rng);
+            self.add("config.transaction.timeout.ms = 10000", rng);
             ("transactional", keys)
         } else if self.has.safety || rng.one_in(3) {
             ("idempotent", "config.max.in.flight.requests.per.connection = <1|5>")
@@ -190,7 +182,7 @@ impl BaseScenario {
         self.members(&table, strategy, is_static, commits_automatically, rng);
         self.groups.push(id);
         self.name_clients(id, members);
-        if id == "billing" && self.has.deployment && !self.has.single_fault && rng.one_in(3) {
+        if id == "billing" && self.has.deployment && rng.one_in(3) {
             let instances = if is_static { "<instances_of = 'billing'|>" } else { "" };
             self.members(
                 &format!("{table} \n name = 'v2' \n {instances}"),

@@ -33,8 +33,6 @@ pub enum Kind {
     Queries,
     /// A share group.
     Shares,
-    /// A single fault, which must not break a guarantee that `promises` gives for it.
-    Guarantees,
     /// An ordinary deployment with default timeouts, and one to three faults that `confirm` supports.
     Everyday,
     /// A release before the newest, with KRaft.
@@ -69,8 +67,6 @@ pub(super) struct Features {
     pub zookeeper_target: bool,
     /// A `[data]` table, so that recoveries, loads and restorations take time.
     pub declared_data: bool,
-    /// Exactly one fault, of a failure mode that guarantees cover. Excludes `migration`.
-    pub single_fault: bool,
     /// A scenario that can run on a real cluster. Of the other features, it can have only transactions.
     pub everyday: bool,
     /// The release with which clusters with KRaft start.
@@ -94,7 +90,7 @@ impl Features {
         let mut has = |forced_by: Kind, one_in: u32| rng.one_in(one_in) || kind == forced_by;
         // Kafka 3.9, the last release with ZooKeeper, has no share groups.
         let needs_kraft = kind == Kind::Shares || is_older;
-        let migration = has(Kind::Migration, 30) && !needs_kraft && kind != Kind::Guarantees;
+        let migration = has(Kind::Migration, 30) && !needs_kraft;
         let zookeeper = has(Kind::ZooKeeper, 6) && !needs_kraft || migration;
         let mut has = Features {
             safety: has(Kind::Safe, 2) && kind != Kind::Any,
@@ -109,7 +105,6 @@ impl Features {
             transactional_producer: rng.one_in(6),
             declared_data: rng.one_in(16),
             zookeeper_target: false,
-            single_fault: false,
             everyday: false,
             release,
             upgrade_to,
@@ -120,7 +115,6 @@ impl Features {
             && !is_older
             && !has.share_group
             && rng.one_in(if zookeeper { 2 } else { 4 });
-        has.single_fault = kind == Kind::Guarantees || kind == Kind::Mixed && !migration && rng.one_in(6);
         has
     }
 

@@ -21,7 +21,6 @@
 //! | `targets.rs` | targets and conditions |
 //! | `rng.rs` | random sampling helpers |
 //! | `trial.rs` | [`Trial`]: runs a plan and extracts its notable result |
-//! | `second_opinion.rs` | compares the checks with the independent history checker |
 
 mod actions;
 mod admin;
@@ -34,7 +33,6 @@ mod mirrors;
 mod queries;
 mod rng;
 mod script;
-mod second_opinion;
 mod targets;
 #[cfg(test)]
 mod tests;

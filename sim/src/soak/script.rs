@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use broker::wire::ApiKey;
 use reports::model::CauseKind;
 use scenarios::faults::{self, admin};
 use scenarios::model::{
@@ -11,9 +10,7 @@ use scenarios::model::{
 };
 
 use super::base::BaseScenario;
-use super::clients::SHARE_GROUP;
 use super::rng::SimRng;
-use crate::language::response;
 
 /// The generator of a scenario's faults.
 pub(super) struct FaultGenerator<'a> {
@@ -87,30 +84,6 @@ const ACTIONS: &[ActionRow] = &[
     (8, |base| base.has.mirror, |_| FaultAction::Site(SiteAction::Partition(["a", "b"].map(str::to_owned)))),
 ];
 
-/// The actions of a scenario with a single fault.
-const SINGLE_FAULTS: &[ActionRow] = &[
-    (6, ALWAYS, |s| {
-        let broker = s.busy_broker();
-        s.stop(broker)
-    }),
-    (1, ALWAYS, |s| s.stop(Target::ActiveController)),
-    (2, ALWAYS, |s| faults::crash(s.rng.pick(&[Target::Brokers, Target::Brokers.random(2)]))),
-    (3, |base| base.has_elr || !base.has.safety, |s| faults::power_loss(s.busy_broker())),
-    // The metadata quorum gives no guarantees if a voter forgets its vote.
-    (
-        4,
-        |base| base.is_isolated && (base.has_elr || !base.has.safety),
-        |s| faults::disk_loss(s.busy_broker()),
-    ),
-    (1, |base| !base.has.safety, |_| faults::power_loss(Target::Brokers)),
-    (2, |base| base.has_racks, |s| s.stop(Target::Rack("a".to_owned()))),
-    (1, ALWAYS, |_| faults::drop_next(response(ApiKey::Produce))),
-    (4, |base| !base.groups.is_empty(), |s| s.stop_member()),
-    (4, |base| base.has.share_group, |s| s.stop(Target::Members(SHARE_GROUP.to_owned()).random(1))),
-    (4, |base| base.has.tiered_storage, |s| s.disturb_store()),
-    (6, |base| base.has.mirror, |s| s.stop(Target::Client("mirror-0".to_owned()))),
-];
-
 /// Generates the TOML text of a scenario's faults, phases, checks and expectations.
 pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> String {
     let has = base.has;
@@ -126,8 +99,6 @@ pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> String {
     let mut elsewhere = String::new();
     if has.everyday {
         script.add_everyday_faults();
-    } else if has.single_fault {
-        script.add_single_fault();
     } else {
         script.add_client_changes();
         script.add_faults();
@@ -210,20 +181,6 @@ impl FaultGenerator<'_> {
             }
         }
         self.rng.pick(&enabled)(self)
-    }
-
-    /// Adds one instance of a failure mode, and advances the clock to its end.
-    fn add_single_fault(&mut self) {
-        let action = self.pick_action(SINGLE_FAULTS);
-        let length_ms = self.rng.pick(&[300, 1_000, 3_000, 3_000, 6_000, 12_000, 12_000, 40_000]);
-        let duration = if action.lasts() && !matches!(action, FaultAction::Drop { .. }) {
-            Some(Micros::from_millis(length_ms))
-        } else {
-            None
-        };
-        self.clock_ms += u64::from(self.rng.between(500, 6_000));
-        self.add_now(action, duration);
-        self.clock_ms += duration.map_or(0, |_| length_ms);
     }
 
     /// Generates faults from a random subset of the actions, since common ones would otherwise mask rare failures.

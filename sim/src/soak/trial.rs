@@ -1,18 +1,17 @@
 //! Runs a random plan and extracts its notable result.
 //!
 //! Limit (checks): about one random scenario in 1,000 fails although no bug is planted. Those that were examined
-//! combine several features in a way that no recorded cause or guarantee covers. `sim/tests/plans/open/` has the
+//! combine several features in a way that no recorded cause covers. `sim/tests/plans/open/` has the
 //! unresolved ones.
 
 use broker::collections::sort;
-use reports::model::{CauseKind, Guarantee, Verdict};
+use reports::model::{CauseKind, Verdict};
 use serde::{Deserialize, Serialize};
 
-use super::{Kind, file, second_opinion};
+use super::{Kind, file};
 use crate::checks::Cause;
 use crate::language::{LANGUAGE, ScenarioError};
 use crate::plan::Plan;
-use crate::promises::{contradiction, promises};
 use crate::run::{RunOptions, RunOutcome, RunSetup, simulate};
 use crate::seed::Seed;
 
@@ -40,8 +39,7 @@ pub struct Trial {
 /// A problem found in a run. Two with the same [`Problem::cause`] count as the same problem.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
-    /// The check that detected the problem first, or `panic`, `second-opinion`, `guarantee`, `permitted`
-    /// or `inconclusive`.
+    /// The check that detected the problem first, or `panic`, `permitted` or `inconclusive`.
     pub check: String,
     /// A one-sentence description.
     pub summary: String,
@@ -61,18 +59,6 @@ impl Problem {
             Verdict::Inconclusive if has_stopped_early(outcome) => None,
             Verdict::Inconclusive => Some(Problem { check: "inconclusive".into(), summary: reasons() }),
         }
-    }
-
-    /// Returns the problem of a run whose only fault has broken one of these guarantees.
-    pub fn of_guarantees(outcome: &RunOutcome, guarantees: &[Guarantee]) -> Option<Problem> {
-        let (Guarantee { subject, failure_mode, .. }, loss) = contradiction(outcome, guarantees)?;
-        let summary = format!(
-            "{subject} is said to survive {failure_mode}, but got {} ({}): {}",
-            loss.anomaly,
-            loss.cause.kind(),
-            loss.reason
-        );
-        Some(Problem { check: "guarantee".into(), summary })
     }
 
     /// Returns whether this is a violation, as opposed to a permitted anomaly or an inconclusive run.
@@ -128,16 +114,10 @@ impl Trial {
     pub fn of_file(kind: Kind, seed: u64, text: &str) -> Result<Trial, ScenarioError> {
         let parsed = LANGUAGE.parse(&format!("{kind}-{seed}.toml"), text).map_err(ScenarioError::File)?;
         let plan = Plan::build(&parsed, Seed(seed))?;
-        // The independent checker knows only one cluster.
-        let (outcome, disagreement) = match plan.has_other_clusters() {
-            true => (simulate(&plan, &RunSetup::kafka(), RunOptions::default()), None),
-            false => second_opinion::run(&plan),
-        };
+        let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
         let is_tolerated = has_stopped_early(&outcome) || has_only_broken_down(&outcome);
         let exit_code = if is_tolerated { 0 } else { outcome.conclusion.exit_code };
         let problem = Problem::of(&outcome);
-        let problem = problem.clone().filter(Problem::is_violation).or(disagreement).or(problem);
-        let problem = problem.or_else(|| Problem::of_guarantees(&outcome, &promises(&plan)));
         let permitted = permitted(&outcome, |_| true);
         let verdict = outcome.conclusion.verdict;
         Ok(Trial { kind, seed, verdict, exit_code, problem, permitted, fingerprint: outcome.fingerprint })

@@ -106,12 +106,14 @@ impl Grid {
     pub fn report(mut self, samples: &[Sample]) -> SweepReport {
         let (width, complete) = (self.valid.len(), samples.len() == self.runs());
         let rounds = (samples.len() / width).max(1).min(samples.len());
+        let mut durability = vec![Vec::new(); self.cells.len()];
         for (turn, (place, origin)) in self.valid.iter().enumerate() {
             let own: Vec<&Sample> = samples.iter().skip(turn).step_by(width).collect();
             fill(&mut self.cells[*place], origin, &own, rounds);
+            durability[*place] = own.iter().take(rounds).map(|sample| &sample.durability).collect();
         }
         let measures: Vec<model::Measure> = MEASURES.iter().map(|row| row.measure()).collect();
-        pareto::mark_dominated(&mut self.cells, &measures);
+        pareto::mark_dominated(&mut self.cells, &durability, &measures);
         let unmodelled: VecSet<&String> =
             self.valid.iter().flat_map(|(_, origin)| &origin.parsed.unmodelled_configs).collect();
         SweepReport {
@@ -169,8 +171,6 @@ fn fill(cell: &mut Cell, origin: &ScenarioSource, samples: &[&Sample], rounds: u
     };
     (cell.state, cell.reason) = (worst.state, worst.reason.clone());
     cell.command = Some(format!("kafkasim run {}", origin.cli_args(model::Seed(worst.seed))));
-    let not_promised: VecSet<&String> = samples.iter().flat_map(|sample| &sample.not_promised).collect();
-    cell.at_risk = not_promised.into_iter().cloned().collect();
     for (place, row) in MEASURES.iter().enumerate() {
         let by_seed = samples[..rounds].iter().map(|sample| sample.values[place]).collect();
         cell.measurements.extend(Distribution::of(by_seed).map(|spread| (row.name.to_owned(), spread)));

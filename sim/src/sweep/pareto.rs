@@ -10,20 +10,27 @@ const UNAVAILABILITY_TOLERANCE_US: u64 = 100_000;
 
 /// Marks each Pareto-dominated configuration of a sweep with an undominated one that beats it. The latter
 /// must be undominated because comparison within a margin can form cycles.
-pub(super) fn mark_dominated(cells: &mut [Cell], measures: &[Measure]) {
-    let measured = || cells.iter().filter(|cell| cell.state == CellState::Measured);
-    let front: Vec<Cell> = measured()
-        .filter(|cell| !measured().any(|other| dominates(other, cell, measures)))
-        .cloned()
-        .collect();
-    for cell in cells.iter_mut().filter(|cell| cell.state == CellState::Measured) {
-        cell.dominated_by =
-            front.iter().find(|other| dominates(other, cell, measures)).map(|other| other.number);
+///
+/// `durability` has the [`Durability`](crate::plan::Durability) settings of each cell. Only cells with the same ones are
+/// compared, because the faults may have been too mild to show what weaker settings cost.
+pub(super) fn mark_dominated<T: PartialEq>(cells: &mut [Cell], durability: &[T], measures: &[Measure]) {
+    let measured: Vec<usize> =
+        (0..cells.len()).filter(|index| cells[*index].state == CellState::Measured).collect();
+    let beats = |left: usize, right: usize| {
+        durability[left] == durability[right] && dominates(&cells[left], &cells[right], measures)
+    };
+    let mut front = measured.clone();
+    front.retain(|cell| !measured.iter().any(|other| beats(*other, *cell)));
+    let mut winners = vec![None; cells.len()];
+    for &cell in &measured {
+        winners[cell] = front.iter().find(|other| beats(**other, cell)).map(|other| cells[*other].number);
+    }
+    for (cell, winner) in cells.iter_mut().zip(winners) {
+        cell.dominated_by = winner;
     }
 }
 
-/// Returns whether `one` is worse in no measure and significantly better in one. A cell with weaker
-/// guarantees never wins, because the faults may have been too mild to show it.
+/// Returns whether `left` is worse in no measure and significantly better in one.
 fn dominates(left: &Cell, right: &Cell, measures: &[Measure]) -> bool {
     let mut is_better = false;
     for Measure { name, unit, .. } in measures {
@@ -36,7 +43,7 @@ fn dominates(left: &Cell, right: &Cell, measures: &[Measure]) -> bool {
             (_, None) => {}
         }
     }
-    is_better && left.at_risk.iter().all(|failure_mode| right.at_risk.contains(failure_mode))
+    is_better
 }
 
 fn is_ahead(left: &Distribution, right: &Distribution, unit: Unit) -> bool {
@@ -81,7 +88,7 @@ mod tests {
         for (cell, number) in cells.iter_mut().zip(1..) {
             cell.number = number;
         }
-        mark_dominated(&mut cells, &MEASURES.iter().map(|row| row.measure()).collect::<Vec<_>>());
+        mark_dominated(&mut cells, &[(); N], &MEASURES.iter().map(|row| row.measure()).collect::<Vec<_>>());
         cells.map(|cell| cell.dominated_by)
     }
 
@@ -102,9 +109,8 @@ mod tests {
     }
 
     #[test]
-    fn a_cell_with_weaker_guarantees_no_verdict_or_a_missing_measure_does_not_dominate() {
+    fn a_cell_with_no_verdict_or_a_missing_measure_does_not_dominate() {
         let (good, bad) = (|| cell([0; 4], 100), || cell([9; 4], 50));
-        assert_eq!(beaten([Cell { at_risk: vec!["t: loss of a disk".into()], ..good() }, bad()]), [None; 2]);
         assert_eq!(beaten([Cell { state: CellState::Inconclusive, ..good() }, bad()]), [None; 2]);
         let mut silent = good();
         silent.measurements.remove("lost");

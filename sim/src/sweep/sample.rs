@@ -6,7 +6,7 @@ use reports::render::counts_records;
 use scenarios::model::{Expect, ExpectedAlert};
 use serde::{Deserialize, Serialize};
 
-use crate::plan::{HostId, Plan};
+use crate::plan::{Durability, HostId, Plan};
 use crate::report::{ScenarioSource, report};
 use crate::run::{RunOptions, RunOutcome, RunSetup, simulate};
 use crate::seed::Seed;
@@ -19,7 +19,7 @@ pub struct Sample {
     pub(super) seed: u64,
     pub(super) state: CellState,
     pub(super) reason: Option<String>,
-    pub(super) not_promised: Vec<String>,
+    pub(super) durability: Durability,
     /// The measured values, in the order of [`MEASURES`].
     pub(super) values: Vec<Option<u64>>,
 }
@@ -43,15 +43,12 @@ impl Sample {
             Verdict::Inconclusive => CellState::Inconclusive,
             Verdict::Violation => CellState::Violated,
         };
-        let broken = report.guarantees.iter().filter(|promise| !promise.holds);
         Sample {
             exit_code: report.exit_code,
             seed,
             state,
             reason: report.reasons.first().cloned(),
-            not_promised: broken
-                .map(|promise| format!("{}: {}", promise.subject, promise.failure_mode))
-                .collect(),
+            durability: Durability::of(&plan, |_| true).without_repeats(),
             values: MEASURES.iter().map(|row| (row.value)(&report, &outcome)).collect(),
         }
     }
@@ -63,7 +60,7 @@ impl Sample {
             seed,
             state: CellState::Inconclusive,
             reason: Some(reason),
-            not_promised: Vec::new(),
+            durability: Durability::default(),
             values: vec![None; MEASURES.len()],
         }
     }

@@ -1,5 +1,4 @@
-//! Finds the cause of a failing run: shrinks it to the smallest scenario with the same symptom, explains it,
-//! and compares it with another run.
+//! Shrinks a failing run to the smallest scenario with the same symptom, and saves it as a regression.
 //!
 //! Everything here works by repeating the run with one thing changed. Results depend only on the scenario,
 //! the seed and the number of runs.
@@ -8,12 +7,8 @@
 //! |---|---|
 //! | `symptom.rs` | [`Symptom`]: what went wrong in a run, and whether another run reproduces it |
 //! | `shrink/` | [`Shrinker`]: removes and simplifies whatever the symptom does not need |
-//! | `explain/` | [`explain`](fn@explain): six key events, when the failure became inevitable, and what would have prevented it |
-//! | `diff.rs` | [`diff`](fn@diff): where two runs diverge, and why |
 //! | `regression.rs` | [`RegressionStatus`]: saves a shrunk scenario with its expectation, and checks that it still reproduces |
 
-mod diff;
-mod explain;
 mod regression;
 mod shrink;
 mod symptom;
@@ -23,8 +18,6 @@ use scenarios::Parsed;
 use scenarios::draft::Draft;
 use scenarios::model::Bound;
 
-pub use diff::diff;
-pub use explain::{ExplainOptions, chain_of_events, explain};
 pub use regression::{RegressionStatus, regression};
 pub use shrink::{Shrinker, Size};
 pub use symptom::Symptom;

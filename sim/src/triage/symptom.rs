@@ -66,19 +66,7 @@ impl Symptom {
         self.tags().iter().all(|tag| scenario.tags.contains(tag))
     }
 
-    /// Returns the events that the check or the cause has named, oldest first.
-    pub(super) fn named_events(&self) -> Vec<(u64, Instant, &str)> {
-        match &self.seen {
-            SymptomKind::Violated(violation) => {
-                violation.steps.iter().map(|step| (step.event, step.at, &*step.description)).collect()
-            }
-            SymptomKind::Permitted(loss) => {
-                loss.responsible.iter().map(|step| (step.event, step.at, &*step.description)).collect()
-            }
-        }
-    }
-
-    pub(super) fn of_finding(finding: &Finding) -> impl Iterator<Item = Symptom> {
+    fn of_finding(finding: &Finding) -> impl Iterator<Item = Symptom> {
         let key = |loss: &PermittedLoss| (loss.anomaly, loss.partition_label(), loss.reason.clone());
         let mut totals = BTreeMap::new();
         for loss in &finding.permitted {
@@ -103,15 +91,6 @@ impl Symptom {
         Symptom::all(outcome).into_iter().find(|other| self.is_similar_to(other))
     }
 
-    /// Returns whether another run has the same anomaly or violated check, for any reason. Records lost in
-    /// another way are still lost.
-    pub(super) fn has_same_effect_in(&self, outcome: &RunOutcome) -> bool {
-        Symptom::all(outcome).iter().any(|other| match (self.anomaly(), other.anomaly()) {
-            (Some(own), Some(others)) => own == others,
-            _ => self.check == other.check,
-        })
-    }
-
     /// Returns the verdict of a run that has this violation or permitted anomaly.
     pub fn verdict(&self) -> Verdict {
         if self.anomaly().is_some() { Verdict::PermittedLoss } else { Verdict::Violation }
@@ -119,15 +98,6 @@ impl Symptom {
 
     /// Describes the symptom in one sentence, with the records of the whole run.
     pub fn summary(&self) -> String {
-        self.describe(|_| self.total_records)
-    }
-
-    /// Like [`Self::summary`], with only the records of the symptom's event.
-    pub(super) fn event_summary(&self) -> String {
-        self.describe(|loss| loss.records)
-    }
-
-    fn describe(&self, records: impl Fn(&PermittedLoss) -> u64) -> String {
         match &self.seen {
             SymptomKind::Violated(violation) => violation.summary.clone(),
             SymptomKind::Permitted(loss) if loss.anomaly == Anomaly::Unavailable => {
@@ -139,7 +109,7 @@ impl Symptom {
                 format!("{failure}: {}", loss.reason)
             }
             SymptomKind::Permitted(loss) => {
-                let records = reports::render::counted(records(loss), "record");
+                let records = reports::render::counted(self.total_records, "record");
                 format!("{records} {} in {}: {}", loss.anomaly, loss.partition_label(), loss.reason)
             }
         }
@@ -153,21 +123,7 @@ impl Symptom {
         }
     }
 
-    /// Returns whether the symptom concerns the consumer group with this id.
-    pub(super) fn is_about_group(&self, id: &str) -> bool {
-        let group = match &self.seen {
-            SymptomKind::Violated(violation) => &violation.group,
-            SymptomKind::Permitted(loss) => &loss.group,
-        };
-        group.as_deref() == Some(id)
-    }
-
-    /// Returns whether the symptom is a violation about an offset that a group coordinator stores.
-    pub(super) fn is_about_stored_offset(&self) -> bool {
-        matches!(&self.seen, SymptomKind::Violated(violation) if violation.is_about_stored_offset)
-    }
-
-    pub(super) fn explain_query(&self) -> ExplainQuery<'_> {
+    fn explain_query(&self) -> ExplainQuery<'_> {
         match &self.seen {
             SymptomKind::Violated(violation) => ExplainQuery::of_violation(self.check, violation),
             SymptomKind::Permitted(loss) => ExplainQuery::of_loss(self.check, loss),

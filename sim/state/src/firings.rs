@@ -90,13 +90,12 @@ impl Firings {
     pub fn observe(&mut self, event: &TraceEvent, plan: &Plan) -> Option<&Firing> {
         match (&event.data, event.host) {
             (EventData::World(WorldEvent::FaultFired { id, n, kind, what, targets }), _) => {
-                let planned = if *kind == FaultType::Suppressed { None } else { plan.fault(id) };
                 self.0.push(Firing {
                     id: id.clone(),
                     n: *n,
                     kind: *kind,
                     targets: targets.clone(),
-                    planned: planned.cloned().map(Arc::new),
+                    planned: plan.fault(id).cloned().map(Arc::new),
                     start: ContributingEvent::fault(event, id, *n, what),
                     end: None,
                     healed_at: None,

@@ -11,7 +11,6 @@ use broker::time::Duration;
 use broker::trace::{Observation, TransactionState};
 
 use kafkasim::checks::CheckResults;
-use kafkasim::nemesis::SuppressedFaults;
 use kafkasim::plan::Plan;
 use kafkasim::run::{BranchPoint, RunOptions, RunOutcome, RunSetup, simulate};
 use kafkasim::seed::Seed;
@@ -75,8 +74,7 @@ fn differences(own: &BTreeSet<String>, without: &RunOutcome) -> Vec<String> {
         }
         let plan = with_shorter_heartbeats(&without.plan, ms);
         let seed = Seed(plan.seed.derive(&format!("skipping/{n}")));
-        let other =
-            results(&run(&plan, Some(BranchPoint { after, seed, left_out: SuppressedFaults::Nothing })));
+        let other = results(&run(&plan, Some(BranchPoint { after, seed })));
         open.retain(|result| other.contains(result) != own.contains(result));
     }
     let side = |result| if own.contains(result) { "with" } else { "without" };

@@ -56,7 +56,7 @@ pub fn explain(plan: &Plan, trace: &[TraceEvent], query: &ExplainQuery<'_>) -> O
 
 /// Returns every candidate step of the explanation with its kind, oldest first. Returns `None` in the same
 /// case as [`explain`].
-pub fn evidence(
+fn evidence(
     plan: &Plan,
     trace: &[TraceEvent],
     query: &ExplainQuery<'_>,

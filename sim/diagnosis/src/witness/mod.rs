@@ -21,5 +21,5 @@ mod query;
 mod window;
 
 pub use describe::record_name;
-pub use explanation::{Explanation, evidence, explain};
+pub use explanation::{Explanation, explain};
 pub use query::ExplainQuery;

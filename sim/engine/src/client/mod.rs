@@ -51,7 +51,7 @@ pub use errors::{is_rejected_before_append, means_stale_metadata};
 pub use group::{Assignor, GroupConsumer, GroupMember, GroupMetadata};
 pub use metadata::{Metadata, PartitionMetadata, TopicMetadata};
 pub use mirror::{MirrorEndpoint, MirrorLoad, MirrorNode};
-pub use network::{CONNECTION_SETUP_TIMEOUT, Network, NetworkEvent, NetworkSettings, RequestFailure};
+pub use network::{Network, NetworkEvent, NetworkSettings, RequestFailure};
 pub use plan::config::{AdminConfig, ConsumerConfig, GroupProtocol, OffsetReset, ProducerConfig};
 pub use producer::{NewRecord, Producer, SendError, TransactionStage};
 pub use reactions::measured_errors;

@@ -26,7 +26,7 @@ use rand::Rng;
 use crate::host::Outputs;
 
 /// `socket.connection.setup.timeout.ms` (KIP-601).
-pub const CONNECTION_SETUP_TIMEOUT: Duration = Duration::from_secs(10);
+const CONNECTION_SETUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// `socket.connection.setup.timeout.max.ms` (KIP-601).
 const SETUP_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 

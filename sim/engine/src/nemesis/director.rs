@@ -20,7 +20,7 @@ mod unfinished;
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
 use reports::model::{Operations, UnfiredReason};
-use scenarios::model::{FaultAction, FaultType, Heal, Operation, PhaseEnd, PhaseKind, SiteAction};
+use scenarios::model::{FaultAction, Heal, Operation, PhaseEnd, PhaseKind, SiteAction};
 
 pub use self::requests::FaultStatus;
 use plan::trace::{EventData, WorldEvent};
@@ -34,19 +34,17 @@ use self::settle_progress::SettleProgress;
 use super::active_faults::ActiveFaults;
 use super::condition::{ConditionContext, depends_on, time_marks};
 use super::exits::ExitLog;
-use super::injection::{Injection, InjectionOutcome, SuppressedFaults};
+use super::injection::{Injection, InjectionOutcome};
 use super::migration::Migration;
 use super::points::ObservedEvent;
 use super::rolling::RollingRestart;
 use super::supervisor::Supervisor;
 use super::trigger::{TriggerInput, TriggerState};
-use super::{Bindings, ClusterView, PhaseRecord, StateChanges, heal, resolve};
+use super::{Bindings, ClusterView, PhaseRecord, StateChanges, heal};
 use crate::world::Control;
 
 /// The fault scheduler: advances a run through its phases, and injects and heals the planned faults.
 pub struct Director {
-    /// The faults that are suppressed: they do nothing when they are due.
-    pub suppressed: SuppressedFaults,
     plan: Plan,
     /// Whether every fault has no effect and is reported as such. Used to test that no scenario passes
     /// without its faults.
@@ -95,7 +93,6 @@ impl Director {
             triggers: plan.faults.iter().map(|fault| TriggerState::new(plan, fault)).collect(),
             plan: plan.clone(),
             is_inert,
-            suppressed: SuppressedFaults::Nothing,
             bindings: Bindings::new(),
             active_faults: ActiveFaults::new(plan),
             expiries: Vec::new(),
@@ -318,14 +315,6 @@ impl Director {
         let fault = self.plan.faults[index].clone();
         self.triggers[index].attempts += 1;
         let mut rng = fault.rng(self.plan.seed, self.triggers[index].attempts);
-        if self.suppressed.covers(index, &fault.action) {
-            let intended_targets = fault
-                .action
-                .targets()
-                .first()
-                .map(|target| resolve(target, &self.plan, view, &self.bindings, &mut rng));
-            return self.suppress(index, intended_targets.unwrap_or_default(), now);
-        }
         // A heal counts as fired even if there was nothing to heal: the cluster is healthy afterwards.
         let healed = match &fault.action {
             FaultAction::Heal { heal } if !self.is_inert => Some(match self.cancel(heal, now, control) {
@@ -417,29 +406,6 @@ impl Director {
             }
         }
         self.record_healed(now);
-    }
-
-    /// Suppresses a fault: it does nothing, but the script continues as if it had fired on the hosts in
-    /// `intended_targets`.
-    fn suppress(&mut self, index: usize, intended_targets: Vec<HostId>, now: Instant) {
-        let (fault, watch) = (&self.plan.faults[index], &mut self.triggers[index]);
-        watch.fired += 1;
-        match fault.hold_us {
-            Some(hold) => self.expiries.push((now + Duration::from_micros(hold), index, watch.fired)),
-            None => watch.completed = watch.completed.or(Some(now)),
-        }
-        if let Some(name) = fault.action.binding() {
-            self.bindings.insert(name.to_owned(), intended_targets);
-        }
-        self.last_resolved = Some(now);
-        let (id, kind, what) = (fault.id.clone(), FaultType::Suppressed, "left out".to_owned());
-        self.pending_events.push(WorldEvent::FaultFired {
-            id,
-            n: watch.fired,
-            kind,
-            what,
-            targets: Vec::new(),
-        });
     }
 
     /// Returns whether an admin operation or a migration is in progress.

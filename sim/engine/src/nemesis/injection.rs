@@ -28,29 +28,6 @@ pub(super) struct Injection<'a> {
     pub is_chaos: bool,
 }
 
-/// Selects the faults to suppress: they do nothing when they are due.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SuppressedFaults {
-    /// No fault is suppressed.
-    Nothing,
-    /// The fault at this index of the plan is suppressed.
-    Fault(usize),
-    /// All faults except heals and restarts are suppressed.
-    AllHarmful,
-}
-
-impl SuppressedFaults {
-    pub(super) fn covers(self, index: usize, action: &FaultAction) -> bool {
-        match self {
-            SuppressedFaults::Nothing => false,
-            SuppressedFaults::Fault(suppressed) => suppressed == index,
-            SuppressedFaults::AllHarmful => {
-                !matches!(action, FaultAction::Heal { .. } | FaultAction::Restart { .. })
-            }
-        }
-    }
-}
-
 /// The outcome of injecting a fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum InjectionOutcome {

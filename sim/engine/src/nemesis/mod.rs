@@ -60,7 +60,6 @@ mod tests;
 pub use active_faults::ActiveFaults;
 pub use condition::ConditionContext;
 pub use director::{Director, FaultStatus};
-pub use injection::SuppressedFaults;
 pub use network::random_sides;
 pub use points::{POINTS, TRANSITION_POINTS, point_of, target_of};
 pub use record::PhaseRecord;

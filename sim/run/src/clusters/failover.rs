@@ -83,10 +83,9 @@ pub(super) struct Procedure {
 impl ClusterSet {
     /// Carries out the action on sites that the first cluster's director has fired with this event, if any.
     pub(super) fn on_fault(&mut self, event: &TraceEvent, world: &mut dyn Control) {
-        let EventData::World(WorldEvent::FaultFired { id, n, kind, what, .. }) = &event.data else { return };
+        let EventData::World(WorldEvent::FaultFired { id, n, what, .. }) = &event.data else { return };
         let mut faults = self.clusters[0].recorder.plan.faults.iter();
-        // A suppressed fault fires as another kind.
-        let fault = faults.find(|fault| fault.id == *id && fault.action.fault_type() == *kind);
+        let fault = faults.find(|fault| fault.id == *id);
         let fired = ContributingEvent::fault(event, id, *n, what);
         match fault.map(|fault| fault.action.clone()) {
             Some(FaultAction::Site(SiteAction::Lose(name))) => {

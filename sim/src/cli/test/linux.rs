@@ -118,10 +118,7 @@ fn run_seed(item: &Item, args: &TestArgs) -> Result<TestRun, Failure> {
     if let Some(recording) = &recording
         && (args.seeds.is_none() || report.exit_code != 0)
     {
-        page::write(
-            &directory.join(PAGE_FILE),
-            &reports::page::run(&report, recording, &scenario.about, None),
-        )?;
+        page::write(&directory.join(PAGE_FILE), &reports::page::run(&report, recording, &scenario.about))?;
     }
     let mut summary = suite::item(&item.origin.parsed, &outcome, &report, digest);
     if let Some(failure) = &mut summary.failure {

@@ -336,8 +336,7 @@ impl Api {
     async fn page(&self) -> Result<Reply, Reply> {
         let outcome = self.outcome().await?;
         let recording = crate::page::recording(&outcome).expect("an outcome so far has a trace");
-        let page =
-            reports::page::run(&(self.reporter)(&outcome), &recording, &self.original.scenario.about, None);
+        let page = reports::page::run(&(self.reporter)(&outcome), &recording, &self.original.scenario.about);
         Ok(Reply::text("text/html; charset=utf-8", page))
     }
 }

@@ -8,8 +8,7 @@ use scenarios::Parsed;
 use scenarios::draft::Draft;
 use scenarios::model::Micros;
 
-use crate::plan::{Plan, PlannedFault};
-use crate::promises::promises;
+use crate::plan::{Durability, Plan, PlannedFault};
 use crate::remedies::cluster::{ClusterTables, quoted};
 use crate::run::RunOutcome;
 use crate::seed::Seed;
@@ -58,16 +57,20 @@ impl Case {
         self.outcome.stats.faults.iter().filter(|firing| firing.event <= self.symptom.event())
     }
 
+    /// Returns the settings with which the symptom occurred.
+    fn durability(&self) -> Durability {
+        Durability::of(self.plan(), |id| self.firings().any(|firing| firing.id == id))
+    }
+
     /// Returns whether this smaller case still shows the same problem as `old`.
     ///
-    /// If the configuration is at issue, because it permits the symptom or misses one of the file's bounds,
-    /// the case must have no new symptom and no weaker guarantees. Otherwise it would shrink to a trivial
-    /// case, such as losing the only replica's disk.
+    /// It must keep the [`Durability`] settings. Otherwise it would shrink to a trivial case, such as losing the
+    /// only replica's disk. If the configuration is at issue, because it permits the symptom or misses one of the
+    /// file's bounds, the case must also have no new symptom.
     pub fn has_same_problem_as(&self, old: &Case) -> bool {
-        let broken = |case: &Case| -> VecSet<_> {
-            let broken = promises(case.plan()).into_iter().filter(|promise| !promise.holds);
-            broken.map(|promise| (promise.failure_mode, promise.reason)).collect()
-        };
+        if !self.durability().is_kept_from(&old.durability()) {
+            return false;
+        }
         let has_producers = |case: &Case| case.plan().clusters().any(|plan| !plan.producers.is_empty());
         let is_bounded =
             old.plan().checks.bounds.contains_key(old.symptom.check) && old.plan().defects.is_empty();
@@ -76,7 +79,6 @@ impl Case {
         }
         Symptom::all(&self.outcome).iter().all(|symptom| symptom.find_in(&old.outcome).is_some())
             && has_producers(self) == has_producers(old)
-            && broken(self).is_subset(&broken(old))
     }
 
     /// Returns the scenario file. `seeds` are the other seeds that reproduce the symptom.

@@ -149,7 +149,6 @@ impl Model {
             | FaultType::Restart
             | FaultType::Pause
             | FaultType::Heal
-            | FaultType::Suppressed
             | FaultType::BackupZookeeper => false,
             // These affect no link within a cluster.
             FaultType::LoseSite | FaultType::PartitionSites | FaultType::Failover => false,

@@ -22,7 +22,6 @@ fn options_select_the_same_variant_and_seed_as_suffixes() {
     for (options, suffixes) in [
         ("run s/tiny.toml --variant more --seed 7", "run s/tiny.toml@more:7"),
         ("replay s/tiny.toml --variant more --seed 7", "replay s/tiny.toml@more:7"),
-        ("promises s/tiny.toml --variant more", "promises s/tiny.toml@more"),
         (
             "sweep s/tiny.toml --variant more --seeds 7..7 --set fault.stop.for=1s,2s",
             "sweep s/tiny.toml@more:7 --set fault.stop.for=1s,2s",
@@ -58,6 +57,6 @@ fn conflicting_arguments_are_usage_errors() {
 #[test]
 fn an_existing_file_may_have_the_separators_in_its_name() {
     let dir = directory(&[("a@b:1", TINY)]);
-    let ended = kafkasim(dir.path(), &["promises", "a@b:1"]);
+    let ended = kafkasim(dir.path(), &["run", "a@b:1"]);
     assert_eq!(ended.code, Some(0), "{ended:?}");
 }

@@ -94,7 +94,7 @@ fn help_and_typos_suggest_first_commands() {
         (&[][..], "Usage: kafkasim"),
         (&["--help"], "Exit codes"),
         (&["-h"], "Usage: kafkasim"),
-        (&["promise"], "similar"),
+        (&["certif"], "similar"),
         (&["run", "replaced-dsk"], "did you mean `replaced-disk`?"),
     ] {
         let ended = kafkasim(&root(), arguments);
@@ -111,7 +111,7 @@ fn completion_scripts_list_the_commands() {
     let dir = directory(&[]);
     for shell in ["bash", "zsh", "fish"] {
         let ended = kafkasim(dir.path(), &["completions", shell]);
-        assert!(ended.code == Some(0) && ended.out.contains("promises"), "{shell}: {ended:?}");
+        assert!(ended.code == Some(0) && ended.out.contains("certify"), "{shell}: {ended:?}");
     }
 }
 

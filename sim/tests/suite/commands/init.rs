@@ -1,6 +1,8 @@
 //! `init` with each file format. `real.rs` tests it with a running cluster.
 
-use reports::model::{FailureMode, Guarantee};
+use kafkasim::language::LANGUAGE;
+use kafkasim::plan::Plan;
+use kafkasim::seed::Seed;
 
 use crate::support::{CommandOutput, directory, kafkasim};
 
@@ -406,10 +408,8 @@ fn the_release_comes_from_the_files_and_an_unknown_level_is_the_less_safe_one() 
     assert!(assert_imports(&files, &[], &format!("{ELR}=1")).contains("kafka-features.sh"));
 }
 
-/// Only a power loss of all brokers remains, because Kafka does not sync its writes, and the risks without eligible
-/// leader replicas, which no file shows.
 #[test]
-fn assumptions_add_no_risk() {
+fn assumed_topics_and_producers_have_safe_settings() {
     let broker = "process.roles=broker\nmin.insync.replicas=2";
     let reader = "group.id=g\nauto.offset.reset=none\nsession.timeout.ms=5000";
     let msk = STATE.replace("3.6.0", "4.1.x.kraft").replace("kafka.m7g", "express.m7g");
@@ -425,18 +425,14 @@ fn assumptions_add_no_risk() {
         &[("a", &msk), ("b", list)],
     ] {
         let text = assert_imports(files, &[], "");
-        let ended =
-            kafkasim(directory(&[("a.toml", &text)]).path(), &["promises", "a.toml", "--format=json"]);
-        let mut document: serde_json::Value = serde_json::from_str(&ended.out).expect(&ended.err);
-        let guarantees: Vec<Guarantee> = serde_json::from_value(document["guarantees"].take()).unwrap();
-        for guarantee in guarantees {
-            assert!(
-                guarantee.holds
-                    || guarantee.failure_mode == FailureMode::ClusterPowerLoss
-                    || guarantee.reason.as_deref() == Some("eligible.leader.replicas.version=0"),
-                "{guarantee:?}\n{text}"
-            );
+        let plan = Plan::build(&LANGUAGE.parse("a.toml", &text).unwrap(), Seed(1)).unwrap();
+        assert!(plan.first_broker_config().offsets_topic_replication_factor >= 3, "{text}");
+        for topic in &plan.topics {
+            let config = plan.topic_config(topic);
+            assert!(topic.replication_factor >= 3, "{text}");
+            assert!(config.min_insync_replicas == 2 && !config.unclean_leader_election, "{text}");
         }
+        assert!(plan.producers.iter().all(|producer| producer.config.typed().enable_idempotence), "{text}");
     }
 }
 

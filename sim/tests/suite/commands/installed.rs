@@ -8,11 +8,10 @@ use tempfile::TempDir;
 use crate::support::{CommandOutput, TINY, directory, kafkasim, read, root};
 
 /// The pages whose commands run here. The other guides have tests of their own.
-const PAGES: [&str; 8] = [
+const PAGES: [&str; 7] = [
     "README.md",
     "docs/tutorial.md",
     "docs/concepts/determinism.md",
-    "docs/concepts/guarantees.md",
     "docs/guides/debugging.md",
     "docs/guides/searching.md",
     "docs/guides/serve.md",
@@ -20,7 +19,7 @@ const PAGES: [&str; 8] = [
 ];
 
 /// Commands that contain one of these take too long for every test run.
-const SLOW: [&str; 8] = ["certify", "explain", "explore", "museum", "shrink", "suite", "sweep", "--seeds"];
+const SLOW: [&str; 7] = ["certify", "explore", "museum", "shrink", "suite", "sweep", "--seeds"];
 
 /// A shell in an empty directory that can find only `kafkasim`.
 struct Shell {
@@ -119,8 +118,8 @@ fn a_built_in_scenario_gives_the_same_report_as_its_file() {
 #[test]
 fn a_local_scenario_hides_only_the_built_in_one_with_its_path() {
     let dir = directory(&[("scenarios/quickstart.toml", TINY)]);
-    assert!(kafkasim(dir.path(), &["promises", "quickstart"]).out.starts_with("topic t"));
-    assert!(kafkasim(dir.path(), &["promises", "replaced-disk"]).out.starts_with("topic orders"));
+    assert!(kafkasim(dir.path(), &["run", "quickstart"]).out.contains("\ntiny "));
+    assert!(kafkasim(dir.path(), &["run", "replaced-disk"]).out.contains("topic orders"));
     let suite = kafkasim(dir.path(), &["suite"]);
     assert!(suite.out.starts_with("PASS  1 run"), "a local directory is run alone: {suite:?}");
 }
@@ -133,7 +132,7 @@ fn show_copies_a_built_in_scenario_to_any_place() {
         shell.run(&format!("kafkasim show quickstart > {copy}"));
         assert_eq!(read(shell.dir.path(), copy), read(&root(), "scenarios/quickstart.toml"));
     }
-    let ended = shell.run("kafkasim promises quickstart");
+    let ended = shell.run("kafkasim run quickstart --reruns 0");
     assert!(ended.err.contains("write quickstart.toml to use the file here"), "{ended:?}");
 }
 
@@ -149,9 +148,10 @@ fn the_report_of_a_built_in_scenario_is_not_replayed_with_another_file_of_that_p
 #[test]
 fn a_missing_path_selects_built_in_scenarios_and_says_so() {
     let shell = Shell::new();
-    for line in
-        ["kafkasim promises scenarios/quickstart.toml", "kafkasim suite scenarios/durability --shard 1/100"]
-    {
+    for line in [
+        "kafkasim run scenarios/quickstart.toml --reruns 0",
+        "kafkasim suite scenarios/durability --shard 1/100",
+    ] {
         let ended = shell.run(line);
         assert!(ended.code == Some(0) && ended.err.contains("using the built-in"), "{line}: {ended:?}");
     }

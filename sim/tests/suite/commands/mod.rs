@@ -13,7 +13,6 @@ mod jobs;
 mod output;
 mod own_code;
 mod page;
-mod promises;
 mod real;
 mod reruns;
 mod serve;

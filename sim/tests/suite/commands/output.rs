@@ -1,4 +1,4 @@
-//! The output and the files of `run`, `replay` and `promises`.
+//! The output and the files of `run` and `replay`.
 
 use reports::model::{Outcome, Verdict};
 use reports::{Report, RunMeta, SuiteReport, json};
@@ -198,21 +198,6 @@ fn the_quickstart_prints_what_the_readme_shows() {
 #[test]
 fn the_replaced_disk_prints_what_the_guide_shows() {
     insta::assert_snapshot!(first_screen("replaced-disk", "docs/tutorial.md"));
-}
-
-#[test]
-fn promises_runs_no_simulation() {
-    let dir = directory(&[("tiny.toml", TINY)]);
-    let ended = kafkasim(dir.path(), &["promises", "tiny.toml"]);
-    assert_eq!((ended.code, ended.err.as_str()), (Some(0), ""), "{ended:?}");
-    assert!(ended.out.starts_with("topic t\n") && ended.out.contains("(min.insync.replicas=1)"), "{ended:?}");
-    let safe = ["promises", "tiny.toml", "--set", "topic.t.config.min.insync.replicas=2", "--format", "json"];
-    let ended = kafkasim(dir.path(), &safe);
-    let document: serde_json::Value = serde_json::from_str(&ended.out).unwrap();
-    let lost_disk =
-        document["guarantees"].as_array().unwrap().iter().find(|row| row["failure_mode"] == "disk-loss");
-    assert_eq!(lost_disk.unwrap()["holds"], true, "{ended:?}");
-    assert!(!dir.path().join("kafkasim-out").exists(), "nothing ran");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use crate::support::{directory, ends};
 #[test]
 fn commands_name_the_test_as_the_remedy() {
     let dir = directory(&[("own/a.toml", "format = 1\nname = 'a'\napplication = [{ name = 'billing' }]")]);
-    let commands = ["run", "replay", "shrink", "certify", "explore", "promises", "serve"];
+    let commands = ["run", "replay", "shrink", "certify", "explore", "serve"];
     for line in
         commands.map(|command| format!("{command} own/a.toml")).into_iter().chain(["suite own".into()])
     {

@@ -64,6 +64,19 @@ fn a_cell_matches_its_run_command_for_any_number_of_workers() {
     assert!(read(dir, "kafkasim-out/failing/sweep.csv").contains("\n1,\"{a=[0,1,2]}\",measured,,1,0,"));
 }
 
+/// Without a fault, `acks=1` is faster and loses nothing.
+#[test]
+fn a_cell_dominates_only_cells_with_the_same_durability_settings() {
+    let text = TINY.split("[[fault]]").next().unwrap();
+    let dir = directory(&[("tiny.toml", text)]);
+    let axes = "--set producer.p.config.acks=1,all --set producer.p.config.linger.ms=0,200";
+    ends(dir.path(), &format!("sweep tiny.toml {axes} --seeds 1..4"), 0);
+    let report = sweep(dir.path(), "tiny");
+    assert!(figure(&report, "1 0", "ack_latency_us") < figure(&report, "all 0", "ack_latency_us"));
+    let winners: Vec<_> = report.cells.iter().map(|cell| cell.dominated_by).collect();
+    assert_eq!(winners, [None, Some(1), None, Some(3)]);
+}
+
 #[test]
 fn skipped_inconclusive_and_failing_cells_are_reported() {
     let defect = read(&root(), "scenarios/museum/R01-truncate-to-high-watermark.toml");

@@ -63,9 +63,9 @@ fn every_text_list_has_one_line_per_row() {
 fn schemas_are_the_committed_ones() {
     for (name, file) in [
         ("scenario", "scenarios/schema/scenario.v1.json"),
-        ("report", "reports/schema/report.v2.json"),
+        ("report", "reports/schema/report.v3.json"),
         ("suite", "reports/schema/suite.v2.json"),
-        ("sweep", "reports/schema/sweep.v2.json"),
+        ("sweep", "reports/schema/sweep.v3.json"),
         ("run-meta", "reports/schema/run-meta.v2.json"),
     ] {
         let ended = kafkasim(&root(), &["schema", name]);

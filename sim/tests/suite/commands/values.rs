@@ -104,7 +104,6 @@ fn a_config_that_is_not_simulated_is_named_below_the_verdict() {
     let out = kafkasim(dir.path(), &["run", "a.toml", "--html", "a.html"]).out;
     assert!(out.lines().nth(2).is_some_and(|line| line.contains(notice)), "{out}");
     assert!(read(dir.path(), "a.html").contains(notice));
-    assert!(kafkasim(dir.path(), &["promises", "a.toml"]).err.starts_with(notice));
     for command in ["suite . --html b.html", "sweep a.toml --set cluster.brokers=3 --html b.html"] {
         let line = format!("{command} --seeds 1..1 --format json");
         let ended = kafkasim(dir.path(), &Vec::from_iter(line.split(' ')));

@@ -18,15 +18,6 @@ fn an_id_for_each_producer_prevents_fencing() {
 }
 
 #[test]
-fn promises_name_a_shared_id() {
-    for (id, is_shared) in [("'tx'", true), ("'tx-{client}'", false)] {
-        let text = replicas("", "").replace("'tx'", id);
-        let ended = kafkasim(directory(&[("a.toml", &text)]).path(), &["promises", "a.toml"]);
-        assert_eq!(ended.out.contains("transactional.id=tx"), is_shared, "{ended:?}");
-    }
-}
-
-#[test]
 fn a_transform_cannot_share_its_id() {
     let transform = "[[transform]]\nname = 'copy'\nmembers = 2\nfrom = 't'\nto = 'out'";
     let text = scenario("config.transactional.id = 'copy-1'", transform)

@@ -1,4 +1,4 @@
-//! Limits, guarantees and the debugging commands, when the failure is not in the first cluster.
+//! Limits and the debugging commands, when the failure is not in the first cluster.
 
 use std::fs::File;
 
@@ -6,7 +6,6 @@ use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::seed::Seed;
 use scenarios::Parsed;
-use serde_json::Value as Json;
 
 use crate::support::{CommandOutput, assert_has, assert_remedy, command, directory, kafkasim, read};
 
@@ -42,32 +41,9 @@ fn written(keys: &str, command: &str, file: &str) -> String {
 }
 
 #[test]
-fn guarantees_cover_every_cluster() {
-    assert_has(
-        &output("", "promises a.toml"),
-        &["topic t ", "topic pay@b ", "(acks=1)", "cluster@b at risk"],
-    );
-}
-
-#[test]
 fn a_config_of_a_cluster_without_an_effect_is_reported() {
     let out = output("", "run a.toml --set cluster.b.config.min.insync.replicas=2");
     assert_has(&out, &["in the brokers' static config has no effect"]);
-}
-
-#[test]
-fn explain_finds_the_fault_and_the_setting() {
-    let why: Json = serde_json::from_str(&output(LOSS, "explain a.toml --runs 4 --format=json")).unwrap();
-    let preventing = |list: &str, key: &str| {
-        let rows = why[list].as_array().unwrap().iter().filter(|row| row["effect"] == "prevents");
-        String::from_iter(rows.map(|row| row[key].to_string()))
-    };
-    assert_has(&preventing("settings", "set"), &["producer.0.config.acks"]);
-    let faults = preventing("faults", "change");
-    assert!(faults.contains("broker-0.b") && !faults.contains("pause"), "{faults}");
-    assert_has(&why["critical_event"].to_string(), &["fault", "broker-0.b"]);
-    assert_has(&why["events"].to_string(), &["leader(pay/0) broker-0.b -> broker-1.b"]);
-    assert_has(&why["settings"].to_string(), &["topic pay: min.insync.replicas=2"]);
 }
 
 #[test]
@@ -81,7 +57,7 @@ fn shrink_pins_random_faults_in_their_cluster() {
 }
 
 #[test]
-fn replay_and_diff_show_every_cluster() {
+fn replay_shows_every_cluster() {
     assert_has(
         &output(OUTAGE, "replay a.toml --at 8s"),
         &["cluster a at ", "broker-0 running", "broker-0.b down"],
@@ -90,7 +66,6 @@ fn replay_and_diff_show_every_cluster() {
         &written(OUTAGE, "replay a.toml --perfetto out", "out"),
         &["t/0 high watermark", "pay/0 high watermark"],
     );
-    assert_has(&output(OUTAGE, "diff a.toml a.toml --set fault.0.at=6s"), &["process crash of broker-0.b"]);
 }
 
 #[test]
@@ -116,19 +91,21 @@ fn a_sweep_counts_the_machines_of_every_cluster() {
 
 #[test]
 fn an_override_of_an_ambiguous_name_applies_to_the_first_cluster() {
-    let files = directory(&[("a.toml", &CLUSTERS.replace("'pay'", "'t'"))]);
-    let out = kafkasim(files.path(), &["promises", "a.toml", "--set", "topic.t.config.flush.messages=1"]).out;
-    let (first, second) = out.split_once("topic t@b").unwrap();
-    assert_eq!([first, second].map(|text| text.contains("flush.messages above 1")), [false, true]);
+    let parsed = LANGUAGE.parse("a.toml", &CLUSTERS.replace("'pay'", "'t'")).unwrap();
+    let plan =
+        Plan::build(&parsed.apply_set("topic.t.config.flush.messages", "1").unwrap(), Seed(1)).unwrap();
+    let is_set: Vec<bool> =
+        plan.clusters().map(|cluster| cluster.topics[0].config.contains_key("flush.messages")).collect();
+    assert_eq!(is_set, [true, false]);
 }
 
 #[test]
-fn explain_counts_all_losses_with_the_same_reason() {
+fn shrink_counts_all_losses_with_the_same_reason() {
     let deletions = "fault = [
         { at = '8s', cluster = 'b', admin.delete_records = { partition = 'pay/0', before = 3 } },
         { at = '9s', cluster = 'b', admin.delete_records = { partition = 'pay/0', before = 7 } },
     ]";
-    assert_has(&output(deletions, "explain a.toml --runs 4"), &["PERMITTED: 7 records lost in pay/0"]);
+    assert_has(&output(deletions, "shrink a.toml --runs 1"), &["PERMITTED: 7 records lost in pay/0"]);
 }
 
 fn plan_of(text: &str) -> (Parsed, Plan) {

@@ -1,6 +1,6 @@
 //! `[network] idle_timeout`, and the settings that keep a connection from being dropped.
 
-use crate::support::{directory, group, kafkasim, run, scenario};
+use crate::support::{group, run, scenario};
 
 const REASON: &str = "the network had silently dropped an idle connection (idle_timeout=40s)";
 const LIBRDKAFKA: &str = "client = 'librdkafka'\nconfig.enable.idempotence = true\n";
@@ -35,9 +35,9 @@ fn only_a_limit_below_the_idle_timeout_keeps_the_connection_usable() {
 }
 
 #[test]
-fn promises_name_the_idle_timeout_if_a_run_loses_records_to_it() {
+fn a_dropped_connection_harms_only_a_producer_that_cannot_wait_for_it() {
     let short = format!("{LIBRDKAFKA}config.message.timeout.ms = 10000\n");
-    for (keys, is_at_risk) in [
+    for (keys, is_harmed) in [
         ("config.acks = 0", true),
         ("config.retries = 0", true),
         ("config.delivery.timeout.ms = 50000", true),
@@ -47,9 +47,6 @@ fn promises_name_the_idle_timeout_if_a_run_loses_records_to_it() {
         ("config.acks = 0\nconfig.metadata.max.age.ms = 30000", false),
         (&format!("{short}config.connections.max.idle.ms = 30000"), false),
     ] {
-        let text = rare_records(keys, "");
-        run(&text, is_at_risk.into());
-        let out = kafkasim(directory(&[("a.toml", &text)]).path(), &["promises", "a.toml"]).out;
-        assert_eq!(out.contains("idle_timeout=40s"), is_at_risk, "{keys}\n{out}");
+        run(&rare_records(keys, ""), is_harmed.into());
     }
 }

@@ -45,14 +45,6 @@ pub fn results(text: &str, code: i32) -> Json {
     serde_json::from_str::<Json>(&ended.out).unwrap()["mirroring"].take()
 }
 
-#[test]
-fn promises_names_what_a_failover_leaves_behind() {
-    let text = mirrored("", &["topics = 'u'", &group("config.group.protocol = 'consumer'")])
-        .replace("name = 'b',", "name = 'b', coordination = 'zookeeper',");
-    let out = kafkasim(directory(&[("a.toml", &text)]).path(), &["promises", "a.toml", "--format=json"]).out;
-    assert_has(&out, &["a flow that excludes t", "a target in ZooKeeper mode"]);
-}
-
 /// Returns a scenario in which `b` keeps records for 10 s by default.
 fn with_short_retention(rest: &[&str]) -> String {
     let config =
@@ -67,10 +59,6 @@ fn copies_that_the_target_has_deleted_are_lost_with_the_source() {
     assert_has(&run(&text, 1), &["PERMITTED", SETTING, "retention.ms of a.t is 10000"]);
     let missing = results(&text, 1)["lost_sites"][0]["recovery_point"]["records"].as_u64().unwrap();
     assert!((70..=80).contains(&missing), "expected all but the last 10 to 12 s, found {missing}");
-    assert_has(
-        &kafkasim(directory(&[("a.toml", &text)]).path(), &["promises", "a.toml", "--format=json"]).out,
-        &[SETTING],
-    );
     assert_caught(&text.replace("log.roll.ms = 2000", "log.roll.ms = 8000"), "C07", "retention-legal");
 }
 

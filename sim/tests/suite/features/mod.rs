@@ -3,6 +3,7 @@
 mod advice;
 mod bootstrap;
 mod delays;
+mod durability;
 mod fencing;
 mod further_clusters;
 mod idle_connections;

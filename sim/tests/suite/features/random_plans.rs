@@ -18,12 +18,6 @@ fn a_member_that_restarts_at_the_moment_of_a_failover_does_not_bring_its_group_b
     assert_eq!(saved_trial(Kind::Mixed, 254_221_626_200_009).problem, None);
 }
 
-/// A power loss takes a transform's offsets, and it copies records of a topic with `flush.messages=1` again.
-#[test]
-fn an_input_that_is_processed_twice_breaks_no_guarantee_of_its_topic() {
-    assert_eq!(saved_trial(Kind::Mixed, 254_221_626_201_149).problem, None);
-}
-
 /// A stale leader commits a record after its successor has shut down. An unclean election then loses the record.
 #[test]
 fn a_record_can_be_committed_while_its_partition_has_no_leader() {
@@ -65,14 +59,6 @@ fn the_session_of_a_stream_thread_expires_after_its_replacement_or_shutdown() {
     assert_eq!(saved_trial(Kind::Mixed, 51_455).problem, None);
 }
 
-/// A static member exits and is not restarted; retention overtakes a mirror flow at its start.
-#[test]
-fn random_plans_that_contradicted_a_guarantee_pass() {
-    for seed in [50_244, 50_971] {
-        assert_eq!(saved_trial(Kind::Mixed, seed).problem, None, "{seed}");
-    }
-}
-
 fn assert_summaries_fit(seeds: std::ops::Range<u64>) {
     for seed in seeds {
         let files = directory(&[("a.toml", &kafkasim::soak::file(Kind::Mixed, seed))]);
@@ -95,13 +81,12 @@ fn the_summaries_of_many_random_plans_fit_on_a_screen() {
     assert_summaries_fit(4..150);
 }
 
-/// A delayed commit lowers an offset; a replaced mirror task reads what its successor has skipped in a re-created
+/// A replaced mirror task reads what its successor has skipped in a re-created
 /// topic; a transaction's state is lost twice; a migration copies an ISR with a fenced member; MirrorMaker lists the
-/// groups of a broker that is down; a request that has timed out arrives after its producer has expired; records are
-/// reordered but never committed.
+/// groups of a broker that is down; a request that has timed out arrives after its producer has expired.
 #[test]
 fn random_plans_that_combine_features_and_raised_false_alarms_pass() {
-    for seed in [52_377, 53_065, 53_883, 54_229, 61_384] {
+    for seed in [53_065, 53_883, 54_229] {
         assert_eq!(saved_trial(Kind::Mixed, seed).problem, None, "{seed}");
     }
     // Their stream applications do not finish, so some results cannot be checked.
@@ -124,17 +109,4 @@ fn brokers_exit_if_too_few_remain_to_create_the_remote_log_metadata_topic() {
 #[test]
 fn a_rejected_write_with_acks_0_can_lose_the_next_one() {
     assert_eq!(saved_trial(Kind::Mixed, 227_499_107_200_520).problem, None);
-}
-
-/// A producer waits for a connection to an isolated leader; a stream thread fails while all brokers are down.
-#[test]
-fn no_guarantee_covers_a_failure_that_outlasts_a_timeout() {
-    for seed in [227_499_107_200_904, 227_499_107_101_323] {
-        assert_eq!(saved_trial(Kind::Mixed, seed).problem, None, "{seed}");
-    }
-}
-
-#[test]
-fn no_guarantee_covers_the_order_of_keys_while_a_broker_lists_too_few_partitions() {
-    assert_eq!(saved_trial(Kind::Mixed, 161_978_535_100_683).problem, None);
 }

@@ -44,12 +44,12 @@ fn a_mistake_is_reported_with_its_remedy() {
 }
 
 #[test]
-fn explain_shows_both_loads_and_the_setting_that_helps() {
+fn the_details_of_a_loss_show_both_loads() {
     let loads =
         ["start offset 0 (from share.auto.offset.reset)", "start offset 50 (from share.auto.offset.reset)"];
-    let out = output(&["explain", "recipes/P38-share-start-offset"]);
+    let out = output(&["run", "recipes/P38-share-start-offset", "-v"]);
     assert_has(&out, &loads);
-    assert_has(&out, &["0 of 2 fail share_group jobs: share.auto.offset.reset=earliest"]);
+    assert_has(&out, &["share_group jobs: share.auto.offset.reset=earliest"]);
 }
 
 #[test]

@@ -202,13 +202,8 @@ fn every_recipe_shows_what_it_permits_on_every_seed() {
                 assert!(!counts.is_empty(), "{file} does not say how much it loses");
                 let is_exact = |outcome: &RunOutcome| {
                     let found = outcome.check_results.findings.iter().find(|finding| finding.check == check);
-                    let promises = kafkasim::promises::promises(&outcome.plan);
-                    let is_predicted = |cause| {
-                        promises.iter().any(|promise| !promise.holds && promise.causes.contains(&cause))
-                    };
                     found.is_some_and(|finding| {
                         finding.result == CheckResult::PermittedLoss
-                            && finding.permitted.iter().all(|loss| is_predicted(loss.cause.kind()))
                             && counts.iter().all(|wanted| wanted.holds(finding.count))
                     })
                 };

@@ -9,9 +9,7 @@ use crate::support::saved_trial;
 #[test]
 fn a_random_plan_of_each_kind_shows_only_permitted_anomalies() {
     use Kind::*;
-    for kind in
-        [Safe, Any, Deployments, ZooKeeper, Migration, Queries, Mirrors, Tiered, Shares, Guarantees, Everyday]
-    {
+    for kind in [Safe, Any, Deployments, ZooKeeper, Migration, Queries, Mirrors, Tiered, Shares, Everyday] {
         let trial = Trial::run(kind, 3).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(trial.problem, None, "kafkasim explore --kind {kind} --seed 3 --runs 1");
     }

@@ -1,18 +1,15 @@
-//! Tests of shrinking and explaining: properties of any result, and museum scenarios as cases with a known
+//! Tests of shrinking and of branch points: properties of any result, and museum scenarios as cases with a known
 //! answer.
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use kafkasim::language::LANGUAGE;
-use kafkasim::nemesis::SuppressedFaults;
 use kafkasim::plan::Plan;
-use kafkasim::report::ScenarioSource;
 use kafkasim::run::{BranchPoint, RunOptions, RunOutcome, RunSetup, median, simulate, suite};
 use kafkasim::seed::Seed;
-use kafkasim::triage::{ExplainOptions, Shrinker, Symptom, explain, run_traced};
+use kafkasim::triage::{Shrinker, Symptom, run_traced};
 use proptest::prelude::*;
-use reports::model::{Effect, Explanation};
 use scenarios::Parsed;
 
 /// A scenario in which the only broker with every record is isolated. The rest of the file is irrelevant to
@@ -110,6 +107,26 @@ fn shrinking_a_permitted_loss_does_not_weaken_the_configuration() {
     assert_eq!((small.plan.topics[0].replication_factor, small.stats.faults.len()), (2, 3));
 }
 
+/// The loss needs only `acks=1`, so without the rule the other settings would return to their defaults.
+#[test]
+fn shrinking_keeps_the_durability_settings() {
+    let parsed = parse(
+        "format = 1
+        name = 'a'
+        topic = [{ name = 't', replication_factor = 3, config.min.insync.replicas = 2 }]
+        producer = [{ topic = 't', rate = '2/s', config = { acks = 1, linger.ms = 7 } }]
+        fault = [
+            { at = '3s', partition = { isolate = 'leader(t/0)', from = 'brokers' }, for = '14s' },
+            { at = '30s', alter = { topic = 't', config = { min.insync.replicas = 1 } } },
+        ]",
+    );
+    let text = shrunk(&parsed, &run(&parsed, 1), u64::MAX).file();
+    let plan = Plan::build(&parse(&text), Seed(1)).unwrap();
+    assert_eq!(plan.topics[0].replication_factor, 3, "{text}");
+    assert_eq!(plan.topic_config(&plan.topics[0]).min_insync_replicas, 2, "{text}");
+    assert!(!text.contains("linger.ms") && !text.contains("alter"), "{text}");
+}
+
 #[test]
 #[ignore = "a campaign"]
 fn shrinking_introduces_no_second_cause() {
@@ -186,84 +203,16 @@ fn forty_failures_shrink_to_four_faults_and_a_fifth_of_their_events() {
 fn a_run_is_unchanged_up_to_a_branch_point_and_differs_after_it() {
     let plain = run(&parse(CROWDED), 1);
     let after = plain.stats.faults[0].event;
-    let branch_point = |seed, left_out| {
-        let branch_point = Some(BranchPoint { after, seed: Seed(seed), left_out });
+    let branch_point = |seed| {
+        let branch_point = Some(BranchPoint { after, seed: Seed(seed) });
         simulate(
             &plain.plan,
             &RunSetup::kafka(),
             RunOptions { branch_point, trace_until: Some(after), ..RunOptions::default() },
         )
     };
-    let [first, same, other] = [7, 7, 8].map(|seed| branch_point(seed, SuppressedFaults::Nothing));
+    let [first, same, other] = [7, 7, 8].map(branch_point);
     let before = first.trace.as_deref().unwrap();
     assert!(before.last().unwrap().event == after && plain.trace.as_deref().unwrap().starts_with(before));
     assert!(first.fingerprint == same.fingerprint && first.fingerprint != other.fingerprint);
-    assert!(
-        !Symptom::all(&first).is_empty()
-            && Symptom::all(&branch_point(7, SuppressedFaults::AllHarmful)).is_empty()
-    );
-}
-
-#[test]
-fn a_fault_is_left_out_even_if_it_fires_as_another_one_ends() {
-    let plain = run(&parse(&CROWDED.replace("at = \"5s\"", "after = \"fault-1\"")), 1);
-    let branch_point = Some(BranchPoint {
-        after: plain.stats.faults[1].event - 1,
-        seed: Seed(1),
-        left_out: SuppressedFaults::Fault(1),
-    });
-    let without =
-        simulate(&plain.plan, &RunSetup::kafka(), RunOptions { branch_point, ..RunOptions::default() });
-    assert_eq!([&plain, &without].map(|run| run.stats.faults[1].kind.as_str()), ["partition", "none"]);
-}
-
-fn explained(name: &str, workers: usize) -> Explanation {
-    let origin = ScenarioSource::new(shipped(name), Path::new(env!("CARGO_MANIFEST_DIR")));
-    let outcome = run(&origin.parsed, 1);
-    let symptom = Symptom::main(&origin.parsed.scenario, &outcome).unwrap();
-    let effort =
-        ExplainOptions { runs: Some(4), workers, interrupted: &AtomicBool::new(false), progress: &|_| () };
-    explain(&origin, &outcome, &symptom, &effort)
-}
-
-#[test]
-#[ignore = "a campaign"]
-fn acks_all_prevents_the_loss_of_acks_1_on_any_number_of_workers() {
-    let why = explained("recipes/P01-acks-one", 1);
-    let effect = |change: &str| why.settings.iter().find(|row| row.change == change).map(|row| row.effect);
-    assert_eq!(effect("producer p: acks=all"), Some(Effect::Prevents));
-    assert_eq!(effect("topic orders: min.insync.replicas=3"), Some(Effect::None));
-    assert_eq!(why.critical_event.as_ref().unwrap().step.description, "process crash of broker-0");
-    assert_eq!(why, explained("recipes/P01-acks-one", 3));
-}
-
-#[test]
-#[ignore = "a campaign"]
-fn detecting_an_outage_later_is_not_suggested_as_a_remedy() {
-    let why = explained("recipes/P20-min-isr-of-all", 2);
-    let cures: Vec<_> =
-        why.settings.iter().filter(|row| row.effect == Effect::Prevents).map(|row| &row.change).collect();
-    assert!(
-        cures[0] == "topic orders: min.insync.replicas=2"
-            && !cures.iter().any(|cure| cure.contains("session")),
-        "{cures:?}"
-    );
-}
-
-#[test]
-#[ignore = "a campaign"]
-fn six_lines_name_the_mechanism_of_an_injected_defect() {
-    for (known_bug, mechanism) in [
-        ("R01-truncate-to-high-watermark", "to its own high watermark"),
-        ("R06-no-maximal-isr", "have not reached that offset"),
-        ("K01-vote-not-durable", "before the vote is durable"),
-    ] {
-        let why = explained(&format!("museum/{known_bug}"), 2);
-        assert!(
-            why.events.len() <= 6 && why.events.iter().any(|line| line.description.contains(mechanism)),
-            "{why:#?}"
-        );
-        let fixed = &why.settings[0];
-        assert!(fixed.set == ["defects=[]"] && fixed.effect == Effect::Prevents, "{fixed:?}");
-    }
 }

@@ -143,10 +143,7 @@ impl Check for CommittedOffsetsDurable {
                         );
                         let violation =
                             Violation::detected_at(event, model, model.log_of(partition), summary);
-                        findings.violation(Violation {
-                            is_about_stored_offset: true,
-                            ..violation.in_group(group)
-                        });
+                        findings.violation(violation.in_group(group));
                     }
                 }
             }

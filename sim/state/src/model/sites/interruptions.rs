@@ -257,7 +257,7 @@ fn recovery_from(kind: FaultType, action: Option<&FaultAction>) -> Option<Recove
         };
     }
     match kind {
-        Crash | Restart | Pause | Heal | Failover | LoseSite | BackupZookeeper | Suppressed => None,
+        Crash | Restart | Pause | Heal | Failover | LoseSite | BackupZookeeper => None,
         Shutdown | RollingRestart | Reset => Some(Recovery::Prompt),
         Partition | PartitionSites | Hold => Some(Recovery::Retransmission),
         Alter | Admin | Znode | RestoreZookeeper | Migrate => Some(Recovery::Never),

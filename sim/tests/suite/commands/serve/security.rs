@@ -16,7 +16,7 @@ use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
 use super::client::{SHORT_SESSIONS, Served, send_request, try_send_request};
-use crate::support::{kafkasim, root};
+use crate::support::{TINY, directory, kafkasim, root};
 
 const AUTHORIZER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const SASL: &str = "listener.security.protocol.map=CLIENT:SASL_PLAINTEXT";
@@ -192,7 +192,10 @@ fn a_scenario_can_set_a_security_config_only_to_its_default() {
         ("java", "broker.config.ssl.client.auth=none", false),
     ] {
         let client = format!("producer.0.client={client}");
-        let ended = kafkasim(&root(), &["promises", "quickstart", "--set", &client, "--set", config]);
+        let ended = kafkasim(
+            directory(&[("a.toml", TINY)]).path(),
+            &["run", "a.toml", "--set", &client, "--set", config],
+        );
         assert_eq!(ended.err.contains("scn::security_config"), is_refused, "{config}: {}", ended.err);
         assert_eq!(ended.code == Some(0), !is_refused, "{config}: {}", ended.err);
     }
