@@ -47,11 +47,11 @@ macro_rules! documents {
 
 documents! {
     Report: "kafkasim.report/3" in "report.json",
-    SuiteReport: "kafkasim.suite/2" in "suite.json",
+    SuiteReport: "kafkasim.suite/3" in "suite.json",
     SweepReport: "kafkasim.sweep/3" in "sweep.json",
     RunMeta: "kafkasim.run-meta/2" in "run-meta.json",
     MuseumReport: "kafkasim.museum/2" in "museum.json",
-    HistoryReport: "kafkasim.history-report/2" in "history-report.json",
+    HistoryReport: "kafkasim.history-report/3" in "history-report.json",
     Certificate: "kafkasim.certificate/2" in "certificate.json",
     Confirmation: "kafkasim.confirmation/1" in "confirmation.json",
     RealRun: "kafkasim.real-run/1" in "real-run.json",

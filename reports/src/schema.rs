@@ -12,11 +12,11 @@ pub struct CommittedSchema {
 /// All schemas of this crate.
 pub const SCHEMAS: [CommittedSchema; 8] = [
     CommittedSchema { name: "report", text: include_str!("../schema/report.v3.json") },
-    CommittedSchema { name: "suite", text: include_str!("../schema/suite.v2.json") },
+    CommittedSchema { name: "suite", text: include_str!("../schema/suite.v3.json") },
     CommittedSchema { name: "sweep", text: include_str!("../schema/sweep.v3.json") },
     CommittedSchema { name: "run-meta", text: include_str!("../schema/run-meta.v2.json") },
     CommittedSchema { name: "museum", text: include_str!("../schema/museum.v2.json") },
-    CommittedSchema { name: "history-report", text: include_str!("../schema/history-report.v2.json") },
+    CommittedSchema { name: "history-report", text: include_str!("../schema/history-report.v3.json") },
     CommittedSchema { name: "certificate", text: include_str!("../schema/certificate.v2.json") },
     CommittedSchema { name: "confirmation", text: include_str!("../schema/confirmation.v1.json") },
 ];

@@ -201,7 +201,10 @@ fn steps_are_valid_on_the_museum_base_scenarios() {
         for leaf in
             search_space.walk(Seed(1), Branching { steps: 12, ..FEW }, BranchMode::BEST).unwrap().leaves
         {
-            assert!(leaf.problem.as_ref().is_none_or(|find| find.check == "permitted"), "{leaf:?}");
+            assert!(
+                leaf.problem.as_ref().is_none_or(|find| find.check == kafkasim::soak::Problem::UNACCEPTED),
+                "{leaf:?}"
+            );
             assert_file_reproduces(&search_space, Seed(1), &leaf);
         }
     }
@@ -361,7 +364,11 @@ fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize
         for leaf in grown.leaves.into_iter().filter(|leaf| !leaf.steps.is_pruned || leaf.problem.is_some()) {
             runs += 1;
             seen.extend(leaf.affected_records.keys().map(ToString::to_string));
-            seen.extend(leaf.problem.filter(|find| find.check != "permitted").map(|find| find.check));
+            seen.extend(
+                leaf.problem
+                    .filter(|find| find.check != kafkasim::soak::Problem::UNACCEPTED)
+                    .map(|find| find.check),
+            );
         }
     }
     (seen, runs)

@@ -17,7 +17,7 @@ restore() {
     answer=$(kafkasim run "$out/corpus/${file##*/}" 2>&1) || true
     count=$((count + 1))
     case $answer in
-      PASS* | EXPECTED* | PERMITTED*) ;;
+      PASS* | EXPECTED* | HARM*) ;;
       INCONCLUSIVE*) printf '%s\n\n' "$answer" ;; # with other code its faults may find no target
       *) printf '%s\n\n' "$answer" && red=$((red + 1)) ;;
     esac

@@ -101,10 +101,14 @@ fn level(effect: &RunEffect, report: &Report, limits: Limits) -> EffectLevel {
     use EffectKind::{
         Behind, DeadLettered, Delay, FailedCommits, HeldInWindows, Latency, NotMirrored, Notice, Redelivered,
     };
-    let of_anomaly = |anomaly| match report.expected.accepts(anomaly, effect.cause) {
-        false => EffectLevel::Anomaly,
-        true if matches!(anomaly, Anomaly::Lost | Anomaly::Unavailable) => EffectLevel::Warning,
-        true => EffectLevel::Notable,
+    let of_anomaly = |anomaly: Anomaly| {
+        if anomaly.is_harm() && !report.expected.accepts(anomaly, effect.cause) {
+            EffectLevel::Anomaly
+        } else if anomaly == Anomaly::Lost || !anomaly.is_harm() {
+            EffectLevel::Warning
+        } else {
+            EffectLevel::Notable
+        }
     };
     let notable_from = |size| if effect.size >= size { EffectLevel::Notable } else { EffectLevel::Minor };
     match effect.kind {

@@ -84,8 +84,8 @@ pub enum CheckResult {
     NotApplicable,
     /// The check applies but was never evaluated, so it proves nothing.
     Vacuous,
-    /// The check found anomalies, but the configuration permits each of them, e.g. a loss with `acks=1`.
-    PermittedLoss,
+    /// The check found anomalies that violate no invariant, e.g. a loss with `acks=1`.
+    Harm,
 }
 
 impl fmt::Display for CheckResult {
@@ -95,7 +95,7 @@ impl fmt::Display for CheckResult {
             CheckResult::Violated => "violated",
             CheckResult::NotApplicable => "not-applicable",
             CheckResult::Vacuous => "vacuous",
-            CheckResult::PermittedLoss => "permitted-loss",
+            CheckResult::Harm => "harm",
         })
     }
 }
@@ -201,6 +201,11 @@ impl Anomaly {
         Anomaly::Unavailable,
         Anomaly::Unreplicated,
     ];
+
+    /// Returns whether it harms records. An outage or a lagging follower alone is only a warning.
+    pub fn is_harm(self) -> bool {
+        !matches!(self, Anomaly::Unavailable | Anomaly::Unreplicated)
+    }
 
     /// Returns the name used in JSON and in a parsed `[expect] accept` list.
     pub fn name(self) -> &'static str {

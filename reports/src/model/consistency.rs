@@ -20,7 +20,7 @@ impl Report {
         // Only a loss needs a responsible event. A setting alone can explain the other anomalies.
         let lost = self.permitted_anomalies.iter().filter(|loss| loss.anomaly == Anomaly::Lost);
         for loss in lost.filter(|loss| loss.responsible.is_empty()) {
-            out.push(format!("the permitted loss on {} has no responsible event", loss.partition));
+            out.push(format!("the loss on {} has no responsible event", loss.partition));
         }
         if let Some(ledger) = &self.ledger
             && ledger.accounted() != self.clients.produced
@@ -32,7 +32,7 @@ impl Report {
             ));
         }
         let broken = self.has_violation();
-        let is_passing = matches!(self.verdict, Verdict::Pass | Verdict::PermittedLoss);
+        let is_passing = matches!(self.verdict, Verdict::Pass | Verdict::Harm);
         if self.verdict == Verdict::Violation && !broken {
             out.push("a violation without a violated check or a panic".to_owned());
         }
@@ -46,15 +46,8 @@ impl Report {
                     .map(|gap| format!("verdict {}, but {gap}", self.verdict)),
             );
         }
-        if (self.verdict == Verdict::PermittedLoss) != self.has_unaccepted() && !broken {
-            // An inconclusive run may have lost records too.
-            if self.verdict != Verdict::Inconclusive {
-                out.push(format!(
-                    "verdict {} with {} permitted losses",
-                    self.verdict,
-                    self.permitted_anomalies.len()
-                ));
-            }
+        if is_passing && (self.verdict == Verdict::Harm) != self.harm().next().is_some() {
+            out.push(format!("verdict {} with {} entries of harm", self.verdict, self.harm().count()));
         }
         for expectation in self.alerts.iter().flat_map(|alerts| &alerts.expectations) {
             if self.outcome == Outcome::AsExpected && expectation.outcome != Outcome::AsExpected {
@@ -63,11 +56,6 @@ impl Report {
         }
         out.extend(self.outcome_contradiction());
         out
-    }
-
-    /// Returns whether the run has a permitted anomaly that the scenario does not accept.
-    fn has_unaccepted(&self) -> bool {
-        self.permitted_anomalies.iter().any(|loss| !self.expected.accepts(loss.anomaly, loss.cause))
     }
 
     /// Returns whether a node panicked, or a check whose level is `error` was violated.
@@ -93,7 +81,7 @@ impl Report {
                 .filter(|goal| !goal.reached)
                 .map(|goal| format!("goal {} was missed", goal.name)),
         );
-        let exercised = |result| matches!(result, CheckResult::Held | CheckResult::PermittedLoss);
+        let exercised = |result| matches!(result, CheckResult::Held | CheckResult::Harm);
         if !self.checks.iter().any(|check| exercised(check.result)) {
             gaps.push("no check was exercised".to_owned());
         }
@@ -110,8 +98,9 @@ impl Report {
         let follows = match (self.verdict, self.outcome) {
             (Verdict::Inconclusive, Outcome::Inconclusive) => true,
             (Verdict::Inconclusive, Outcome::Unexpected) => false,
-            // A scenario that expects a pass may still end as expected with a permitted loss.
-            (Verdict::PermittedLoss, Outcome::AsExpected) => self.expected.verdict != Verdict::Violation,
+            (Verdict::Harm, Outcome::AsExpected) if self.expected.verdict == Verdict::Pass => {
+                !self.has_unaccepted_harm()
+            }
             (verdict, Outcome::AsExpected) => verdict == self.expected.verdict,
             (_, Outcome::Unexpected) => true,
             (_, Outcome::Inconclusive) => false,

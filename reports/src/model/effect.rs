@@ -150,6 +150,14 @@ pub enum EffectKind {
 }
 
 impl EffectKind {
+    /// Returns whether it makes the verdict `harm`.
+    pub fn is_harm(self) -> bool {
+        match self {
+            EffectKind::Anomaly(anomaly) => anomaly.is_harm(),
+            other => other == EffectKind::NotMirrored,
+        }
+    }
+
     /// Returns the kind in a few words.
     pub fn label(self) -> &'static str {
         match self {

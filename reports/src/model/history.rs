@@ -1,4 +1,4 @@
-//! The result of checking a client history: `kafkasim.history-report/2`.
+//! The result of checking a client history: `kafkasim.history-report/3`.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,8 +8,8 @@ use super::Verdict;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct HistoryReport {
-    /// Always `kafkasim.history-report/2`.
-    #[cfg_attr(test, schemars(extend("const" = "kafkasim.history-report/2")))]
+    /// Always `kafkasim.history-report/3`.
+    #[cfg_attr(test, schemars(extend("const" = "kafkasim.history-report/3")))]
     pub schema: String,
     /// The history file that was checked.
     pub history: String,

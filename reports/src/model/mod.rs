@@ -9,12 +9,12 @@
 //! | file | type | document or part |
 //! |---|---|---|
 //! | `run.rs` | [`Report`] | `kafkasim.report/3`, one per run |
-//! | `suite.rs` | [`SuiteReport`] | `kafkasim.suite/2`, one per suite |
+//! | `suite.rs` | [`SuiteReport`] | `kafkasim.suite/3`, one per suite |
 //! | `sweep.rs` | [`SweepReport`] | `kafkasim.sweep/3` |
 //! | `run_meta.rs` | [`RunMeta`] | `kafkasim.run-meta/2`: machine-dependent data |
 //! | `certificate.rs` | [`Certificate`] | `kafkasim.certificate/2` |
 //! | `confirmation.rs` | [`Confirmation`], [`RealRun`] | `kafkasim.confirmation/1`, `kafkasim.real-run/1` |
-//! | `history.rs` | [`HistoryReport`] | `kafkasim.history-report/2` |
+//! | `history.rs` | [`HistoryReport`] | `kafkasim.history-report/3` |
 //! | `museum.rs` | [`MuseumReport`] | `kafkasim.museum/2` |
 //! | `verdict.rs` | [`Verdict`], [`Outcome`], [`EndReason`] | the result of a run |
 //! | `identity.rs` | [`Tool`], [`Scenario`], [`Reproduce`], [`Fingerprint`] | what was run, and how to reproduce it |

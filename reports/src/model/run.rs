@@ -134,11 +134,16 @@ pub struct Report {
 }
 
 impl Report {
-    /// Returns whether a pass was expected, but the run had a permitted anomaly that the scenario does not
-    /// accept.
-    pub fn is_permitted(&self) -> bool {
-        let is_unaccepted = (self.verdict, self.outcome) == (Verdict::PermittedLoss, Outcome::Unexpected);
-        is_unaccepted && self.expected.verdict == Verdict::Pass
+    /// Returns whether a pass was expected, but the run had harm that the scenario does not accept.
+    pub fn has_unaccepted_harm(&self) -> bool {
+        self.verdict == Verdict::Harm
+            && self.expected.verdict == Verdict::Pass
+            && self.harm().any(|harm| !self.expected.accepts(harm.anomaly, harm.cause))
+    }
+
+    /// Returns the anomalies that harm records.
+    pub fn harm(&self) -> impl Iterator<Item = &PermittedAnomaly> {
+        self.permitted_anomalies.iter().filter(|entry| entry.anomaly.is_harm())
     }
 
     /// Creates a report without results. It is inconclusive, with exit code 2, so that it cannot pass if a
@@ -216,9 +221,11 @@ impl Report {
         all.flat_map(|(id, stalls)| stalls.iter().map(move |stall| (&**id, stall)))
     }
 
-    /// Returns whether the run had a fault and has passed. Another seed may give the fault a worse timing or target.
+    /// Returns whether the run had a fault, and at most harm that its scenario accepts. Another seed may give the
+    /// fault a worse timing or target.
     pub fn has_passed_faults(&self) -> bool {
-        self.verdict == Verdict::Pass && !self.faults.is_empty()
+        let is_accepted = self.expected.verdict == Verdict::Pass && self.outcome == Outcome::AsExpected;
+        (self.verdict == Verdict::Pass || is_accepted) && !self.faults.is_empty()
     }
 
     /// Returns the violated checks, in report order.

@@ -1,4 +1,4 @@
-//! The report of a suite: `kafkasim.suite/2`.
+//! The report of a suite: `kafkasim.suite/3`.
 
 use std::fmt;
 
@@ -14,8 +14,8 @@ const EXIT_INTERNAL: u8 = 70;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct SuiteReport {
-    /// Always `kafkasim.suite/2`.
-    #[cfg_attr(test, schemars(extend("const" = "kafkasim.suite/2")))]
+    /// Always `kafkasim.suite/3`.
+    #[cfg_attr(test, schemars(extend("const" = "kafkasim.suite/3")))]
     pub schema: String,
     /// The build that wrote the report.
     pub tool: Tool,
@@ -85,13 +85,8 @@ pub struct SuiteItem {
     pub outcome: Outcome,
     /// The verdict, regardless of what the scenario expects.
     pub verdict: Verdict,
-    /// Whether the outcome is unexpected only because of a permitted anomaly that the scenario does not
-    /// accept.
-    #[serde(default)]
-    pub permitted: bool,
-    /// Whether the run lost records in a way that the configuration permits. Omitted if false.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub has_permitted_loss: bool,
+    /// Whether the outcome is unexpected because of harm that the scenario does not accept.
+    pub has_unaccepted_harm: bool,
     /// The process exit code for this run alone.
     pub exit_code: u8,
     /// Whether the run does not fail the suite, because the scenario has `seeds = "some"` and another seed
@@ -185,8 +180,7 @@ impl SuiteItem {
             seed,
             outcome: Outcome::Inconclusive,
             verdict: Verdict::Inconclusive,
-            permitted: false,
-            has_permitted_loss: false,
+            has_unaccepted_harm: false,
             exit_code: 2,
             found_by_other_seed: false,
             lacks_expected_finding: false,
@@ -221,11 +215,7 @@ impl SuiteItem {
         SuiteItem {
             outcome: report.outcome,
             verdict: report.verdict,
-            permitted: report.is_permitted(),
-            has_permitted_loss: report
-                .permitted_anomalies
-                .iter()
-                .any(|permitted| permitted.anomaly == super::Anomaly::Lost),
+            has_unaccepted_harm: report.has_unaccepted_harm(),
             exit_code: report.exit_code,
             failovers: RunFailovers::from(&report.failover_summary),
             report_digest: Some(report_digest),

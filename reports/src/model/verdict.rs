@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
-    /// Every check held, every fault fired, every goal was reached.
+    /// No check was violated, no record was harmed, every fault fired, every goal was reached.
     Pass,
     /// A check found something that the configuration does not allow.
     Violation,
-    /// The run has an anomaly that the configuration permits and the scenario does not accept, such as lost,
-    /// duplicated or reordered records. The report names the setting and the events responsible.
-    PermittedLoss,
+    /// Records were lost, duplicated, reordered, skipped or failed, or results are wrong, whether or not the scenario accepts
+    /// that. The report names the cause and the events responsible.
+    Harm,
     /// The run proves nothing: a fault did not fire, a goal was not reached, no check was evaluated, or the
     /// run ended early.
     Inconclusive,
@@ -62,7 +62,7 @@ impl fmt::Display for Verdict {
         f.pad(match self {
             Verdict::Pass => "pass",
             Verdict::Violation => "violation",
-            Verdict::PermittedLoss => "permitted-loss",
+            Verdict::Harm => "harm",
             Verdict::Inconclusive => "inconclusive",
         })
     }
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn display_matches_the_json_value() {
-        for verdict in [Verdict::Pass, Verdict::Violation, Verdict::PermittedLoss, Verdict::Inconclusive] {
+        for verdict in [Verdict::Pass, Verdict::Violation, Verdict::Harm, Verdict::Inconclusive] {
             assert_eq!(serde_json::to_string(&verdict).unwrap(), format!("\"{verdict}\""));
         }
         for outcome in [Outcome::AsExpected, Outcome::Unexpected, Outcome::Inconclusive] {

@@ -55,7 +55,7 @@ pub const RUN_SCRIPTS: [&str; 7] = [
 pub struct RunData<'a> {
     /// The notice about configs that are not simulated.
     unmodelled: Option<String>,
-    /// The verdict label, e.g. `PASS` or `EXPECTED LOSS`.
+    /// The verdict label, e.g. `PASS` or `HARM`.
     verdict: &'a str,
     /// The reason for the verdict.
     summary: String,

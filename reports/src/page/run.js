@@ -186,7 +186,7 @@ function eventList(run, events) {
 function findingsSection(run) {
   const { findings } = run;
   if (findings.length === 0) return null;
-  const labels = { violated: 'violated', warning: 'violated, does not affect the verdict', permitted: 'permitted by the configuration' };
+  const labels = { violated: 'violated', warning: 'violated, does not affect the verdict', permitted: 'violates no invariant' };
   const entry = (finding, index) => make('article', { id: `finding-${index}`, class: `finding ${finding.kind}`, tabindex: -1 },
     make('h3', {}, finding.text),
     make('p', { class: 'details' },

@@ -72,22 +72,22 @@ fn headline(certificate: &Certificate) -> (&'static str, Tone, String) {
         return ("FAIL", Tone::Bad, "a check is violated".to_owned());
     }
     let happens = |anomaly: &Anomaly| lines.iter().any(|line| line.anomalies.contains_key(anomaly));
-    if let Some(worst) = Anomaly::ALL.into_iter().find(happens) {
+    let describe = |worst: Anomaly| {
         let subject = if worst == Anomaly::Unavailable { "processes or partitions" } else { "records" };
         let effect =
             if worst == Anomaly::Unread { "left unconsumed" } else { EffectKind::Anomaly(worst).label() };
-        return (
-            "PERMITTED",
-            Tone::Warning,
-            format!("{subject} can be {effect}, and the configuration allows it"),
-        );
+        format!("{subject} can be {effect}")
+    };
+    // Those that harm records come first.
+    let worst = Anomaly::ALL.into_iter().find(happens);
+    if let Some(harm) = worst.filter(|worst| worst.is_harm()) {
+        return ("HARM", Tone::Warning, describe(harm));
     }
     if lines.iter().any(|line| line.internal_records_lost > 0) {
-        return (
-            "PERMITTED",
-            Tone::Warning,
-            format!("{INTERNAL} can be lost, and the configuration allows it"),
-        );
+        return ("HARM", Tone::Warning, format!("{INTERNAL} can be lost"));
+    }
+    if let Some(outage) = worst {
+        return ("WARNING", Tone::Warning, describe(outage));
     }
     match certificate.is_complete() {
         true if lines.iter().any(|line| line.dropped_records > 0) => (
@@ -175,7 +175,7 @@ mod tests {
             "{weaker}"
         );
         let wanted = "\
-PERMITTED: records can be lost, and the configuration allows it
+HARM: records can be lost
   a   seed 1   each fault injected in every distinct cluster state
   of the first 2.000s, lasting 11.250s or as the file says; later or longer faults may do more harm
 
@@ -191,7 +191,7 @@ PERMITTED: records can be lost, and the configuration allows it
         assert_eq!(text(vec![safe.clone(), lossy.clone()]), wanted);
         assert!(
             text(vec![FaultTypeResult { internal_records_lost: 1, ..safe.clone() }])
-                .starts_with("PERMITTED: committed")
+                .starts_with("HARM: committed")
         );
         let wrong = FaultTypeResult { violation: Some("two leaders".to_owned()), ..safe.clone() };
         assert!(text(vec![lossy, wrong]).starts_with("FAIL: "));

@@ -66,7 +66,7 @@ fn word(verdict: ObservedVerdict) -> &'static str {
     match verdict {
         ObservedVerdict::Pass => "PASS",
         ObservedVerdict::Warning => "WARNING",
-        ObservedVerdict::Anomaly => "ANOMALY",
+        ObservedVerdict::Anomaly => "HARM",
         ObservedVerdict::Inconclusive => "INCONCLUSIVE",
         ObservedVerdict::Fail => "FAIL",
     }
@@ -75,9 +75,8 @@ fn word(verdict: ObservedVerdict) -> &'static str {
 fn verdicts(runs: &[SimulatedVerdict]) -> String {
     let mut counts = BTreeMap::<String, usize>::new();
     for run in runs {
-        let word = if run.reported == ObservedVerdict::Anomaly { "PERMITTED" } else { word(run.reported) };
         let note = if run.has_internal_harm() { " (not measurable)" } else { "" };
-        *counts.entry(format!("{word}{note}")).or_default() += 1;
+        *counts.entry(format!("{}{note}", word(run.reported))).or_default() += 1;
     }
     let text =
         |(word, count): (String, usize)| if count == runs.len() { word } else { format!("{count} {word}") };

@@ -26,7 +26,7 @@ fn permitted_anomalies(report: &Report, style: &Style) -> String {
         let [first, last] = loss.offsets;
         let offsets = if last.0 < 0 { String::new() } else { format!(" offsets {first}..={last}") };
         let text = format!(
-            "{}{offsets}: {} {}, permitted by {}",
+            "{}{offsets}: {} {}; cause: {}",
             loss.partition,
             counted(loss.count, "record"),
             loss.anomaly,
@@ -39,7 +39,7 @@ fn permitted_anomalies(report: &Report, style: &Style) -> String {
             out.push_str(&style.wrapped(&first, Tone::Plain, &format!("{}{fault}", cause.description)));
         }
     }
-    titled("permitted anomalies and their causes", out, style)
+    titled("anomalies and their causes", out, style)
 }
 
 fn unfired(report: &Report, style: &Style) -> String {
@@ -74,7 +74,7 @@ fn goals(report: &Report, style: &Style) -> String {
 fn checks(checks: &[Check], style: &Style) -> String {
     let severity = |check: &&Check| match check.result {
         CheckResult::Violated => 0,
-        CheckResult::PermittedLoss => 1,
+        CheckResult::Harm => 1,
         CheckResult::Vacuous => 2,
         CheckResult::Held => 3,
         CheckResult::NotApplicable => 4,

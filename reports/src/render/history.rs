@@ -18,8 +18,8 @@ pub fn history(report: &HistoryReport, style: &Style) -> String {
             style.headline("PASS", Tone::Good, "nothing was lost, duplicated or reordered in this history")
         }
         Verdict::Violation => style.headline("FAIL", Tone::Bad, worst),
-        Verdict::PermittedLoss => {
-            style.headline("PERMITTED", Tone::Warning, &format!("{worst}; the configuration allows it"))
+        Verdict::Harm => {
+            style.headline("HARM", Tone::Warning, &format!("{worst}; the configuration allows it"))
         }
         Verdict::Inconclusive => style.headline(
             "INCONCLUSIVE",

@@ -40,7 +40,7 @@ pub(super) fn rows(report: &Report, shown: &str, has_details: bool) -> Vec<Row> 
         }
     }
     let gaps = match (report.verdict, report.outcome) {
-        _ if report.is_permitted() => report.inconclusive_reasons(),
+        _ if report.has_unaccepted_harm() => report.inconclusive_reasons(),
         (Verdict::Inconclusive, _) | (_, Outcome::Inconclusive) => report.reasons.clone(),
         (_, Outcome::Unexpected) if report.expected.verdict != Verdict::Pass => {
             Vec::from_iter(report.reasons.last().cloned())

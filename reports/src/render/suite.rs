@@ -1,7 +1,7 @@
 //! Renders a suite: one row for each scenario, then the runs with an unexpected result.
 
 use super::style::{Style, Tone, columns, counted, left, printable, right};
-use super::verdict::{EXPECTED_ANOMALY, EXPECTED_LOSS, EXPECTED_VIOLATION};
+use super::verdict::EXPECTED_VIOLATION;
 use crate::model::{
     FailureDetails, ItemKind, Report, SeedFailovers, SuiteCounts, SuiteItem, SuiteReport, Verdict,
 };
@@ -45,25 +45,26 @@ pub fn failure_details(report: &Report, line: u64) -> FailureDetails {
 /// Renders the first line: `FAIL  46 runs: 40 as expected, 4 unexpected, 2 inconclusive`.
 pub(super) fn verdict(report: &SuiteReport, style: &Style) -> String {
     let counts = &report.counts;
-    let permitted = report.items.iter().filter(|item| is_permitted(item)).count() as u64;
+    let is_harmed = |item: &&SuiteItem| item.has_unaccepted_harm && item.kind() == ItemKind::Unexpected;
+    let harmed = report.items.iter().filter(is_harmed).count() as u64;
     let expected: Vec<&str> = report.items.iter().filter_map(expected_label).collect();
     let (word, tone) = match counts {
         SuiteCounts { internal_errors: 1.., .. } => ("INTERNAL ERROR", Tone::Bad),
         SuiteCounts { nondeterministic: 1.., .. } => ("NONDETERMINISTIC", Tone::Bad),
-        SuiteCounts { unexpected, .. } if *unexpected > permitted => ("FAIL", Tone::Bad),
-        SuiteCounts { unexpected: 1.., .. } => ("PERMITTED", Tone::Warning),
+        SuiteCounts { unexpected, .. } if *unexpected > harmed => ("FAIL", Tone::Bad),
+        SuiteCounts { unexpected: 1.., .. } => ("HARM", Tone::Warning),
         SuiteCounts { inconclusive: 1.., .. } => ("INCONCLUSIVE", Tone::Warning),
         _ if !report.complete => ("INTERRUPTED", Tone::Warning),
         SuiteCounts { total: 0, .. } => ("NOTHING RAN", Tone::Warning),
-        _ => [EXPECTED_VIOLATION, EXPECTED_LOSS, EXPECTED_ANOMALY]
+        _ => [EXPECTED_VIOLATION, "HARM"]
             .into_iter()
             .find(|label| expected.contains(label))
             .map_or(("PASS", Tone::Good), |label| (label, Tone::Warning)),
     };
     let mut parts = vec![format!("{} as expected{}", counts.as_expected, expected_findings(&expected))];
     for (count, name) in [
-        (counts.unexpected - permitted, "unexpected"),
-        (permitted, "with anomalies that the configuration permits"),
+        (counts.unexpected - harmed, "unexpected"),
+        (harmed, "with harm that is not accepted"),
         (counts.inconclusive, "inconclusive"),
         (counts.nondeterministic, "nondeterministic"),
         (counts.internal_errors, "with an internal error"),
@@ -78,31 +79,25 @@ pub(super) fn verdict(report: &SuiteReport, style: &Style) -> String {
     format!("{}  {line}\n", style.paint(tone, word))
 }
 
-/// Returns the label of a run that had a violation, a loss or another anomaly as its scenario expects.
+/// Returns the label of a run that had a violation or harm that its scenario expects or accepts.
 fn expected_label(item: &SuiteItem) -> Option<&'static str> {
     match item.verdict {
         _ if item.kind() != ItemKind::AsExpected => None,
         Verdict::Violation => Some(EXPECTED_VIOLATION),
-        _ if item.has_permitted_loss => Some(EXPECTED_LOSS),
-        Verdict::PermittedLoss => Some(EXPECTED_ANOMALY),
+        Verdict::Harm => Some("HARM"),
         _ => None,
     }
 }
 
-/// Says how many runs had an expected violation or anomaly, given the label of each such run.
+/// Says how many runs had an expected violation or harm, given the label of each such run.
 fn expected_findings(labels: &[&str]) -> String {
     let violations = labels.iter().filter(|label| **label == EXPECTED_VIOLATION).count();
-    let findings = [(violations, "a violation"), (labels.len() - violations, "a loss or other anomaly")];
+    let findings = [(violations, "a violation"), (labels.len() - violations, "harm")];
     let describe = |(count, finding): (usize, &str)| {
         if count > 0 { Some(format!("{count} with {finding}")) } else { None }
     };
     let parts: Vec<String> = findings.into_iter().filter_map(describe).collect();
     if parts.is_empty() { String::new() } else { format!(" ({})", parts.join(", ")) }
-}
-
-/// Returns whether the run fails only because of a permitted anomaly that the scenario does not accept.
-fn is_permitted(item: &SuiteItem) -> bool {
-    item.permitted && item.kind() == ItemKind::Unexpected
 }
 
 /// Renders the table of run counts for each scenario and variant.
@@ -187,7 +182,7 @@ fn not_as_expected(report: &SuiteReport, out: &str, style: &Style) -> String {
         let (word, tone) = match item.kind() {
             ItemKind::Internal => ("internal error", Tone::Bad),
             ItemKind::Nondeterministic => ("nondeterministic", Tone::Bad),
-            ItemKind::Unexpected if item.permitted => ("permitted", Tone::Warning),
+            ItemKind::Unexpected if item.has_unaccepted_harm => ("not accepted", Tone::Warning),
             ItemKind::Unexpected => ("unexpected", Tone::Bad),
             ItemKind::Inconclusive => ("inconclusive", Tone::Warning),
             ItemKind::AsExpected => ("as expected", Tone::Good),

@@ -70,7 +70,7 @@ pub(crate) fn first_line(report: &SweepReport) -> (&'static str, Tone, String) {
         _ if measured == 0 => ("INCONCLUSIVE", Tone::Warning, "no configuration was run".to_owned()),
         0 => ("PASS", Tone::Good, format!("no anomalies in {all}; {pareto_optimal} Pareto-optimal")),
         affected => (
-            "PERMITTED",
+            "HARM",
             Tone::Warning,
             format!("anomalies in {affected} of {all}; {pareto_optimal} Pareto-optimal"),
         ),

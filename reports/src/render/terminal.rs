@@ -255,11 +255,11 @@ fn advice(report: &Report, limit: usize, style: &Style) -> String {
     )
 }
 
-/// Says how the scenario can accept its anomalies.
+/// Says how the scenario can accept its harm.
 fn acceptance(report: &Report) -> Option<String> {
-    let found = BTreeSet::from_iter(report.permitted_anomalies.iter().map(|loss| loss.anomaly));
+    let found = BTreeSet::from_iter(report.harm().map(|harm| harm.anomaly));
     let words = Vec::from_iter(found.iter().map(|anomaly| anomaly.name()));
-    if !report.is_permitted() {
+    if !report.has_unaccepted_harm() {
         return None;
     }
     Some(format!("to accept it: [expect] accept = {words:?}"))

@@ -4,12 +4,10 @@ use super::style::{Style, Tone, columns, counted};
 use super::{external, witness};
 use crate::effects;
 use crate::model::{
-    Anomaly, CauseKind, Check, CheckResult, EffectKind, EffectLevel, EffectSubject, EffectUnit, EndReason,
-    MIGRATION, Outcome, PermittedAnomaly, Report, RunEffect, Verdict, WITHIN_LIMITS, ZNODES,
+    CauseKind, Check, CheckResult, EffectKind, EffectLevel, EffectSubject, EffectUnit, EndReason, MIGRATION,
+    Outcome, PermittedAnomaly, Report, RunEffect, Verdict, WITHIN_LIMITS, ZNODES,
 };
 
-pub(super) const EXPECTED_LOSS: &str = "EXPECTED LOSS";
-pub(super) const EXPECTED_ANOMALY: &str = "EXPECTED ANOMALY";
 pub(super) const EXPECTED_VIOLATION: &str = "EXPECTED VIOLATION";
 /// The lowest exit code that means that the run itself is unreliable.
 const NONDETERMINISM: u8 = 3;
@@ -28,18 +26,17 @@ pub(crate) struct VerdictLine {
 }
 
 impl VerdictLine {
-    /// Returns the line of a run. One that has the loss or violation that its scenario expects is not `PASS`.
+    /// Returns the line of a run. One that has the harm or violation that its scenario expects is not `PASS`.
     pub fn of(report: &Report) -> VerdictLine {
         let line = |word, tone, texts| VerdictLine { word, tone, texts };
         let or = |full: Option<&String>, short: &str| {
             Vec::from_iter(full.cloned().into_iter().chain([short.to_owned()]))
         };
-        let has_loss = report.permitted_anomalies.iter().any(|loss| loss.anomaly == Anomaly::Lost);
         let word = match (report.verdict, report.outcome) {
             _ if report.exit_code >= NONDETERMINISM => {
                 return line("FAIL", Tone::Bad, or(report.warnings.last(), "internal error in kafkasim"));
             }
-            _ if report.is_permitted() => "PERMITTED",
+            _ if report.has_unaccepted_harm() => "HARM",
             (Verdict::Inconclusive, _) | (_, Outcome::Inconclusive) => {
                 return line("INCONCLUSIVE", Tone::Warning, or(report.reasons.first(), &shortfall(report)));
             }
@@ -55,8 +52,7 @@ impl VerdictLine {
                     or(report.reasons.last(), "the result is not the expected one"),
                 );
             }
-            _ if has_loss => EXPECTED_LOSS,
-            (Verdict::PermittedLoss, _) => EXPECTED_ANOMALY,
+            (Verdict::Harm, _) => return line("HARM", Tone::Warning, of_tolerated_harm(report)),
             _ if report.effects.iter().any(|effect| effect.level <= EffectLevel::Warning) => "WARNING",
             _ => return line("PASS", Tone::Good, with_missing_reports(of_effects(report), report)),
         };
@@ -81,11 +77,12 @@ pub fn verdict_line(report: &Report) -> (&'static str, String) {
     (line.word, line.text(usize::MAX).to_owned())
 }
 
-/// Renders the first line for a permitted anomaly or a violation, regardless of what the scenario expects.
+/// Renders the first line for a finding with this verdict, regardless of what the scenario expects.
 pub fn headline(verdict: Verdict, sentence: &str, style: &Style) -> String {
     match verdict {
-        Verdict::PermittedLoss => style.headline("PERMITTED", Tone::Warning, sentence),
-        _ => style.headline("FAIL", Tone::Bad, sentence),
+        Verdict::Harm => style.headline("HARM", Tone::Warning, sentence),
+        Verdict::Violation => style.headline("FAIL", Tone::Bad, sentence),
+        Verdict::Pass | Verdict::Inconclusive => style.headline("WARNING", Tone::Warning, sentence),
     }
 }
 
@@ -116,13 +113,21 @@ fn of_violation(report: &Report) -> Vec<String> {
     }
 }
 
-/// Says whether records were lost, and names the worst effect.
+/// Names the worst harm, and says that the scenario expects or accepts it.
+fn of_tolerated_harm(report: &Report) -> Vec<String> {
+    let why = if report.expected.verdict == Verdict::Harm { "as expected" } else { "accepted" };
+    of_effects(report).iter().map(|text| format!("{text}, {why}")).collect()
+}
+
+/// Says whether records were lost, and names the worst harm, or else the worst effect.
 fn of_effects(report: &Report) -> Vec<String> {
     let has_held = |name: &str| {
         report.checks.iter().any(|check| check.name == name && check.result == CheckResult::Held)
     };
     let scope = scope(report);
-    let Some(worst) = report.effects.first().map(|worst| total(worst, &report.effects)) else {
+    let ranked =
+        &report.effects[report.effects.iter().position(|effect| effect.kind.is_harm()).unwrap_or(0)..];
+    let Some(worst) = ranked.first().map(|worst| total(worst, ranked)) else {
         let words =
             Vec::from_iter(RULED_OUT.iter().filter(|(name, _)| has_held(name)).map(|(_, word)| *word));
         return vec![match &words[..] {

@@ -263,8 +263,8 @@ fn witness() -> Witness {
 /// The same loss where the configuration permits it and the scenario says so.
 pub fn permitted_loss() -> Report {
     let check_name = "acked-writes-durable";
-    let mut report = draft("recipes/unclean-election", 3, Verdict::PermittedLoss, Some(check_name));
-    report.verdict = Verdict::PermittedLoss;
+    let mut report = draft("recipes/unclean-election", 3, Verdict::Harm, Some(check_name));
+    report.verdict = Verdict::Harm;
     report.outcome = Outcome::AsExpected;
     report.exit_code = 0;
     report.faults = vec![cut(), crash()];
@@ -273,7 +273,7 @@ pub fn permitted_loss() -> Report {
     report.elections.partition_unclean = 1;
     report.checks = vec![
         check("offsets-consistent", CheckResult::Held, 2_810, 2_810),
-        Check { count: 61, ..check(check_name, CheckResult::PermittedLoss, 2_810, 2_810) },
+        Check { count: 61, ..check(check_name, CheckResult::Harm, 2_810, 2_810) },
     ];
     let cause = |fault: Option<&str>, event, t_us, action: &str| {
         ResponsibleEvent::new(fault.map(Into::into), event, t_us, None, action)

@@ -110,11 +110,11 @@ fn a_suite_compares_the_failovers_of_its_seeds() {
 }
 
 #[test]
-fn a_suite_with_only_permitted_anomalies_begins_with_permitted() {
-    let item = |seed, outcome, permitted| SuiteItem {
+fn a_suite_with_only_harm_begins_with_harm() {
+    let item = |seed, outcome, has_unaccepted_harm| SuiteItem {
         outcome,
-        permitted,
-        verdict: Verdict::PermittedLoss,
+        has_unaccepted_harm,
+        verdict: Verdict::Harm,
         exit_code: 1,
         ..SuiteItem::new("a", None, Seed(seed))
     };
@@ -123,7 +123,7 @@ fn a_suite_with_only_permitted_anomalies_begins_with_permitted() {
         render::suite(&suite, "out", &narrow()).lines().next().unwrap_or_default().to_owned()
     };
     let permitted = item(1, Outcome::Unexpected, true);
-    let line = "PERMITTED  1 run: 0 as expected, 1 with anomalies that the configuration permits";
+    let line = "HARM  1 run: 0 as expected, 1 with harm that is not accepted";
     assert_eq!(first_line(vec![permitted.clone()]), line);
     // The second run was expected to show a violation.
     let both = first_line(vec![permitted, item(2, Outcome::Unexpected, false)]);
@@ -133,20 +133,13 @@ fn a_suite_with_only_permitted_anomalies_begins_with_permitted() {
 #[test]
 fn a_suite_begins_with_the_label_of_its_worst_expected_finding() {
     let mut items = Vec::new();
-    for (seed, verdict, has_permitted_loss, start) in [
-        (1, Verdict::Pass, false, "PASS  1 run: 1 as expected\n"),
-        (2, Verdict::PermittedLoss, false, "EXPECTED ANOMALY  2 runs"),
-        (3, Verdict::Pass, true, "EXPECTED LOSS  3 runs: 3 as expected (2 with a loss"),
-        (4, Verdict::Violation, true, "EXPECTED VIOLATION  4 runs"),
+    for (seed, verdict, start) in [
+        (1, Verdict::Pass, "PASS  1 run: 1 as expected\n"),
+        (2, Verdict::Harm, "HARM  2 runs: 2 as expected (1 with harm)"),
+        (3, Verdict::Violation, "EXPECTED VIOLATION  3 runs"),
     ] {
         let item = SuiteItem::new("a", None, Seed(seed));
-        items.push(SuiteItem {
-            outcome: Outcome::AsExpected,
-            exit_code: 0,
-            verdict,
-            has_permitted_loss,
-            ..item
-        });
+        items.push(SuiteItem { outcome: Outcome::AsExpected, exit_code: 0, verdict, ..item });
         let suite = SuiteReport::assemble(support::suite().tool, String::new(), true, items.clone());
         let text = render::suite(&suite, "out", &narrow());
         assert!(text.starts_with(start), "{text}");
@@ -160,7 +153,7 @@ fn an_interrupted_suite_says_so() {
     let partial = SuiteReport::assemble(whole.tool, whole.plan_digest, false, items);
     let text = render::suite(&partial, "out", &narrow());
     assert!(
-        text.starts_with("INTERRUPTED  3 runs: 3 as expected (1 with a loss or other anomaly) (interrupted"),
+        text.starts_with("INTERRUPTED  3 runs: 3 as expected (1 with harm) (interrupted"),
         "{text}"
     );
 }
@@ -305,10 +298,10 @@ fn unwrapped(report: &Report, has_details: bool) -> String {
 #[test]
 fn an_expected_loss_or_violation_does_not_begin_with_pass() {
     let mut report = support::permitted_loss();
-    assert!(unwrapped(&report, false).starts_with("EXPECTED LOSS  topic orders: 61 records lost"));
+    assert!(unwrapped(&report, false).starts_with("HARM  topic orders: 61 records lost"));
 
     report.permitted_anomalies[0].anomaly = Anomaly::Duplicated;
-    assert!(unwrapped(&report, false).starts_with("EXPECTED ANOMALY  topic orders: 61 records duplicated"));
+    assert!(unwrapped(&report, false).starts_with("HARM  topic orders: 61 records duplicated, as expected"));
 
     let mut report = support::violation();
     (report.expected.verdict, report.outcome, report.exit_code) =
@@ -317,15 +310,15 @@ fn an_expected_loss_or_violation_does_not_begin_with_pass() {
 }
 
 #[test]
-fn an_accepted_loss_does_not_begin_with_pass() {
+fn accepted_harm_does_not_begin_with_pass() {
     let mut report = support::permitted_loss();
-    (report.verdict, report.expected.verdict) = (Verdict::Pass, Verdict::Pass);
+    report.expected.verdict = Verdict::Pass;
     report.expected.accept = vec![Anomaly::Lost, Anomaly::Failed];
     let text = unwrapped(&report, false);
-    assert!(text.starts_with("EXPECTED LOSS  topic orders: 61 records lost"), "{text}");
+    assert!(text.starts_with("HARM  topic orders: 61 records lost, accepted"), "{text}");
 
     report.permitted_anomalies[0].anomaly = Anomaly::Failed;
-    assert!(unwrapped(&report, false).starts_with("PASS  "));
+    assert!(unwrapped(&report, false).starts_with("HARM  "));
 }
 
 #[test]

@@ -66,7 +66,7 @@ pub enum Bound {
     Duration(Micros),
 }
 
-const VERDICTS: &[&str] = &["pass", "violation", "permitted-loss", "inconclusive"];
+const VERDICTS: &[&str] = &["pass", "violation", "harm", "inconclusive"];
 const QUANTIFIERS: &[&str] = &["every", "some"];
 pub(crate) const UNFIRED: &[&str] = &["inconclusive", "accepted"];
 
@@ -75,7 +75,7 @@ table! {
     EXPECT "[expect]" => struct Expect or Default {
         /// The expected verdict.
         verdict: ExpectedVerdict = one_of(VERDICTS) as Word(VERDICTS), "pass", ExpectedVerdict::Pass;
-        /// The check that must be violated, or whose loss must be permitted.
+        /// The check that must be violated, or must find the harm; with `verdict = "pass"`, an outage that never ends.
         check: Option<String> = check_name() as Text, "none";
         /// The partition in which the finding must occur, as topic/number.
         partition: Option<PartitionRef> = partition() as Text, "any";
@@ -87,7 +87,7 @@ table! {
         /// Coverage goals. A run that misses one is inconclusive.
         /// Their names are in [`crate::Language::goals`].
         reach: BTreeMap<String, Vec<Comparison>> = reach() as Reach, "{}", BTreeMap::new();
-        /// Permitted anomalies to accept: kinds of harm, such as lost or duplicated, and names of causes.
+        /// The harm to accept: its kinds, such as lost or duplicated, and names of causes.
         /// See [`crate::Language::anomalies`]. A run with only these passes.
         accept: BTreeSet<String> = anomalies() as Texts, "[]", BTreeSet::new();
         /// How a fault that never fires, or work that a phase cuts short, affects the run: inconclusive, or accepted.
@@ -145,8 +145,8 @@ pub enum ExpectedVerdict {
     Pass,
     /// The named check is violated.
     Violation,
-    /// The named check finds a loss that the configuration permits.
-    PermittedLoss,
+    /// The named check finds harm to records.
+    Harm,
     /// The run proves nothing, for example because a fault never fired.
     Inconclusive,
 }

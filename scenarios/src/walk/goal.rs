@@ -87,11 +87,10 @@ impl Walk<'_> {
         self.word(node, UNFIRED).map(|word| word == "accepted")
     }
 
-    /// Validates that `check` is given exactly when the expected verdict needs one. An invalid verdict is
-    /// treated as `pass`.
+    /// Validates that `check` is given if the expected verdict needs one, and only beside a verdict that can have one.
     pub(crate) fn expect_rules(&mut self, fields: &Fields<'_>) {
         let verdict = fields.node("verdict").and_then(Node::as_str);
-        let names_check = matches!(verdict, Some("violation" | "permitted-loss"));
+        let names_check = matches!(verdict, Some("violation" | "harm"));
         match fields.table.get("check") {
             None if names_check => {
                 let finding = Diagnostic::error("scn::missing_key", "this expectation names no check")
@@ -102,14 +101,14 @@ impl Walk<'_> {
                     ),
                 );
             }
-            Some(entry) if !names_check => {
-                let message = "`check` requires `verdict = \"violation\"` or `\"permitted-loss\"`";
+            Some(entry) if !names_check && verdict != Some("pass") => {
+                let message = "`check` requires `verdict = \"violation\"` or `\"harm\"`, or `\"pass\"` for an outage alone";
                 self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
             }
             _ => {}
         }
         if let (Some(entry), Some("violation" | "inconclusive")) = (fields.table.get("alerts"), verdict) {
-            let message = "`alerts` requires `verdict = \"pass\"` or `\"permitted-loss\"`";
+            let message = "`alerts` requires `verdict = \"pass\"` or `\"harm\"`";
             self.report(Diagnostic::error("scn::stray_key", message).at(entry.key_span, ""));
         }
     }

@@ -348,8 +348,7 @@ fn config_without_reader(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table)
 }
 
 fn control_differs_by_more_than_fix(walk: &mut Walk<'_>, scenario: &Scenario) {
-    let expects_loss =
-        matches!(scenario.expect.verdict, ExpectedVerdict::Violation | ExpectedVerdict::PermittedLoss);
+    let expects_loss = matches!(scenario.expect.verdict, ExpectedVerdict::Violation | ExpectedVerdict::Harm);
     let passes = |expect: &crate::model::Expect| expect.verdict == ExpectedVerdict::Pass;
     let has_control = scenario.variants.iter().any(|variant| variant.expect.as_ref().is_some_and(passes));
     if !expects_loss || !has_control {

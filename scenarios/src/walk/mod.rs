@@ -83,6 +83,9 @@ use crate::syntax::scanner::Reference;
 use crate::syntax::tree::{Entry, Node, Table as Tree, Val};
 use crate::table::Table;
 
+/// The words of earlier versions, each with the one that replaces it.
+const RENAMED_WORDS: [(&str, &str); 1] = [("permitted-loss", "harm")];
+
 /// The state of one validation pass over a scenario file, with the diagnostics found so far.
 #[derive(Debug)]
 pub(crate) struct Walk<'a> {
@@ -249,7 +252,8 @@ impl<'a> Walk<'a> {
 
     /// Reports a word that is not in `known`, and suggests the closest match.
     fn unknown_word(&mut self, code: &'static str, what: &str, word: &str, known: &[&str], span: Span) {
-        let help = match nearest(word, known.iter().copied()) {
+        let renamed = RENAMED_WORDS.iter().find(|(old, new)| *old == word && known.contains(new));
+        let help = match renamed.map(|(_, new)| *new).or_else(|| nearest(word, known.iter().copied())) {
             Some(name) => format!("did you mean `{name}`?"),
             None if known.is_empty() => format!("the file defines no {what}"),
             None => format!("known: {}", known.join(", ")),

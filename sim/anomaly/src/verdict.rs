@@ -18,7 +18,7 @@ pub fn check_history(history: &History, name: &str) -> HistoryReport {
     let unsure = inconclusive_reasons(&order);
     let verdict = match counts.first().map(|worst| worst.severity) {
         Some(Severity::Error) => Verdict::Violation,
-        Some(Severity::Permitted) => Verdict::PermittedLoss,
+        Some(Severity::Permitted) => Verdict::Harm,
         Some(Severity::Uncertain) => Verdict::Inconclusive,
         _ if !unsure.is_empty() => Verdict::Inconclusive,
         _ => Verdict::Pass,

@@ -382,7 +382,7 @@ fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &
     let (result, count) = if found.count > 0 {
         (CheckResult::Violated, found.count)
     } else if tolerated.is_notable || !tolerated.permitted.is_empty() {
-        (CheckResult::PermittedLoss, permitted)
+        (CheckResult::Harm, permitted)
     } else if !is_enabled {
         (CheckResult::NotApplicable, 0)
     } else if found.evaluations == 0 {

@@ -151,7 +151,7 @@ await browse(async browser => {
   for (const name of [...Object.keys(looks), 'suite', 'sweep']) {
     const [file, report] = [join(folder, `${name}.html`), JSON.parse(readFileSync(join(folder, `${name}.json`), 'utf8'))];
     const { page, complaints, opened } = await open(browser, pathToFileURL(file));
-    assert.match((await texts(page, 'h1'))[0], /^(PASS|WARNING|EXPECTED|FAIL|PERMITTED|INCONCLUSIVE) /);
+    assert.match((await texts(page, 'h1'))[0], /^(PASS|WARNING|EXPECTED|FAIL|HARM|INCONCLUSIVE) /);
     if (name === 'suite') await suite(page, report);
     else if (name === 'sweep') await sweep(page, report);
     else {

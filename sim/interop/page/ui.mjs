@@ -79,7 +79,7 @@ const tests = {
   async remedy(ui) {
     const { page } = ui;
     await ui.provokeLoss();
-    assert.match(await ui.verdict(), /^PERMITTED .* records lost/);
+    assert.match(await ui.verdict(), /^HARM .* records lost/);
     assert.match(await page.locator('.cuts').innerText(), /all links cut: broker-\d ↔ broker-\d, broker-\d$/);
     assert.deepEqual(await barriers(page), []);
     await page.emulateMedia({ colorScheme: 'dark' });
@@ -87,7 +87,7 @@ const tests = {
 
     await ui.change(() => ui.button('Apply producer p: acks=all').click());
     assert.match(await ui.verdict(), /^PASS no records lost/);
-    assert.match(await page.locator('.previous').innerText(), /PERMITTED .* records lost/);
+    assert.match(await page.locator('.previous').innerText(), /HARM .* records lost/);
     const [download] = await Promise.all([page.waitForEvent('download'), ui.button('Download').click()]);
     await download.saveAs(join(folder, 'downloaded.toml'));
     assert.match(readFileSync(join(folder, 'downloaded.toml'), 'utf8'), /# longer than broker.session.timeout.ms/);
@@ -95,7 +95,7 @@ const tests = {
     assert.equal(await page.locator('.command', { hasText: 'fingerprint' }).locator('code').innerText(), report.fingerprint.final);
 
     await ui.change(() => ui.button('Undo').click());
-    assert.match(await ui.verdict(), /^PERMITTED/);
+    assert.match(await ui.verdict(), /^HARM/);
     await ui.change(() => ui.button('Redo').click());
     assert.match(await ui.verdict(), /^PASS/);
   },
@@ -103,7 +103,7 @@ const tests = {
   async examples(ui) {
     for (const example of await ui.page.locator('.examples button').all()) {
       await ui.change(() => example.click());
-      assert.match(await ui.verdict(), /^(PASS|PERMITTED)/);
+      assert.match(await ui.verdict(), /^(PASS|HARM)/);
       await ui.button('Examples').click();
     }
     assert.deepEqual(await barriers(ui.page), []);

@@ -8,7 +8,6 @@ use engine::world::{PartitionPeriod, SampledMetrics, Traffic};
 use plan::Plan;
 use plan::trace::{Checkpoint, TraceEvent};
 use reports::model::{EndReason, Goal, Operations, UnfiredFault};
-use scenarios::model::Level;
 
 use super::{Conclusion, RunStats};
 
@@ -68,9 +67,6 @@ pub struct RunOutcome {
     pub other_clusters: Vec<RunOutcome>,
 }
 
-/// The checks that count records lost by producers. With `acks=0` they know no offsets.
-const PRODUCER_LOSS_CHECKS: [&str; 2] = ["acked-writes-durable", "writes-succeed"];
-
 impl RunOutcome {
     /// Returns the outcome of each cluster, beginning with this one.
     pub fn clusters(&self) -> impl Iterator<Item = &RunOutcome> {
@@ -95,38 +91,9 @@ impl RunOutcome {
         self.other_clusters.iter().find(has_finding).unwrap_or(self)
     }
 
-    /// Returns the anomalies that the configuration permits, as found by checks of level `error`,
-    /// deduplicated, each with the check that found it.
+    /// Returns the anomalies that the report lists, each with the check that found it.
     pub fn losses(&self) -> Vec<(&str, &PermittedLoss)> {
-        let findings = self.check_results.findings.iter().filter(|finding| finding.level == Level::Error);
-        let all = findings.flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
-        let all: Vec<(&str, &PermittedLoss)> = all.collect();
-        let is_alike = |left: &PermittedLoss, right: &PermittedLoss| {
-            (left.anomaly, &left.partition, &left.cluster)
-                == (right.anomaly, &right.partition, &right.cluster)
-        };
-        // The records that a new leader lacks are the same ones that producers lost, even if the two checks
-        // name different causes.
-        let is_missed = |lacked: &PermittedLoss| {
-            all.iter().any(|(check, loss)| {
-                let (from, to) = loss.offsets;
-                let overlaps = from < 0 || (from <= lacked.offsets.1 && lacked.offsets.0 <= to);
-                PRODUCER_LOSS_CHECKS.contains(check) && is_alike(loss, lacked) && overlaps
-            })
-        };
-        let mut losses: Vec<(&str, &PermittedLoss)> = Vec::new();
-        for (check, loss) in
-            all.iter().filter(|(check, loss)| *check != "leader-complete" || !is_missed(loss))
-        {
-            // Several checks may report the loss of the same records.
-            let is_known = |(_, known): &(&str, &PermittedLoss)| {
-                is_alike(known, loss) && known.offsets == loss.offsets && known.reason == loss.reason
-            };
-            if !losses.iter().any(is_known) {
-                losses.push((check, loss));
-            }
-        }
-        losses
+        super::losses::listed(&self.check_results.findings)
     }
 
     /// Returns the key that identifies the run in a suite: `scenario[@variant]/seed-N`.

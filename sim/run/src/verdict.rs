@@ -4,7 +4,7 @@ use broker::ids::TopicPartition;
 use reports::model::{CheckResult, EndReason, Goal, Outcome, Panic, UnfiredFault, Verdict};
 use scenarios::model::{Expect, ExpectedVerdict, Level, PartitionIndex, PartitionRef};
 
-use checks::{Finding, PermittedLoss};
+use checks::Finding;
 use engine::nemesis::PhaseRecord;
 
 /// Everything that a verdict depends on.
@@ -44,7 +44,7 @@ pub struct Conclusion {
     pub exit_code: u8,
     /// The reasons the run is not a plain pass, one message each.
     pub reasons: Vec<String>,
-    /// Whether the only problem is that the violation or loss that the scenario expects did not occur.
+    /// Whether the only problem is that the violation or harm that the scenario expects did not occur.
     /// Another seed may produce it.
     pub lacks_expected_finding: bool,
 }
@@ -94,17 +94,18 @@ pub fn worst_exit_code(codes: impl IntoIterator<Item = u8>) -> u8 {
 
 /// Decides the verdict of a run.
 ///
-/// A violation always counts, whatever evidence is missing. So does an unexpected permitted anomaly in a run
-/// that completed and that the checks could verify. Otherwise any missing evidence makes the run inconclusive, so that it cannot pass by luck.
+/// A violation always counts, whatever evidence is missing. So does harm that the scenario does not
+/// accept, in a run that completed and that the checks could verify. Otherwise any missing evidence makes the run
+/// inconclusive, so that it cannot pass by luck.
 pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
     let is_error_level = |finding: &&Finding| finding.level == Level::Error;
     let error_level = || evidence.findings.iter().filter(is_error_level);
     let violated: Vec<&Finding> = error_level().filter(|f| f.result == CheckResult::Violated).collect();
-    let is_accepted = |loss: &PermittedLoss| loss.is_accepted(&evidence.expect.accept);
-    let is_permitted = |finding: &&Finding| {
-        finding.result == CheckResult::PermittedLoss && !finding.permitted.iter().all(is_accepted)
+    let harms_records = |finding: &&Finding| {
+        finding.result == CheckResult::Harm && finding.permitted.iter().any(|loss| loss.anomaly.is_harm())
     };
-    let permitted: Vec<&Finding> = error_level().filter(is_permitted).collect();
+    let harmed: Vec<&Finding> = error_level().filter(harms_records).collect();
+    let is_accepted = accepts_all_harm(evidence);
     let missing = missing(evidence);
     let mut reasons: Vec<String> = evidence
         .panics
@@ -112,25 +113,36 @@ pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
         .map(|panic| format!("{} panicked: {}", panic.node, panic.text().lines().next().unwrap_or_default()))
         .collect();
     reasons.extend(violated.iter().map(|finding| describe(finding, "is violated")));
-    let is_conclusive = !permitted.is_empty()
+    let expects_pass = evidence.expect.verdict == ExpectedVerdict::Pass;
+    let is_conclusive = !harmed.is_empty()
+        && !is_accepted
         && error_level().all(|finding| finding.unverified.is_empty())
-        && evidence.expect.verdict == ExpectedVerdict::Pass
+        && expects_pass
         && evidence.end_reason == EndReason::Settled;
     let verdict = if !reasons.is_empty() {
         Verdict::Violation
     } else if !missing.is_empty() && !is_conclusive {
         Verdict::Inconclusive
-    } else if !permitted.is_empty() {
-        reasons.extend(permitted.iter().map(|finding| describe(finding, "found a permitted anomaly")));
-        Verdict::PermittedLoss
+    } else if !harmed.is_empty() {
+        reasons.extend(harmed.iter().map(|finding| describe(finding, "found harm")));
+        Verdict::Harm
     } else {
         Verdict::Pass
     };
     reasons.extend(missing);
-    let (outcome, lacks_expected_finding) = compare(evidence, verdict, &violated, &permitted, &mut reasons);
+    // Accepted harm meets the expectation of a pass.
+    let compared =
+        if verdict == Verdict::Harm && is_accepted && expects_pass { Verdict::Pass } else { verdict };
+    let (outcome, lacks_expected_finding) = compare(evidence, compared, &mut reasons);
     let is_internal = evidence.is_internal_error || evidence.panics.iter().any(|panic| !panic.asserted);
     let exit_code = if is_internal { INTERNAL } else { exit_code(outcome) };
     Conclusion { verdict, outcome, exit_code, reasons, lacks_expected_finding }
+}
+
+/// Returns whether `[expect] accept` covers all harm that the report lists.
+fn accepts_all_harm(evidence: &Evidence<'_>) -> bool {
+    let listed = super::losses::listed(evidence.findings);
+    listed.iter().all(|(_, loss)| !loss.anomaly.is_harm() || loss.is_accepted(&evidence.expect.accept))
 }
 
 fn describe(finding: &Finding, what: &str) -> String {
@@ -203,19 +215,13 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
     missing
 }
 
-fn compare(
-    evidence: &Evidence<'_>,
-    verdict: Verdict,
-    violated: &[&Finding],
-    permitted: &[&Finding],
-    reasons: &mut Vec<String>,
-) -> (Outcome, bool) {
+fn compare(evidence: &Evidence<'_>, verdict: Verdict, reasons: &mut Vec<String>) -> (Outcome, bool) {
     let expect = evidence.expect;
-    let (wanted, found) = match expect.verdict {
-        ExpectedVerdict::Pass => (Verdict::Pass, &[][..]),
-        ExpectedVerdict::Inconclusive => (Verdict::Inconclusive, &[][..]),
-        ExpectedVerdict::Violation => (Verdict::Violation, violated),
-        ExpectedVerdict::PermittedLoss => (Verdict::PermittedLoss, permitted),
+    let (wanted, result) = match expect.verdict {
+        ExpectedVerdict::Pass => (Verdict::Pass, CheckResult::Harm),
+        ExpectedVerdict::Harm => (Verdict::Harm, CheckResult::Harm),
+        ExpectedVerdict::Violation => (Verdict::Violation, CheckResult::Violated),
+        ExpectedVerdict::Inconclusive => (Verdict::Inconclusive, CheckResult::Violated),
     };
     if verdict != wanted {
         if verdict == Verdict::Inconclusive {
@@ -226,9 +232,15 @@ fn compare(
         return (Outcome::Unexpected, lacks_expected_finding);
     }
     let Some(check) = &expect.check else { return (Outcome::AsExpected, false) };
+    let has_result = |finding: &&Finding| {
+        finding.level == Level::Error
+            && finding.result == result
+            && (finding.is_violated() || !finding.permitted.is_empty())
+    };
+    let found: Vec<&Finding> = evidence.findings.iter().filter(has_result).collect();
     let Some(named) = found.iter().find(|finding| finding.check == *check) else {
         reasons.push(format!("{check} was expected to report the finding, but did not"));
-        return (Outcome::Unexpected, false);
+        return (Outcome::Unexpected, wanted == Verdict::Pass);
     };
     // A panic is this check's own finding; for any other check it is an additional violation.
     let is_panic_expected = named.check == "broker-invariants";

@@ -182,23 +182,23 @@ fn an_expected_violation_must_match_check_partition_and_count_and_be_the_only_on
 }
 
 #[test]
-fn a_permitted_loss_is_neither_pass_nor_violation() {
-    let lost = |seen: &mut Seen| seen.findings[0].result = CheckResult::PermittedLoss;
-    assert_verdict(lost, Verdict::PermittedLoss, Outcome::Unexpected, 1);
+fn harm_is_neither_pass_nor_violation() {
+    let lost = |seen: &mut Seen| seen.findings[0].result = CheckResult::Harm;
+    assert_verdict(lost, Verdict::Harm, Outcome::Unexpected, 1);
     let expected = |seen: &mut Seen| {
         lost(seen);
-        expects(seen, ExpectedVerdict::PermittedLoss);
+        expects(seen, ExpectedVerdict::Harm);
     };
-    assert_verdict(expected, Verdict::PermittedLoss, Outcome::AsExpected, 0);
+    assert_verdict(expected, Verdict::Harm, Outcome::AsExpected, 0);
 }
 
 #[test]
-fn missing_evidence_does_not_hide_a_permitted_loss_in_a_completed_run() {
+fn missing_evidence_does_not_hide_harm_in_a_completed_run() {
     let lost = |seen: &mut Seen| {
-        seen.findings[0].result = CheckResult::PermittedLoss;
+        seen.findings[0].result = CheckResult::Harm;
         seen.unfired = vec![unfired()];
     };
-    assert_verdict(lost, Verdict::PermittedLoss, Outcome::Unexpected, 1);
+    assert_verdict(lost, Verdict::Harm, Outcome::Unexpected, 1);
     let cut_short = |seen: &mut Seen| {
         lost(seen);
         seen.end_reason = EndReason::TimeLimit;
@@ -206,21 +206,20 @@ fn missing_evidence_does_not_hide_a_permitted_loss_in_a_completed_run() {
     assert_verdict(cut_short, Verdict::Inconclusive, Outcome::Inconclusive, 2);
     let hoped_for = |seen: &mut Seen| {
         lost(seen);
-        expects(seen, ExpectedVerdict::PermittedLoss);
+        expects(seen, ExpectedVerdict::Harm);
     };
     assert_verdict(hoped_for, Verdict::Inconclusive, Outcome::Inconclusive, 2);
 }
 
 #[test]
 fn accepting_one_anomaly_does_not_accept_another() {
-    for (accepted, verdict, outcome) in [
-        ("lost", Verdict::Pass, Outcome::AsExpected),
-        ("duplicated", Verdict::PermittedLoss, Outcome::Unexpected),
-    ] {
-        let exit_code = u8::from(verdict != Verdict::Pass);
+    for (accepted, verdict, outcome) in
+        [("lost", Verdict::Harm, Outcome::AsExpected), ("duplicated", Verdict::Harm, Outcome::Unexpected)]
+    {
+        let exit_code = u8::from(outcome != Outcome::AsExpected);
         assert_verdict(
             |seen| {
-                seen.findings = vec![finding(DURABLE, CheckResult::PermittedLoss)];
+                seen.findings = vec![finding(DURABLE, CheckResult::Harm)];
                 seen.expect.accept.insert(accepted.to_owned());
             },
             verdict,
@@ -228,6 +227,21 @@ fn accepting_one_anomaly_does_not_accept_another() {
             exit_code,
         );
     }
+}
+
+#[test]
+fn an_outage_alone_is_no_harm() {
+    let unavailable = |seen: &mut Seen| {
+        seen.findings[0].result = CheckResult::Harm;
+        seen.findings[0].permitted[0].anomaly = reports::model::Anomaly::Unavailable;
+    };
+    assert_verdict(unavailable, Verdict::Pass, Outcome::AsExpected, 0);
+    let expected = |seen: &mut Seen| {
+        unavailable(seen);
+        expects(seen, ExpectedVerdict::Pass);
+    };
+    assert_verdict(expected, Verdict::Pass, Outcome::AsExpected, 0);
+    assert_verdict(|seen| expects(seen, ExpectedVerdict::Pass), Verdict::Pass, Outcome::Unexpected, 1);
 }
 
 #[test]

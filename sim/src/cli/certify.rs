@@ -22,7 +22,7 @@ use crate::seed::Seed;
 use crate::suite::{ShardedCommand, Shards};
 
 const HELP: &str = "\
-Writes a certificate with the worst result of each fault type. An anomaly that the configuration permits \
+Writes a certificate with the worst result of each fault type. Harm \
 is a result, not a failure (exit code 0). After Ctrl-C, repeat the command to resume.
 
 Examples:

@@ -103,7 +103,7 @@ impl VerdictArgs {
         };
         Ok(match report.verdict {
             Verdict::Pass => Exit::AsExpected,
-            Verdict::Violation | Verdict::PermittedLoss => Exit::Unexpected,
+            Verdict::Violation | Verdict::Harm => Exit::Unexpected,
             Verdict::Inconclusive => Exit::Inconclusive,
         })
     }

@@ -12,7 +12,7 @@ pub enum Exit {
     /// All results are as expected.
     #[default]
     AsExpected,
-    /// An unexpected violation occurred, or an expected one did not.
+    /// An unexpected violation or harm occurred, or an expected one did not.
     Unexpected,
     /// A fault never fired, a goal was not reached, or a limit was hit.
     Inconclusive,

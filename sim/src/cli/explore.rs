@@ -191,7 +191,7 @@ struct Search {
 
 impl Search {
     fn new() -> Search {
-        let found = Findings::new("PERMITTED");
+        let found = Findings::new("HARM");
         Search { starts: 0, spent_us: 0, states: BTreeSet::new(), nearest: None, found }
     }
 
@@ -273,7 +273,7 @@ impl Search {
             self.nearest = self.nearest.into_iter().chain(leaf.steps.min_distance).min();
             let name = format!("{seed}-{n}");
             // Permitted anomalies get a file too, but are printed only in the final summary.
-            let find = leaf.problem.as_ref().filter(|find| find.check != "permitted");
+            let find = leaf.problem.as_ref().filter(|find| find.check != crate::soak::Problem::UNACCEPTED);
             let path = || out.join(format!("{name}.toml")).display().to_string();
             let novelty = self.found.add(find, &leaf.permitted, path);
             let reproduction = || Reproduction {

@@ -100,8 +100,8 @@ impl std::fmt::Display for Findings {
             _ => "FAIL",
         };
         let allowed = match word {
-            "PERMITTED" => {
-                format!("; {} with anomalies that the configuration or an admin request permits", self.harmed)
+            "HARM" => {
+                format!("; {} with anomalies", self.harmed)
             }
             _ => String::new(),
         };
@@ -114,7 +114,7 @@ impl std::fmt::Display for Findings {
             writeln!(f, "  {count:>6}  {cause}  (first: {first})")?;
         }
         if !self.permitted.is_empty() {
-            writeln!(f, "\npermitted anomalies, with the number of runs")?;
+            writeln!(f, "\nanomalies, with the number of runs")?;
         }
         let mut shown: Vec<_> = self.permitted.iter().collect();
         sort_by_key(&mut shown, |(_, (count, _))| Reverse(*count));

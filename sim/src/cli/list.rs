@@ -159,7 +159,7 @@ fn verdict_name(verdict: ExpectedVerdict) -> &'static str {
     match verdict {
         ExpectedVerdict::Pass => "pass",
         ExpectedVerdict::Violation => "violation",
-        ExpectedVerdict::PermittedLoss => "permitted-loss",
+        ExpectedVerdict::Harm => "harm",
         ExpectedVerdict::Inconclusive => "inconclusive",
     }
 }

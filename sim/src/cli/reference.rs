@@ -331,7 +331,7 @@ fn causes() -> String {
      cause. \"Same event\" means that it explains only anomalies of the event that recorded it.\n\n"
         .to_owned()
         + &table(["cause", "recorded when", "scope", "closes", "can explain", "source"], rows)
-+ "\n## Limits\n\nThese scopes are wider than the harm. A bug inside one of them is reported as permitted.\n\n- " + &crate::checks::Cause::limits().join("\n- ") + "\n"
++ "\n## Limits\n\nThese scopes are wider than the harm. A bug inside one of them is reported with that cause.\n\n- " + &crate::checks::Cause::limits().join("\n- ") + "\n"
 }
 
 fn configs() -> String {

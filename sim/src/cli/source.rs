@@ -58,7 +58,7 @@ impl FailingRun {
                 format!("the selected check did not fail in this run, but {} did", other.check)
             }
             (None, None) => format!(
-                "this run has no violation and no permitted anomaly{}",
+                "this run has no violation and no harm{}",
                 limit_hint(&outcome, action).unwrap_or_default()
             ),
         };

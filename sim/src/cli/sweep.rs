@@ -21,7 +21,7 @@ use crate::sweep::{Grid, Sample, axes};
 
 const HELP: &str = "\
 Runs every combination of the values with the same seeds, and marks the combinations that another one \
-beats. An anomaly that the configuration permits is a result, not a failure (exit code 0).
+beats. Harm is a result, not a failure (exit code 0).
 
 Examples:
   kafkasim sweep sweeps/durability --html durability.html

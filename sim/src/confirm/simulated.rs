@@ -103,7 +103,7 @@ impl<'a> Simulations<'a> {
         let verdict = match report.verdict {
             Verdict::Violation => ObservedVerdict::Fail,
             Verdict::Inconclusive => ObservedVerdict::Inconclusive,
-            Verdict::PermittedLoss => ObservedVerdict::Anomaly,
+            Verdict::Harm => ObservedVerdict::Anomaly,
             Verdict::Pass if reports::render::is_pass(&report) => ObservedVerdict::Pass,
             Verdict::Pass => ObservedVerdict::Warning,
         };

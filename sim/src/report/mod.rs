@@ -195,7 +195,7 @@ fn expected(outcome: &RunOutcome) -> Expected {
     let verdict = match expect.verdict {
         ExpectedVerdict::Pass => Verdict::Pass,
         ExpectedVerdict::Violation => Verdict::Violation,
-        ExpectedVerdict::PermittedLoss => Verdict::PermittedLoss,
+        ExpectedVerdict::Harm => Verdict::Harm,
         ExpectedVerdict::Inconclusive => Verdict::Inconclusive,
     };
     let is_accepted = |anomaly: &Anomaly| expect.accept.contains(anomaly.name());

@@ -9,7 +9,7 @@ use reports::model::{CauseKind, Verdict};
 use serde::{Deserialize, Serialize};
 
 use super::{Kind, file};
-use crate::checks::Cause;
+use crate::checks::{Cause, Level, PermittedLoss};
 use crate::language::{LANGUAGE, ScenarioError};
 use crate::plan::Plan;
 use crate::run::{RunOptions, RunOutcome, RunSetup, simulate};
@@ -24,10 +24,9 @@ pub struct Trial {
     pub seed: u64,
     /// The verdict of the run.
     pub verdict: Verdict,
-    /// The exit code that running the plan's scenario file gives, or 0 if it is inconclusive only because
-    /// its checks stopped, or its migration broke down unavoidably.
+    /// The exit code that running the plan's scenario file gives, or 0 if it has no `problem`.
     pub exit_code: u8,
-    /// The notable result, if any: a violation, a permitted anomaly that the plan does not accept, or an
+    /// The notable result, if any: a violation, an anomaly that the plan does not accept, or an
     /// inconclusive run.
     pub problem: Option<Problem>,
     /// Each distinct anomaly that a setting or an admin operation permits, with its reason.
@@ -39,31 +38,37 @@ pub struct Trial {
 /// A problem found in a run. Two with the same [`Problem::cause`] count as the same problem.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
-    /// The check that detected the problem first, or `panic`, `permitted` or `inconclusive`.
+    /// The check that detected the problem first, or `panic`, `unaccepted` or `inconclusive`.
     pub check: String,
     /// A one-sentence description.
     pub summary: String,
 }
 
 impl Problem {
-    /// Returns the problem with this run, or `None` if it passed.
+    /// The value of [`Problem::check`] for an anomaly that the plan does not accept.
+    pub const UNACCEPTED: &str = "unaccepted";
+
+    /// Returns the problem with this run, or `None` if it has only what its plan accepts. Unlike for the verdict, an
+    /// outage that never ends must be accepted too.
     pub fn of(outcome: &RunOutcome) -> Option<Problem> {
-        let reasons = || outcome.conclusion.reasons.join("; ");
+        let with_reasons =
+            |check: &str| Problem { check: check.to_owned(), summary: outcome.conclusion.reasons.join("; ") };
         match outcome.conclusion.verdict {
-            Verdict::Pass => None,
-            Verdict::Violation => Some(
-                violated(outcome).unwrap_or_else(|| Problem { check: "panic".into(), summary: reasons() }),
-            ),
-            Verdict::PermittedLoss if has_only_broken_down(outcome) => None,
-            Verdict::PermittedLoss => Some(Problem { check: "permitted".into(), summary: reasons() }),
+            Verdict::Violation => Some(violated(outcome).unwrap_or_else(|| with_reasons("panic"))),
             Verdict::Inconclusive if has_stopped_early(outcome) => None,
-            Verdict::Inconclusive => Some(Problem { check: "inconclusive".into(), summary: reasons() }),
+            Verdict::Inconclusive => Some(with_reasons("inconclusive")),
+            Verdict::Pass | Verdict::Harm => {
+                let (check, loss) = unaccepted(outcome).find(|(_, loss)| !is_unavoidable_breakdown(loss))?;
+                let summary =
+                    format!("{check} found {} {}: {}", loss.partition_label(), loss.anomaly, loss.reason);
+                Some(Problem { check: Problem::UNACCEPTED.to_owned(), summary })
+            }
         }
     }
 
-    /// Returns whether this is a violation, as opposed to a permitted anomaly or an inconclusive run.
+    /// Returns whether this is a violation, as opposed to an unaccepted anomaly or an inconclusive run.
     pub fn is_violation(&self) -> bool {
-        self.check != "permitted" && !self.is_inconclusive()
+        self.check != Problem::UNACCEPTED && !self.is_inconclusive()
     }
 
     /// Returns whether the run has neither passed nor failed.
@@ -93,15 +98,18 @@ fn has_stopped_early(outcome: &RunOutcome) -> bool {
         && outcome.check_results.stopped_at.is_some()
 }
 
-/// Returns whether the only anomaly that a plan does not accept is a breakdown of its migration that neither a config
-/// nor the operator can avoid. Accepting its cause, `metadata-lost`, would cover every other loss of metadata too.
-fn has_only_broken_down(outcome: &RunOutcome) -> bool {
+/// Returns the anomalies that a plan does not accept, each with its check.
+fn unaccepted(outcome: &RunOutcome) -> impl Iterator<Item = (&str, &PermittedLoss)> {
     // Not `RunOutcome::losses`, which omits a loss that another check reports with another cause.
-    let losses = outcome.check_results.findings.iter().flat_map(|finding| &finding.permitted);
-    let mut unaccepted = losses.filter(|loss| !loss.is_accepted(&outcome.plan.expect.accept)).peekable();
-    outcome.conclusion.verdict == Verdict::PermittedLoss
-        && unaccepted.peek().is_some()
-        && unaccepted.all(|loss| matches!(loss.cause, Cause::MigrationBrokeDown(how) if how.is_unavoidable()))
+    let findings = outcome.check_results.findings.iter().filter(|finding| finding.level == Level::Error);
+    let all = findings.flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
+    all.filter(|(_, loss)| !loss.is_accepted(&outcome.plan.expect.accept))
+}
+
+/// Returns whether an anomaly is a breakdown of a migration that neither a config nor the operator can avoid. Accepting
+/// its cause, `metadata-lost`, would cover every other loss of metadata too.
+fn is_unavoidable_breakdown(loss: &PermittedLoss) -> bool {
+    matches!(loss.cause, Cause::MigrationBrokeDown(how) if how.is_unavoidable())
 }
 
 impl Trial {
@@ -115,9 +123,8 @@ impl Trial {
         let parsed = LANGUAGE.parse(&format!("{kind}-{seed}.toml"), text).map_err(ScenarioError::File)?;
         let plan = Plan::build(&parsed, Seed(seed))?;
         let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
-        let is_tolerated = has_stopped_early(&outcome) || has_only_broken_down(&outcome);
-        let exit_code = if is_tolerated { 0 } else { outcome.conclusion.exit_code };
         let problem = Problem::of(&outcome);
+        let exit_code = if problem.is_some() { outcome.conclusion.exit_code } else { 0 };
         let permitted = permitted(&outcome, |_| true);
         let verdict = outcome.conclusion.verdict;
         Ok(Trial { kind, seed, verdict, exit_code, problem, permitted, fingerprint: outcome.fingerprint })

@@ -39,7 +39,7 @@ impl Sample {
         let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
         let report = report(&outcome, origin);
         let state = match report.verdict {
-            Verdict::Pass | Verdict::PermittedLoss => CellState::Measured,
+            Verdict::Pass | Verdict::Harm => CellState::Measured,
             Verdict::Inconclusive => CellState::Inconclusive,
             Verdict::Violation => CellState::Violated,
         };

@@ -2,7 +2,7 @@
 
 use reports::model::{Outcome, Verdict};
 use scenarios::Parsed;
-use scenarios::model::{ExpectedVerdict, Scenario};
+use scenarios::model::Scenario;
 
 use super::shrink::OTHER_SEEDS;
 use super::{Shrinker, Symptom, read, run};
@@ -67,10 +67,7 @@ impl RegressionStatus {
     ///
     /// Fails if the scenario's values are inconsistent.
     pub fn of(parsed: &Parsed, own: Seed) -> Result<RegressionStatus, PlanError> {
-        let expects_no_failure = !matches!(
-            parsed.scenario.expect.verdict,
-            ExpectedVerdict::Violation | ExpectedVerdict::PermittedLoss
-        );
+        let expects_no_failure = parsed.scenario.expect.check.is_none();
         let mut problem = None;
         for seed in [own].into_iter().chain((1..=Self::SEEDS).map(Seed).filter(|seed| *seed != own)) {
             let outcome = run(&Plan::build(parsed, seed)?);

@@ -91,9 +91,13 @@ impl Symptom {
         Symptom::all(outcome).into_iter().find(|other| self.is_similar_to(other))
     }
 
-    /// Returns the verdict of a run that has this violation or permitted anomaly.
+    /// Returns the verdict of a run that has only this symptom. An outage alone leaves it a pass, with a warning.
     pub fn verdict(&self) -> Verdict {
-        if self.anomaly().is_some() { Verdict::PermittedLoss } else { Verdict::Violation }
+        match self.anomaly() {
+            None => Verdict::Violation,
+            Some(anomaly) if anomaly.is_harm() => Verdict::Harm,
+            Some(_) => Verdict::Pass,
+        }
     }
 
     /// Describes the symptom in one sentence, with the records of the whole run.

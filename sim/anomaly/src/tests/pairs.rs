@@ -127,7 +127,7 @@ fn jepsen_compatible_mode_has_jepsens_blind_spots() {
 fn a_header_permits_only_what_it_explains() {
     let (lost, aborted) = ("0 ok +x0=a; 0 ok +x1=b; 1 ok x1=b", "0 fail +x0=a; 1 ok x0=a");
     for (header, tolerated, verdict, other) in [
-        (r#""keys":{"x":{"permits":{"lost":"acks=1"}}}"#, lost, Verdict::PermittedLoss, aborted),
+        (r#""keys":{"x":{"permits":{"lost":"acks=1"}}}"#, lost, Verdict::Harm, aborted),
         (r#""keys":{"x":{"compacted":true}}"#, lost, Verdict::Pass, aborted),
         (
             r#""options":{"isolation":"read_uncommitted"}"#,
@@ -163,7 +163,7 @@ fn without_offsets_nothing_passes() {
 fn a_setting_permits_a_consumer_anomaly_only_where_records_were_affected() {
     let header = r#"{"kind":"header","keys":{"x":{"permits":{"lost":"acks=1","duplicated":"retries"}}}}"#;
     let with = |short| checked(&format!("{header}; 0 ok +x0=a; 0 ok +x1=b; 0 ok +x2=c; {short}")).verdict;
-    assert_eq!(with("1 ok x0=a; 1 ok x2=c"), Verdict::PermittedLoss);
+    assert_eq!(with("1 ok x0=a; 1 ok x2=c"), Verdict::Harm);
     assert_eq!(with("1 ok x0=a; 1 ok x2=c; 2 ok x1=b"), Verdict::Violation);
     assert_eq!(with("1 ok x0=a x1=b x2=c; 1 ok x0=a"), Verdict::Violation);
 }
@@ -171,7 +171,7 @@ fn a_setting_permits_a_consumer_anomaly_only_where_records_were_affected() {
 #[test]
 fn a_header_permits_duplicates() {
     let header = r#"{"kind":"header","keys":{"x":{"permits":{"duplicated":"retries"}}}}"#;
-    assert_eq!(checked(&format!("{header}; 0 ok +x1=a; 1 ok x0=a x1=a")).verdict, Verdict::PermittedLoss);
+    assert_eq!(checked(&format!("{header}; 0 ok +x1=a; 1 ok x0=a x1=a")).verdict, Verdict::Harm);
 }
 
 #[test]

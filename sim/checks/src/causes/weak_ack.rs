@@ -226,21 +226,21 @@ mod tests {
 
     #[test]
     fn acks_0_explains_only_the_losses_around_a_fault() {
-        use CheckResult::{PermittedLoss, Violated};
+        use CheckResult::{Harm, Violated};
         let config = || config().with_producer(|producer| producer.acks = Acks::None);
-        for (lost, expected) in [(1, Violated), (3, PermittedLoss), (4, PermittedLoss), (6, Violated)] {
+        for (lost, expected) in [(1, Violated), (3, Harm), (4, Harm), (6, Violated)] {
             for start in [TraceBuilder::started, zk_mode::tests::started_with] {
                 assert_eq!(outcome_of_loss(start(config()), lost), expected, "record {lost}");
             }
         }
         // Only in ZooKeeper mode can the first leader reject a write.
         assert_eq!(outcome_of_loss(TraceBuilder::started(config()), 0), Violated);
-        assert_eq!(outcome_of_loss(zk_mode::tests::started_with(config()), 0), PermittedLoss);
+        assert_eq!(outcome_of_loss(zk_mode::tests::started_with(config()), 0), Harm);
     }
 
     #[test]
     fn a_send_before_the_first_leader_explains_losses_for_one_round_trip() {
-        for (ms, expected) in [(50, CheckResult::PermittedLoss), (150, CheckResult::Violated)] {
+        for (ms, expected) in [(50, CheckResult::Harm), (150, CheckResult::Violated)] {
             let mut config = config().with_producer(|producer| producer.acks = Acks::None);
             config.plan.faults.clear();
             let mut trace = TraceBuilder::started(config);

@@ -114,7 +114,7 @@ fn a_loss_of_old_records_is_counted_exactly() {
     trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 10);
     let finding = trace.verdict("acked-writes-durable");
     let lost = &finding.permitted[0];
-    assert_eq!((finding.result, lost.offsets), (CheckResult::PermittedLoss, (10, 2 * BATCHES - 1)));
+    assert_eq!((finding.result, lost.offsets), (CheckResult::Harm, (10, 2 * BATCHES - 1)));
 }
 
 #[test]

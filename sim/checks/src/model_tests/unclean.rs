@@ -41,7 +41,7 @@ fn commit_setting(trace: &mut TraceBuilder, resource: &ConfigResource, value: &s
 
 #[test]
 fn unclean_elections_enabled_at_runtime_are_permitted() {
-    let permitted = (CheckResult::Held, CheckResult::PermittedLoss);
+    let permitted = (CheckResult::Held, CheckResult::Harm);
     let forbidden = (CheckResult::Violated, CheckResult::Violated);
     assert_eq!(lost(|_| ()), forbidden);
     assert_eq!(
@@ -64,7 +64,7 @@ fn unclean_elections_enabled_at_runtime_are_permitted() {
 
 #[test]
 fn a_requested_unclean_election_is_allowed_until_its_response() {
-    let permitted = (CheckResult::Held, CheckResult::PermittedLoss);
+    let permitted = (CheckResult::Held, CheckResult::Harm);
     assert_eq!(lost(|trace| _ = trace.fire_admin_fault("force")), permitted);
     assert_eq!(
         lost(|trace| _ = trace.fire_admin_fault("force").operate("force")),

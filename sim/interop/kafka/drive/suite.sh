@@ -51,7 +51,7 @@ drive() {
 }
 
 drive PASS scenarios/quickstart.toml --time 35s
-drive "PERMITTED: a record was written, but is no longer in its partition" $here/slow-followers.toml
+drive "HARM: a record was written, but is no longer in its partition" $here/slow-followers.toml
 drive PASS $here/slow-followers.toml@acks-all
 drive PASS $here/pipeline.toml --keep-topics
 whole

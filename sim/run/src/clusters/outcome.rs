@@ -151,8 +151,8 @@ fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
         loss.reason = format!("on {}, {}", site.name, loss.reason);
         loss.cluster = (*loss.partition.topic != *METADATA_TOPIC).then(|| site.name.clone());
     }
-    use CheckResult::{Held, PermittedLoss, Vacuous, Violated};
-    let rank = |result| [Vacuous, Held, PermittedLoss, Violated].iter().position(|ranked| *ranked == result);
+    use CheckResult::{Harm, Held, Vacuous, Violated};
+    let rank = |result| [Vacuous, Held, Harm, Violated].iter().position(|ranked| *ranked == result);
     if rank(own.result) > rank(finding.result) {
         (finding.result, finding.count) = (own.result, 0);
     }

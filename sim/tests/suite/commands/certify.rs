@@ -40,7 +40,7 @@ fn a_result_worse_than_the_expected_certificate_exits_with_1() {
     let lost = certificate.results[0].anomalies[&Anomaly::Lost];
     assert!(certificate.results[0].files[0].ends_with("power-loss-of-all-machines-lost.toml"));
     let shown = kafkasim(dir.path(), &["run", &certificate.results[0].files[0]]);
-    assert!(shown.out.starts_with(&format!("PERMITTED  topic t: {lost} record")), "{lost}: {shown:?}");
+    assert!(shown.out.starts_with(&format!("HARM  topic t: {lost} record")), "{lost}: {shown:?}");
 
     let own = format!("kafkasim-out/certify/{}/certificate.json", certificate.scenario);
     assert_eq!(certify("of all", &["--expect", &own]).code, Some(64), "it would be overwritten");
@@ -79,7 +79,7 @@ fn own(faults: &str) -> (Option<i32>, Vec<FaultTypeResult>) {
     );
     let certificate: Certificate = reports::json::read(&ended.out).unwrap_or_else(|_| panic!("{ended:?}"));
     for file in certificate.results.iter().flat_map(|line| &line.files) {
-        assert!(kafkasim(dir.path(), &["run", file]).out.starts_with("PERMITTED"), "{file}");
+        assert!(kafkasim(dir.path(), &["run", file]).out.starts_with("HARM"), "{file}");
     }
     (ended.code, certificate.results)
 }
@@ -168,5 +168,5 @@ fn a_crash_with_acks_1_loses_records_and_violates_no_check() {
         topic = [{ name = 'orders', replication_factor = 3, config.min.insync.replicas = 2 }]
         producer = [{ topic = 'orders', rate = '100/s', records = 300, config = { acks = 1, enable.idempotence = false } }]";
     let ended = kafkasim(directory(&[("a.toml", text)]).path(), &["certify", "a.toml", "--only", "1 crash"]);
-    assert!(ended.out.starts_with("PERMITTED") && ended.out.contains("up to 50 records lost"), "{ended:?}");
+    assert!(ended.out.starts_with("HARM") && ended.out.contains("up to 50 records lost"), "{ended:?}");
 }

@@ -40,7 +40,7 @@ fn the_commands_of_the_ci_guide_work() {
     let [whole, unchanged, _, refused, _, merged] = &all[..] else { panic!("{all:?}") };
     assert_eq!([&unchanged.out, &merged.out], [&whole.out; 2]);
     assert!(read(&root(), "docs/guides/ci/README.md").contains(&refused.err), "{refused:?}");
-    assert!(read(dir.path(), "kafkasim-out/summary.md").starts_with("## EXPECTED LOSS  "));
+    assert!(read(dir.path(), "kafkasim-out/summary.md").starts_with("## HARM  "));
 }
 
 #[test]

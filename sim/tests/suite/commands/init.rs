@@ -61,7 +61,7 @@ fn a_rolling_restart_loses_a_single_ephemeral_replica() {
     for (storage, is_lost) in [("ephemeral", true), ("persistent-claim", false)] {
         let text = assert_imports(&[("a", &single.replace("ephemeral", storage))], &[], "cluster.brokers=1");
         let out = kafkasim(directory(&[("a.toml", &text)]).path(), &["run", "a.toml@rolling-restart"]);
-        assert_eq!((out.code, out.out.starts_with("PERMITTED")), (Some(is_lost.into()), is_lost), "{out:?}");
+        assert_eq!((out.code, out.out.starts_with("HARM")), (Some(is_lost.into()), is_lost), "{out:?}");
     }
 }
 

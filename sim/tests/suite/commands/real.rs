@@ -43,7 +43,7 @@ fn the_commands_of_the_real_clusters_guide_work() {
         assert!(ended.out.starts_with(shown.trim_end_matches("...\n")), "{line}\n{}{}", ended.out, ended.err);
         assert_eq!(
             ended.code,
-            Some(i32::from(shown.starts_with("FAIL") || shown.starts_with("PERMITTED"))),
+            Some(i32::from(shown.starts_with("FAIL") || shown.starts_with("HARM"))),
             "{line}"
         );
     }
@@ -86,10 +86,7 @@ fn every_variant_of_init_gives_a_verdict_for_any_layout() {
         assert_eq!(questions.len(), 5);
         for question in questions {
             let CommandOutput { out, err, .. } = run_line(dir.path(), question);
-            assert!(
-                out.starts_with("PASS") || out.starts_with("PERMITTED"),
-                "{files}: {question}\n{out}{err}"
-            );
+            assert!(out.starts_with("PASS") || out.starts_with("HARM"), "{files}: {question}\n{out}{err}");
         }
     }
 }

@@ -212,7 +212,7 @@ fn invalid_input_is_rejected_before_anything_is_written() {
         ("--seeds 0..18446744073709551615", 64, "use fewer seeds"),
         ("--junit s/tiny.toml", 64, "would be overwritten"),
         ("--times cut.json", 74, "line 2"),
-        ("--changed-since cut.json", 74, "cut.json: not a kafkasim.suite/2"),
+        ("--changed-since cut.json", 74, "cut.json: not a kafkasim.suite/3"),
         ("--changed-since nowhere", 74, "omit --changed-since"),
     ] {
         let ended = ends(dir.path(), &format!("suite s {option}"), code);

@@ -30,7 +30,7 @@ fn the_sweeps_of_the_guide_have_the_documented_results() {
     assert!(all[0].out.starts_with("PASS") && all[0].out.contains("1 is better"), "{}", all[0].out);
     assert!(read(dir.path(), "sessions.html").contains("1 is better"));
 
-    assert!(all[1].out.starts_with("PERMITTED"));
+    assert!(all[1].out.starts_with("HARM"));
     for cell in &durability.cells {
         assert_eq!(cell.measurements["lost"].sum == 0, cell.values[1..] == ["all", "2"], "{cell:?}");
     }

@@ -64,7 +64,7 @@ fn schemas_are_the_committed_ones() {
     for (name, file) in [
         ("scenario", "scenarios/schema/scenario.v1.json"),
         ("report", "reports/schema/report.v3.json"),
-        ("suite", "reports/schema/suite.v2.json"),
+        ("suite", "reports/schema/suite.v3.json"),
         ("sweep", "reports/schema/sweep.v3.json"),
         ("run-meta", "reports/schema/run-meta.v2.json"),
     ] {

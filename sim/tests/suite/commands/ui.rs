@@ -79,7 +79,7 @@ fn a_loss_is_provoked_and_remedied_and_run_gives_the_same_fingerprint() {
     let text = ui.edit(&text, actions);
     let lossy = ui.run(&text);
     let run = &lossy["result"]["run"];
-    assert_eq!([&run["verdict"], &run["report"]["seed"]], ["PERMITTED", "2"]);
+    assert_eq!([&run["verdict"], &run["report"]["seed"]], ["HARM", "2"]);
     let cuts = run["recording"]["cuts"].as_array().unwrap();
     assert!(
         cuts.len() == 2 && cuts.iter().all(|cut| cut["start_us"] == 5_000_000 && cut["end_us"] == 17_000_000)

@@ -105,7 +105,7 @@ fn shrink_counts_all_losses_with_the_same_reason() {
         { at = '8s', cluster = 'b', admin.delete_records = { partition = 'pay/0', before = 3 } },
         { at = '9s', cluster = 'b', admin.delete_records = { partition = 'pay/0', before = 7 } },
     ]";
-    assert_has(&output(deletions, "shrink a.toml --runs 1"), &["PERMITTED: 7 records lost in pay/0"]);
+    assert_has(&output(deletions, "shrink a.toml --runs 1"), &["HARM: 7 records lost in pay/0"]);
 }
 
 fn plan_of(text: &str) -> (Parsed, Plan) {

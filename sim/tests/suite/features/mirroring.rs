@@ -56,7 +56,7 @@ fn with_short_retention(rest: &[&str]) -> String {
 fn copies_that_the_target_has_deleted_are_lost_with_the_source() {
     const SETTING: &str = "retention.ms=10000 on the copy, and 604800000 on the source";
     let text = with_short_retention(&[&at(50, "lose_site = 'a'")]);
-    assert_has(&run(&text, 1), &["PERMITTED", SETTING, "retention.ms of a.t is 10000"]);
+    assert_has(&run(&text, 1), &["HARM", SETTING, "retention.ms of a.t is 10000"]);
     let missing = results(&text, 1)["lost_sites"][0]["recovery_point"]["records"].as_u64().unwrap();
     assert!((70..=80).contains(&missing), "expected all but the last 10 to 12 s, found {missing}");
     assert_caught(&text.replace("log.roll.ms = 2000", "log.roll.ms = 8000"), "C07", "retention-legal");

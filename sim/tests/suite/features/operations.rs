@@ -49,7 +49,7 @@ fn a_node_that_another_fault_restarted_does_not_count_as_stopped() {
 #[test]
 fn a_lost_quorum_is_reported_while_partitions_keep_working() {
     let report = run(&[r#"fault = [{ at = "8s", crash = "controllers" }]"#, SHORT]);
-    assert_eq!((report.verdict, report.clients.acked), (Verdict::PermittedLoss, 8));
+    assert_eq!((report.verdict, report.clients.acked), (Verdict::Pass, 8));
     assert_eq!(unavailable(&report), ["the metadata quorum"]);
 }
 

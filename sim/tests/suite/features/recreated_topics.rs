@@ -25,7 +25,7 @@ fn a_producer_creates_a_deleted_topic_with_the_defaults_unless_brokers_forbid_it
         ],
     );
     let out = run(&with_broker(&text, "auto.create.topics.enable = false"), 1);
-    assert!(!out.contains(RECREATED) && out.contains("PERMITTED"), "{out}");
+    assert!(!out.contains(RECREATED) && out.contains("HARM"), "{out}");
 }
 
 /// A transaction cannot end, because it includes a partition that the new topic lacks. The setup, which a

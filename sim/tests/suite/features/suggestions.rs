@@ -14,7 +14,7 @@ fn an_outage_after_full_disks_needs_disk_space() {
     let text = |action: &str| scenario("value_bytes = 30000", &fault(&format!("{action}\nfor = 'forever'")));
     let full = output("run", &text("disk = { target = 'brokers', mode = 'full', bytes = 1000000 }"), &["-v"]);
     assert!(full.contains(ADVICE) && !full.contains("-1..=-1"), "{full}");
-    assert!(!run(&text("crash = 'brokers'"), 1).contains(ADVICE));
+    assert!(!run(&text("crash = 'brokers'"), 0).contains(ADVICE));
 }
 
 #[test]

@@ -176,7 +176,7 @@ mod tests {
 
     #[test]
     fn a_configured_throttle_explains_a_lagging_follower() {
-        assert_eq!(result(&["100"], "0:0", 20, &[0, 1, 2]), CheckResult::PermittedLoss);
+        assert_eq!(result(&["100"], "0:0", 20, &[0, 1, 2]), CheckResult::Harm);
     }
 
     #[test]

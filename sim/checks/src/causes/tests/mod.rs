@@ -26,7 +26,7 @@ use crate::{CheckResult, Finding};
 #[track_caller]
 fn assert_explained(finding: &Finding, cause: CauseKind) {
     let causes: Vec<CauseKind> = finding.causes.iter().copied().collect();
-    assert_eq!((finding.result, causes), (CheckResult::PermittedLoss, vec![cause]), "{finding:#?}");
+    assert_eq!((finding.result, causes), (CheckResult::Harm, vec![cause]), "{finding:#?}");
     assert!(finding.explained > 0, "{finding:#?}");
 }
 

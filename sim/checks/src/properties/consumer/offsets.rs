@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn a_leader_without_a_successor_may_lose_committed_records_in_a_power_loss() {
         for (mode, check, wanted) in [
-            (CrashMode::Power, "offsets-consistent", CheckResult::PermittedLoss),
+            (CrashMode::Power, "offsets-consistent", CheckResult::Harm),
             (CrashMode::Process, "leader-complete", CheckResult::Violated),
         ] {
             let mut trace = TraceBuilder::started(config());

@@ -293,7 +293,7 @@ mod tests {
 
     #[test]
     fn kip_320_a_leader_without_the_epoch_of_the_position_cannot_show_a_truncation() {
-        assert_eq!(outcome_after_two_elections(1), CheckResult::PermittedLoss);
+        assert_eq!(outcome_after_two_elections(1), CheckResult::Harm);
         assert_eq!(outcome_after_two_elections(3), CheckResult::Violated);
     }
 

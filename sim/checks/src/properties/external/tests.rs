@@ -9,7 +9,7 @@ use plan::history::{
 };
 use state::CheckerConfig;
 
-use crate::CheckResult::{self, Held, PermittedLoss, Violated};
+use crate::CheckResult::{self, Harm, Held, Violated};
 use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, batch, config, log, partition, values};
 use crate::properties::group::fixture::{GROUP, group_config};
 
@@ -73,7 +73,7 @@ fn unreplicated(acks: Acks) -> TraceBuilder {
 #[test]
 fn a_leader_change_explains_a_loss_only_with_acks_1() {
     assert_eq!(result(unreplicated(Acks::Leader), "acked-writes-durable"), (Held, 0));
-    for (acks, expected) in [(Acks::Leader, PermittedLoss), (Acks::All, Violated)] {
+    for (acks, expected) in [(Acks::Leader, Harm), (Acks::All, Violated)] {
         let mut trace = unreplicated(acks);
         trace.elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
         assert_eq!(result(trace, "acked-writes-durable"), (expected, 3));
@@ -100,7 +100,7 @@ fn a_record_with_acks_0_is_lost_once_its_connection_has_closed() {
 
 #[test]
 fn a_retry_explains_a_duplicate_or_a_reordering_only_without_idempotence() {
-    for (is_idempotent, expected) in [(false, PermittedLoss), (true, Violated)] {
+    for (is_idempotent, expected) in [(false, Harm), (true, Violated)] {
         for (is_appended_twice, check) in [(true, "no-duplicates"), (false, "producer-order")] {
             let mut trace = started();
             let first = send(&mut trace, Acks::All, is_idempotent, 0..2);
@@ -182,7 +182,7 @@ fn a_seek_explains_unfetched_records_but_a_commit_beyond_them_does_not() {
     let mut sought = reading();
     fetch(&mut sought, 8..10, 8..10, false);
     commit(&mut sought, 10);
-    assert_eq!(result(sought, "group-reads-all"), (PermittedLoss, 5));
+    assert_eq!(result(sought, "group-reads-all"), (Harm, 5));
 
     let mut committed = reading();
     commit(&mut committed, 8);
@@ -201,7 +201,7 @@ fn a_seek_does_not_explain_fetched_records_that_were_never_processed() {
 
 #[test]
 fn records_before_the_first_position_of_a_new_group_are_unread() {
-    for (committed, expected) in [(None, (PermittedLoss, 8)), (Some(8), (Held, 0))] {
+    for (committed, expected) in [(None, (Harm, 8)), (Some(8), (Held, 0))] {
         let mut trace = started();
         trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
         let offsets = vec![(partition(), committed)];
@@ -290,7 +290,7 @@ fn a_response_that_omits_records_is_a_violation() {
 #[test]
 fn only_read_uncommitted_explains_an_aborted_read() {
     for (is_read_committed, delivered, expected) in
-        [(true, 1..2, Held), (true, 0..2, Violated), (false, 0..2, PermittedLoss)]
+        [(true, 1..2, Held), (true, 0..2, Violated), (false, 0..2, Harm)]
     {
         let mut trace = started();
         trace.transaction(0, true).commit(0, 0, 0, 2);
@@ -347,9 +347,7 @@ fn report_send(trace: &mut TraceBuilder, number: i64, sequence: Option<u64>, err
 
 #[test]
 fn a_record_is_overtaken_across_producer_ids_only_if_it_was_renumbered() {
-    for (producer_id, is_renumbered, expected) in
-        [(2, true, PermittedLoss), (2, false, Held), (1, false, Violated)]
-    {
+    for (producer_id, is_renumbered, expected) in [(2, true, Harm), (2, false, Held), (1, false, Violated)] {
         let mut trace = started();
         write(&mut trace, unsent(Acks::All, true, 1..2), 0, true);
         write(&mut trace, SentBatch { producer_id, is_renumbered, ..unsent(Acks::All, true, 0..1) }, 1, true);
@@ -378,17 +376,13 @@ fn the_number_of_reports_decides_whether_equal_records_are_duplicates() {
         for _ in 0..reports {
             report_send(&mut trace, 0, None, None);
         }
-        assert_eq!(
-            result(trace, "no-duplicates"),
-            ([Held, PermittedLoss][expected], expected as u64),
-            "{case}"
-        );
+        assert_eq!(result(trace, "no-duplicates"), ([Held, Harm][expected], expected as u64), "{case}");
     }
 }
 
 #[test]
 fn only_acks_0_explains_a_reported_send_that_no_broker_received() {
-    for (acks, expected) in [(Acks::None, PermittedLoss), (Acks::Leader, Violated), (Acks::All, Violated)] {
+    for (acks, expected) in [(Acks::None, Harm), (Acks::Leader, Violated), (Acks::All, Violated)] {
         let mut trace = started();
         let sent = send(&mut trace, acks, false, 0..1);
         append(&mut trace, &sent, 0, &[1, 2]);
@@ -410,11 +404,9 @@ fn reports_that_match_no_request_prove_nothing() {
 
 #[test]
 fn a_reordering_inside_the_client_is_permitted_only_without_idempotence() {
-    for (is_idempotent, sequences, expected) in [
-        (false, [2, 0, 1], (PermittedLoss, 2)),
-        (true, [2, 0, 1], (Violated, 2)),
-        (true, [0, 0, 1], (Held, 0)),
-    ] {
+    for (is_idempotent, sequences, expected) in
+        [(false, [2, 0, 1], (Harm, 2)), (true, [2, 0, 1], (Violated, 2)), (true, [0, 0, 1], (Held, 0))]
+    {
         let mut trace = started();
         write(&mut trace, unsent(Acks::All, is_idempotent, 0..3), 0, true);
         for (number, sequence) in (0..).zip(sequences) {
@@ -452,7 +444,7 @@ fn truncated(topic: &str, is_answered_before: bool) -> TraceBuilder {
 #[test]
 fn only_a_pending_request_for_its_topic_permits_an_unclean_election() {
     for (topic, is_answered, expected) in
-        [("orders", false, PermittedLoss), ("orders", true, Violated), ("other", false, Violated)]
+        [("orders", false, Harm), ("orders", true, Violated), ("other", false, Violated)]
     {
         assert_eq!(result(truncated(topic, is_answered), "leader-complete").0, expected);
     }
@@ -461,7 +453,7 @@ fn only_a_pending_request_for_its_topic_permits_an_unclean_election() {
 #[test]
 fn the_records_that_replace_truncated_ones_must_be_fetched_and_processed() {
     for (fetched, processed, expected) in
-        [(4..6, 4..6, (PermittedLoss, 4)), (0..6, 4..6, (Violated, 4)), (0..2, 0..2, (Held, 0))]
+        [(4..6, 4..6, (Harm, 4)), (0..6, 4..6, (Violated, 4)), (0..2, 0..2, (Held, 0))]
     {
         let mut trace = truncated("orders", false);
         fetch(&mut trace, fetched.clone(), fetched.clone(), false);
@@ -481,7 +473,7 @@ fn recreated() -> TraceBuilder {
 #[test]
 fn a_re_created_topic_explains_unread_records_only_below_the_former_position() {
     for (fetched, committed, expected) in
-        [(3..10, 10, (PermittedLoss, 3)), (3..8, 10, (Violated, 2)), (0..2, 2, (Held, 0))]
+        [(3..10, 10, (Harm, 3)), (3..8, 10, (Violated, 2)), (0..2, 2, (Held, 0))]
     {
         let mut trace = recreated();
         fetch(&mut trace, fetched.clone(), fetched, false);
@@ -492,7 +484,7 @@ fn a_re_created_topic_explains_unread_records_only_below_the_former_position() {
 
 #[test]
 fn a_group_that_keeps_asking_for_the_deleted_topic_leaves_the_new_one_unread() {
-    for (has_recovered, expected) in [(false, (PermittedLoss, 10)), (true, (Held, 0))] {
+    for (has_recovered, expected) in [(false, (Harm, 10)), (true, (Held, 0))] {
         let mut trace = recreated();
         external(&mut trace, ExternalEvent::TopicIdRefused { client: "app".into(), partition: partition() });
         if has_recovered {

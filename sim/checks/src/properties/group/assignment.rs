@@ -465,9 +465,7 @@ mod tests {
 
         #[test]
         fn g_6_a_generation_may_repeat_if_its_record_was_lost() {
-            for (unclean_by_default, wanted) in
-                [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)]
-            {
+            for (unclean_by_default, wanted) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(
                     group_config()
                         .with_node_setting("unclean.leader.election.enable", &unclean_by_default.to_string()),
@@ -588,9 +586,7 @@ mod tests {
 
         #[test]
         fn lost_epochs_may_repeat_if_the_configuration_allows_the_loss() {
-            for (unclean_by_default, wanted) in
-                [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)]
-            {
+            for (unclean_by_default, wanted) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(
                     group_config()
                         .with_node_setting("unclean.leader.election.enable", &unclean_by_default.to_string()),

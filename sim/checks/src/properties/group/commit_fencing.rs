@@ -204,7 +204,7 @@ mod tests {
     /// any-810006163.
     #[test]
     fn a_generation_on_a_lost_branch_does_not_fence_commits() {
-        for (is_lost, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
+        for (is_lost, wanted) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
             let config = group_config().with_unclean_elections();
             let mut trace = TraceBuilder::started(config);
             trace.coordinate(0).persist_group(0).assigned(1, &["a"]);

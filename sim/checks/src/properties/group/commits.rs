@@ -319,7 +319,7 @@ mod tests {
             );
             // A stale coordinator may return an old offset: museum/swarm-groups, seed 16, with two brokers
             // down.
-            for (coordinator, wanted) in [(0, CheckResult::Violated), (1, CheckResult::PermittedLoss)] {
+            for (coordinator, wanted) in [(0, CheckResult::Violated), (1, CheckResult::Harm)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace
                     .coordinate(0)
@@ -357,7 +357,7 @@ mod tests {
             let fetch_outcome = fetch_outcome_after_recreation;
             assert_eq!(
                 (fetch_outcome(true, Some(7)), fetch_outcome(true, None)),
-                (CheckResult::Held, CheckResult::PermittedLoss)
+                (CheckResult::Held, CheckResult::Harm)
             );
             assert_eq!(
                 (fetch_outcome(false, Some(7)), fetch_outcome(false, None)),
@@ -374,9 +374,9 @@ mod tests {
         #[test]
         fn an_old_deletion_does_not_explain_removed_offsets_in_a_fault_free_cluster() {
             for (wait_ms, has_fault, expected) in [
-                (29_000, false, CheckResult::PermittedLoss),
+                (29_000, false, CheckResult::Harm),
                 (31_000, false, CheckResult::Violated),
-                (31_000, true, CheckResult::PermittedLoss),
+                (31_000, true, CheckResult::Harm),
             ] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).replace_topic(true).accepted("a", 1, 7).commit_acked(7);
@@ -393,7 +393,7 @@ mod tests {
         fn a_commit_acknowledged_after_a_deletion_belongs_to_the_old_topic() {
             for (knows_the_new_one, is_committed_again, wanted) in [
                 (false, false, CheckResult::Vacuous),
-                (true, false, CheckResult::PermittedLoss),
+                (true, false, CheckResult::Harm),
                 (true, true, CheckResult::Violated),
             ] {
                 let mut trace = TraceBuilder::started(group_config());
@@ -409,7 +409,7 @@ mod tests {
 
         #[test]
         fn a_new_coordinator_may_not_know_yet_that_the_last_offset_was_committed() {
-            for (start, wanted) in [(1, CheckResult::PermittedLoss), (0, CheckResult::Violated)] {
+            for (start, wanted) in [(1, CheckResult::Harm), (0, CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).commit_acked(9);
                 trace.elect_coordinator(Some(0), 1).become_coordinator(0, 1, start);
@@ -444,7 +444,7 @@ mod tests {
 
         #[test]
         fn off_4_a_running_client_outside_its_group_does_not_prevent_offset_expiry() {
-            for (ms, wanted) in [(60_000, CheckResult::PermittedLoss), (59_000, CheckResult::Violated)] {
+            for (ms, wanted) in [(60_000, CheckResult::Harm), (59_000, CheckResult::Violated)] {
                 let empty = || broker::trace::Observation::GroupEmpty { group: GROUP.into() };
                 assert_eq!(
                     after(|trace| trace.wait(9_000).node(0, empty()).wait(ms).assigned(1, &["a"])),
@@ -486,7 +486,7 @@ mod tests {
         fn off_4_offsets_may_expire_after_the_group_was_empty_for_the_retention_time() {
             assert_eq!(
                 (after_absence(60_000), after_absence(59_000)),
-                (CheckResult::PermittedLoss, CheckResult::Violated)
+                (CheckResult::Harm, CheckResult::Violated)
             );
         }
     }

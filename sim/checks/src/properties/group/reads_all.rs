@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn a_blocked_group_may_leave_records_unprocessed_only_beyond_its_commit() {
-        for (committed, expected) in [(3, CheckResult::PermittedLoss), (4, CheckResult::Violated)] {
+        for (committed, expected) in [(3, CheckResult::Harm), (4, CheckResult::Violated)] {
             let mut trace = started(config(|group| {
                 (group.processing.takes_time, group.auto_commits) = (true, false);
                 group.blocking_setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
@@ -228,7 +228,7 @@ mod tests {
 
     #[test]
     fn g_9_losing_unprocessed_records_in_a_crash_is_permitted_only_with_background_processing() {
-        assert_eq!(half_done(true, true), CheckResult::PermittedLoss);
+        assert_eq!(half_done(true, true), CheckResult::Harm);
         assert_eq!(half_done(false, true), CheckResult::Violated);
     }
 
@@ -289,7 +289,7 @@ mod tests {
 
     #[test]
     fn a_reset_by_duration_skips_only_older_records() {
-        for (age_s, expected) in [(61, CheckResult::PermittedLoss), (59, CheckResult::Violated)] {
+        for (age_s, expected) in [(61, CheckResult::Harm), (59, CheckResult::Violated)] {
             let mut trace = started(config(|group| {
                 group.skipping_reset_policy = Some("auto.offset.reset=by_duration:PT1M".to_owned());
                 group.reset_duration = Some(broker::time::Duration::from_secs(60));
@@ -305,7 +305,7 @@ mod tests {
 
     #[test]
     fn a_read_committed_group_resets_no_further_than_an_open_transaction() {
-        for (offset, expected) in [(10, CheckResult::PermittedLoss), (12, CheckResult::Violated)] {
+        for (offset, expected) in [(10, CheckResult::Harm), (12, CheckResult::Violated)] {
             let mut trace = started(config(|group| {
                 (group.skipping_reset_policy, group.is_read_committed) = (latest(true), true)
             }));
@@ -360,7 +360,7 @@ mod tests {
         trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
         let result = trace.verdict_undrained(NAME);
         let [loss] = &result.permitted[..] else { panic!("{result:?}") };
-        assert_eq!(result.result, CheckResult::PermittedLoss);
+        assert_eq!(result.result, CheckResult::Harm);
         assert_eq!((loss.anomaly, loss.records, loss.reason.as_str()), (Harm::Lost, 3, "retention.ms=1"));
     }
 
@@ -420,7 +420,7 @@ mod tests {
 
     #[test]
     fn a_member_may_start_at_the_end_of_a_recreated_topic_only_with_reset_to_latest() {
-        for (is_latest, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
+        for (is_latest, wanted) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
             let mut trace =
                 TraceBuilder::started(config(|group| group.skipping_reset_policy = latest(is_latest)));
             let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));

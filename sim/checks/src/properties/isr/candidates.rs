@@ -431,7 +431,7 @@ mod tests {
         /// commit. Found by the random plan any-820028360.
         #[test]
         fn records_committed_under_an_old_min_isr_may_be_missing() {
-            for (min_isr, expected) in [(1, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
+            for (min_isr, expected) in [(1, CheckResult::Harm), (2, CheckResult::Violated)] {
                 let mut trace = committed();
                 trace.register_partition(|state| {
                     (state.isr, state.elr, state.min_isr) = (nodes(&[0]), nodes(&[1]), 2);
@@ -502,7 +502,7 @@ mod tests {
             trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
             let result = trace.verdict("leader-complete");
-            assert_eq!(result.result, CheckResult::PermittedLoss);
+            assert_eq!(result.result, CheckResult::Harm);
             assert_eq!((result.permitted[0].records, result.permitted[0].offsets), (3, (0, 2)));
             let causes = &result.permitted[0].responsible;
             assert_eq!(causes[0].fault.as_deref(), Some("crash-0#1"));
@@ -512,8 +512,8 @@ mod tests {
         #[test]
         fn only_a_lossy_power_loss_of_the_last_in_sync_replica_is_permitted() {
             for (mode, isr, expected) in [
-                (CrashMode::Power, &[0][..], CheckResult::PermittedLoss),
-                (CrashMode::Wipe, &[0], CheckResult::PermittedLoss),
+                (CrashMode::Power, &[0][..], CheckResult::Harm),
+                (CrashMode::Wipe, &[0], CheckResult::Harm),
                 (CrashMode::Process, &[0], CheckResult::Violated),
                 (CrashMode::Power, &[0, 1], CheckResult::Violated),
             ] {
@@ -536,7 +536,7 @@ mod tests {
             trace.elect(Some(0), 0, &[0]).crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]);
             trace.crash(0, CrashMode::Wipe).open(0, 2, &[]).register(0);
             trace.elect(Some(0), 1, &[0]);
-            assert_eq!(trace.outcome("candidates-complete"), CheckResult::PermittedLoss);
+            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Harm);
         }
 
         /// Runs a trace in which these brokers lose their log tails. The last of them is the last member of
@@ -579,7 +579,7 @@ mod tests {
                 trace.crash(1, CrashMode::Process).open(1, 1, &all).register(1);
             };
             let result = last_leader_loses(down, true);
-            assert_eq!(result.result, CheckResult::PermittedLoss);
+            assert_eq!(result.result, CheckResult::Harm);
             let causes: Vec<_> =
                 result.permitted[0].responsible.iter().filter_map(|step| step.fault.clone()).collect();
             assert_eq!(causes, ["crash-1#1", "crash-0#1"]);
@@ -609,7 +609,7 @@ mod tests {
             let unregistered = |trace: &mut TraceBuilder| {
                 trace.commit_metadata(MetadataEvent::BrokerUnregistered { broker: NodeId(1) }).register(1);
             };
-            assert_eq!(last_leader_loses(unregistered, true).result, CheckResult::PermittedLoss);
+            assert_eq!(last_leader_loses(unregistered, true).result, CheckResult::Harm);
             let back = |trace: &mut TraceBuilder| {
                 unregistered(trace);
                 trace.elect(Some(0), 0, &[0, 1, 2]);
@@ -620,7 +620,7 @@ mod tests {
         #[test]
         fn elr_5_a_replica_cleared_from_the_elr_is_not_a_copy() {
             for (name, wanted) in
-                [("min.insync.replicas", CheckResult::PermittedLoss), ("retention.ms", CheckResult::Violated)]
+                [("min.insync.replicas", CheckResult::Harm), ("retention.ms", CheckResult::Violated)]
             {
                 let forgets = |trace: &mut TraceBuilder| {
                     trace.register_partition(|state| (state.isr, state.elr) = (nodes(&[0]), nodes(&[1])));
@@ -638,7 +638,7 @@ mod tests {
 
         #[test]
         fn a_second_replica_protects_what_it_has_fetched() {
-            for (isr, wanted) in [(&[0][..], CheckResult::PermittedLoss), (&[0, 1], CheckResult::Violated)] {
+            for (isr, wanted) in [(&[0][..], CheckResult::Harm), (&[0, 1], CheckResult::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.feature("eligible.leader.replicas.version", 1);
                 trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0]), nodes(&[0])));
@@ -653,9 +653,9 @@ mod tests {
         #[test]
         fn with_eligible_leader_replicas_fewer_lossy_crashes_than_min_isr_lose_nothing() {
             let (own, other) = ((0, CrashMode::Power), (1, CrashMode::Power));
-            assert_eq!(losing(0, &[own]).result, CheckResult::PermittedLoss);
+            assert_eq!(losing(0, &[own]).result, CheckResult::Harm);
             assert_eq!(losing(1, &[own]).result, CheckResult::Violated);
-            assert_eq!(losing(1, &[other, own]).result, CheckResult::PermittedLoss);
+            assert_eq!(losing(1, &[other, own]).result, CheckResult::Harm);
         }
 
         #[test]

@@ -278,7 +278,7 @@ mod tests {
     #[test]
     fn leader_candidates_are_cleared_only_when_min_isr_changes() {
         for (name, wanted) in
-            [("min.insync.replicas", CheckResult::PermittedLoss), ("retention.ms", CheckResult::Violated)]
+            [("min.insync.replicas", CheckResult::Harm), ("retention.ms", CheckResult::Violated)]
         {
             let mut trace = TraceBuilder::started(config());
             trace.register_partition(|state| {
@@ -298,7 +298,7 @@ mod tests {
 
     #[test]
     fn leader_candidates_are_also_cleared_when_the_elr_feature_is_disabled() {
-        for (level, wanted) in [(0, CheckResult::PermittedLoss), (1, CheckResult::Violated)] {
+        for (level, wanted) in [(0, CheckResult::Harm), (1, CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.feature("eligible.leader.replicas.version", 1).register_partition(|state| {
                 (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));

@@ -474,7 +474,7 @@ mod tests {
             trace.wait(10).commit_metadata(MetadataEvent::ConfigChanged { resource, name, value: None });
             trace.at_same_time().register_partition(|state| state.elr = vec![]);
             let result = trace.verdict_after(60_000, NAME);
-            assert_eq!((result.result, result.permitted[0].records), (CheckResult::PermittedLoss, 2));
+            assert_eq!((result.result, result.permitted[0].records), (CheckResult::Harm, 2));
         }
 
         #[test]

@@ -62,7 +62,7 @@ mod tests {
 
     #[test]
     fn a_crash_loop_is_a_violation_if_the_broker_had_time_to_start() {
-        for (ms, expected) in [(5_000, CheckResult::PermittedLoss), (60_000, CheckResult::Violated)] {
+        for (ms, expected) in [(5_000, CheckResult::Harm), (60_000, CheckResult::Violated)] {
             let (mut trace, host) = (TraceBuilder::started(config()), HostId(2));
             trace.node(0, Observation::ControllerActive { epoch: 1, active: true });
             for n in 1..=3 {

@@ -304,7 +304,7 @@ mod tests {
             let too_short =
                 Misconfiguration::with_suggestion("controller.quorum.request.timeout.ms=2000", "another");
             for (blocking_setting, was_led, wanted) in [
-                (Some(too_short.clone()), false, CheckResult::PermittedLoss),
+                (Some(too_short.clone()), false, CheckResult::Harm),
                 (Some(too_short), true, CheckResult::Violated),
                 (None, false, CheckResult::Violated),
             ] {

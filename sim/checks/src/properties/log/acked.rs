@@ -324,7 +324,7 @@ mod tests {
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
             trace.write(1, &[2], batch(0, 2, 1, 2)).ack_as(Acks::Leader, 0, values(3..5));
             let result = trace.verdict(NAME);
-            assert_eq!(result.result, CheckResult::PermittedLoss);
+            assert_eq!(result.result, CheckResult::Harm);
             assert_eq!(result.permitted.iter().map(|loss| loss.records).sum::<u64>(), 2);
         }
 
@@ -400,7 +400,7 @@ mod tests {
             trace.write(0, &[], batch(0, 2, 0, 1)).ack_as(Acks::Leader, 0, values(1..3));
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
             let result = trace.verdict(NAME);
-            assert_eq!((result.result, result.permitted[0].records), (CheckResult::PermittedLoss, 2));
+            assert_eq!((result.result, result.permitted[0].records), (CheckResult::Harm, 2));
             config.producers[0].acks = Acks::None;
             assert_eq!(TraceBuilder::started(config).outcome(NAME), CheckResult::NotApplicable);
         }
@@ -418,7 +418,7 @@ mod tests {
 
         #[test]
         fn an_unclean_election_permits_the_loss_only_where_the_topic_enables_it() {
-            for (unclean, expected) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
+            for (unclean, expected) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
                 let config = config().with_setting("unclean.leader.election.enable", &unclean.to_string());
                 let mut trace = TraceBuilder::started(config);
                 trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);

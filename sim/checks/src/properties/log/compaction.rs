@@ -406,7 +406,7 @@ mod tests {
         assert_eq!(outcome(99, &[]), Violated);
         assert_eq!(outcome(100, &[0, 1, 2]), Held);
         assert_eq!(outcome(100, &[2]), Held);
-        assert_eq!(outcome(100, &[0, 2]), CheckResult::PermittedLoss);
+        assert_eq!(outcome(100, &[0, 2]), CheckResult::Harm);
     }
 
     #[test]

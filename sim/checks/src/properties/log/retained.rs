@@ -263,7 +263,7 @@ mod tests {
             for (kept, is_in_open_segment, result) in [
                 (1, true, CheckResult::Held),
                 (1, false, CheckResult::Held),
-                (2, false, CheckResult::PermittedLoss),
+                (2, false, CheckResult::Harm),
                 (2, true, CheckResult::Violated),
             ] {
                 let mut trace = TraceBuilder::started(config());

@@ -13,7 +13,7 @@ use plan::trace::{CrashMode, EventData, MigrationStep, WorldEvent};
 use plan::{HostKind, NodeMode};
 use scenarios::model::FaultType;
 
-use crate::CheckResult::{Held, PermittedLoss, Violated};
+use crate::CheckResult::{Harm, Held, Violated};
 use crate::fixture::*;
 
 /// The host of the only ZooKeeper server, and that of the only KRaft controller.
@@ -287,11 +287,11 @@ fn a_breakdown_is_permitted_only_after_the_step_that_causes_it() {
         DRIVER,
         &[
             (|run| run.partition(1, &[1, 2]).record(1).roll_back(), Held),
-            (|run| run.partition(1, &[1, 2]).roll_back(), PermittedLoss),
-            (|run| run.delete_controller_znode(), PermittedLoss),
+            (|run| run.partition(1, &[1, 2]).roll_back(), Harm),
+            (|run| run.delete_controller_znode(), Harm),
             (|run| run.write(ZnodeWrite::KRaftController(None)), Violated),
             (|run| run.roll_back().write(ZnodeWrite::Migration(None)).provision().claim(), Held),
-            (|run| run.roll_back().provision().claim(), PermittedLoss),
+            (|run| run.roll_back().provision().claim(), Harm),
         ],
     );
 }
@@ -357,7 +357,7 @@ fn no_broker_needs_to_be_the_controller_until_a_rollback() {
 
 #[test]
 fn a_restarted_leader_may_lack_committed_records_only_after_a_request_for_its_previous_process() {
-    for (is_stale, expected) in [(true, PermittedLoss), (false, Violated)] {
+    for (is_stale, expected) in [(true, Harm), (false, Violated)] {
         let mut run = Run::hybrid();
         run.trace.lead(0, 0, 0).write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
         run.crash(0, CrashMode::Power).trace.open(0, 1, &[]);

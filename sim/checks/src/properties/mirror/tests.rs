@@ -7,7 +7,7 @@ use plan::history::{MirrorEvent, PositionReason};
 use state::sites::RecordDigest;
 
 use super::fixture::{Trace, log, source};
-use crate::CheckResult::{Held, PermittedLoss, Violated};
+use crate::CheckResult::{Harm, Held, Violated};
 use crate::fixture::batch;
 
 #[test]
@@ -31,7 +31,7 @@ fn a_task_may_be_fenced_only_after_its_transaction_has_timed_out() {
             .finding("mirror-copies-all")
             .result
     };
-    assert_eq!(result(60), PermittedLoss);
+    assert_eq!(result(60), Harm);
     assert_eq!(result(50), Violated);
 }
 
@@ -66,7 +66,7 @@ fn an_aborted_record_may_be_copied_only_if_its_marker_was_lost() {
             .finding("mirror-copies-once")
             .result
     };
-    assert_eq!([result(12), result(13)], [PermittedLoss, Violated]);
+    assert_eq!([result(12), result(13)], [Harm, Violated]);
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn a_retry_explains_only_the_duplicates_of_its_batch() {
         };
         Trace::new().copy(0..4).mirror(retry).write(again).finding("mirror-copies-once").result
     };
-    assert_eq!([result(2..4), result(1..4)], [PermittedLoss, Violated]);
+    assert_eq!([result(2..4), result(1..4)], [Harm, Violated]);
 }
 
 #[test]
@@ -101,10 +101,7 @@ fn a_retry_is_overtaken_only_with_several_requests_in_flight() {
         let mut trace = Trace::with(&format!("producer.max.in.flight.requests.per.connection = {requests}"));
         trace.read(0..4).mirror(retry).write(2..4).write(0..2).finding("mirror-copies-once").result
     };
-    assert_eq!(
-        [result(5, (0, 1)), result(5, (0, 0)), result(1, (0, 1))],
-        [PermittedLoss, Violated, Violated]
-    );
+    assert_eq!([result(5, (0, 1)), result(5, (0, 0)), result(1, (0, 1))], [Harm, Violated, Violated]);
 }
 
 #[test]
@@ -123,7 +120,7 @@ fn an_override_explains_only_the_records_that_it_can_lose() {
         ("consumer.auto.offset.reset = 'none'", (10, 10), (4, 4)),
         ("producer.acks = 0", (0, 4), (4, 4)),
     ] {
-        assert_eq!(result(configs, inside.0, inside.1), PermittedLoss, "{configs}");
+        assert_eq!(result(configs, inside.0, inside.1), Harm, "{configs}");
         assert_eq!(
             [result(configs, outside.0, outside.1), result("", inside.0, inside.1)],
             [Violated; 2],
@@ -150,7 +147,7 @@ fn the_loss_of_the_copies_does_not_explain_a_dropped_record() {
         [Trace::delete_copy, |trace| trace.lose_source().lose_target()];
     for lose in losses {
         let result = |rest| lose(Trace::new().copy(0..3).copy(rest)).finding("mirror-copies-all").result;
-        assert_eq!([result(3..10), result(4..10)], [PermittedLoss, Violated]);
+        assert_eq!([result(3..10), result(4..10)], [Harm, Violated]);
     }
 }
 
@@ -161,7 +158,7 @@ fn a_stalled_write_explains_only_the_records_that_are_lost_behind_it() {
     };
     let is_named = |seconds| finding(0, seconds).permitted[0].reason.contains("the target did not accept");
     assert_eq!([is_named(1), is_named(10)], [false, true]);
-    assert_eq!([0, 1].map(|first| finding(first, 10).result), [PermittedLoss, Violated]);
+    assert_eq!([0, 1].map(|first| finding(first, 10).result), [Harm, Violated]);
 }
 
 #[test]
@@ -181,10 +178,7 @@ fn a_task_may_fail_only_at_a_limit_of_the_plan() {
         let stop = MirrorEvent::TaskStopped { task: 0, error: Some("MESSAGE_TOO_LARGE".to_owned()) };
         Trace::with(config).copy(0..6).mirror(stop).finding("mirror-copies-all").result
     };
-    assert_eq!(
-        [SMALL_REQUESTS, "producer.retries = 3", ""].map(result),
-        [PermittedLoss, PermittedLoss, Violated]
-    );
+    assert_eq!([SMALL_REQUESTS, "producer.retries = 3", ""].map(result), [Harm, Harm, Violated]);
 }
 
 #[test]
@@ -195,14 +189,14 @@ fn a_rejection_explains_only_the_order_of_its_batch() {
         let mut trace = Trace::with(config);
         trace.read(0..4).mirror(failed).write(2..4).restart().copy(0..2).finding("mirror-copies-once").result
     };
-    assert_eq!(result((0, 1), SMALL_REQUESTS), PermittedLoss);
+    assert_eq!(result((0, 1), SMALL_REQUESTS), Harm);
     assert_eq!([result((0, 0), SMALL_REQUESTS), result((0, 1), "")], [Violated; 2]);
 }
 
 #[test]
 fn a_later_deletion_does_not_explain_a_skip() {
     let result = |trace: &mut Trace| trace.finding("mirror-copies-all").result;
-    assert_eq!(result(Trace::new().delete_below(4).copy(4..10)), PermittedLoss);
+    assert_eq!(result(Trace::new().delete_below(4).copy(4..10)), Harm);
     assert_eq!(result(Trace::new().copy(4..10).delete_below(4)), Violated);
 }
 

@@ -375,7 +375,7 @@ mod tests {
     #[test]
     fn records_resent_with_new_sequences_may_be_duplicated() {
         for (error, handed_over, wanted) in [
-            (ErrorCode::RequestTimedOut.into(), 1..3, CheckResult::PermittedLoss),
+            (ErrorCode::RequestTimedOut.into(), 1..3, CheckResult::Harm),
             (ErrorCode::RequestTimedOut.into(), 1..2, CheckResult::Violated),
             (ClientError::Timeout, 1..3, CheckResult::Violated),
         ] {
@@ -390,11 +390,9 @@ mod tests {
     /// the second one again.
     #[test]
     fn record_deleted_before_its_acknowledgement_may_be_written_again() {
-        for (acked, start, wanted) in [
-            (1..2, 2, CheckResult::PermittedLoss),
-            (1..3, 2, CheckResult::Violated),
-            (1..2, 1, CheckResult::Violated),
-        ] {
+        for (acked, start, wanted) in
+            [(1..2, 2, CheckResult::Harm), (1..3, 2, CheckResult::Violated), (1..2, 1, CheckResult::Violated)]
+        {
             let mut trace = TraceBuilder::started(config().with_setting("retention.ms", "1"));
             trace.write(0, &[1, 2], batch(0, 4, 0, 1)).send(values(1..5)).ack(0, values(acked));
             trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: start });
@@ -408,7 +406,7 @@ mod tests {
     /// safe-820022063.
     #[test]
     fn producer_redirected_to_a_deleted_topic_may_write_duplicates() {
-        for (found, wanted) in [(log().topic_id, CheckResult::PermittedLoss), (NEW, CheckResult::Violated)] {
+        for (found, wanted) in [(log().topic_id, CheckResult::Harm), (NEW, CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.delete_topic().create("orders", NEW, 4).send(values(1..3));
             let (topic, topic_id) = ("orders".to_owned(), found);
@@ -422,11 +420,9 @@ mod tests {
 
     #[test]
     fn only_a_stale_leader_causes_duplicates_and_only_of_in_flight_records() {
-        for (by, original, wanted) in [
-            (1, 2..3, CheckResult::PermittedLoss),
-            (0, 2..3, CheckResult::Violated),
-            (1, 1..2, CheckResult::Violated),
-        ] {
+        for (by, original, wanted) in
+            [(1, 2..3, CheckResult::Harm), (0, 2..3, CheckResult::Violated), (1, 1..2, CheckResult::Violated)]
+        {
             let mut trace = TraceBuilder::started(config());
             trace.send(values(1..3)).ack(0, values(1..2)).poll(0, values(1..3));
             let (partition, first, by) = (partition(), values(2..3)[0], NodeId(by));
@@ -439,7 +435,7 @@ mod tests {
     #[test]
     fn batch_leaves_the_duplicate_cache_only_after_five_others_and_an_election() {
         for (batches, last_epoch, wanted) in
-            [(6, 1, CheckResult::PermittedLoss), (5, 1, CheckResult::Violated), (6, 0, CheckResult::Violated)]
+            [(6, 1, CheckResult::Harm), (5, 1, CheckResult::Violated), (6, 0, CheckResult::Violated)]
         {
             let mut trace = TraceBuilder::started(config());
             trace.send(values(1..7));
@@ -491,7 +487,7 @@ mod tests {
     #[test]
     fn application_resend_is_a_permitted_duplicate() {
         // Record 1 expires, and so does its resend, record 7. Record 8 is the last resend.
-        for (held, wanted) in [(vec![1, 8], CheckResult::PermittedLoss), (vec![2, 8], CheckResult::Held)] {
+        for (held, wanted) in [(vec![1, 8], CheckResult::Harm), (vec![2, 8], CheckResult::Held)] {
             let mut trace = TraceBuilder::started(config().with_producer(|producer| producer.resends = true));
             for (failed, value) in [(1, 7), (7, 8)] {
                 let (failed, value) = (values(failed..8)[0], values(value..9)[0]);
@@ -521,7 +517,7 @@ mod tests {
         );
         let result = trace.verdict(NAME);
         let duplicated = &result.permitted[0];
-        assert_eq!((result.result, duplicated.anomaly), (CheckResult::PermittedLoss, Harm::Duplicated));
+        assert_eq!((result.result, duplicated.anomaly), (CheckResult::Harm, Harm::Duplicated));
         assert_eq!(
             (duplicated.records, duplicated.offsets, duplicated.reason.as_str()),
             (2, (3, 4), "acks=1 disables idempotence")

@@ -448,9 +448,9 @@ mod tests {
 
         #[test]
         fn a_request_of_mirror_maker_explains_only_later_records_of_its_topic() {
-            use CheckResult::{PermittedLoss, Violated};
+            use CheckResult::{Harm, Violated};
             for (copy, first_moved, expected) in
-                [("orders", 3, PermittedLoss), ("orders", 2, Violated), ("a.orders", 3, Violated)]
+                [("orders", 3, Harm), ("orders", 2, Violated), ("a.orders", 3, Violated)]
             {
                 let request = MirrorEvent::PartitionsRequested { copy: copy.into(), count: 2 };
                 let mut trace = TraceBuilder::keyed(config());
@@ -477,7 +477,7 @@ mod tests {
             trace.poll(0, values(1..2)).poll(0, values(3..4)).poll(1, values(2..3));
             let result = trace.verdict(NAME);
             let early = &result.permitted[0];
-            assert_eq!((result.result, early.anomaly), (CheckResult::PermittedLoss, Harm::Reordered));
+            assert_eq!((result.result, early.anomaly), (CheckResult::Harm, Harm::Reordered));
             assert_eq!((early.records, early.partition_label()), (1, "orders".to_owned()));
             let reason = "partitions were added to orders, and key k7 moved; host 5 got 1 record too early";
             assert_eq!(early.reason, reason);
@@ -499,10 +499,7 @@ mod tests {
                 consumer.is_verifier = true;
             }
             let result = growing_with(config, 1).verdict(NAME);
-            assert_eq!(
-                (result.result, result.explained, result.permitted.len()),
-                (CheckResult::PermittedLoss, 1, 0)
-            );
+            assert_eq!((result.result, result.explained, result.permitted.len()), (CheckResult::Harm, 1, 0));
         }
 
         #[test]
@@ -518,7 +515,7 @@ mod tests {
 
         #[test]
         fn with_one_request_in_flight_a_retry_explains_no_reordering() {
-            for (in_order, expected) in [(false, CheckResult::PermittedLoss), (true, CheckResult::Violated)] {
+            for (in_order, expected) in [(false, CheckResult::Harm), (true, CheckResult::Violated)] {
                 let config = config().with_producer(|producer| {
                     (producer.not_idempotent, producer.retries_in_order) =
                         (Some(NotIdempotent::Disabled), in_order)
@@ -561,7 +558,7 @@ mod tests {
                 trace.verdict(NAME)
             };
             let overtaken = outcome(&[3..5, 1..3, 5..6]);
-            assert_eq!((overtaken.result, overtaken.permitted[0].records), (CheckResult::PermittedLoss, 2));
+            assert_eq!((overtaken.result, overtaken.permitted[0].records), (CheckResult::Harm, 2));
             assert_eq!(outcome(&[1..3, 4..5, 3..4]).result, CheckResult::Violated);
             // A retry of the later record cannot put it before the earlier one.
             assert_eq!(outcome(&[1..3, 0..1]).result, CheckResult::Violated);

@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn a_send_may_fail_only_after_all_its_retries() {
-        for (retries, expected) in [(1, CheckResult::Violated), (2, CheckResult::PermittedLoss)] {
+        for (retries, expected) in [(1, CheckResult::Violated), (2, CheckResult::Harm)] {
             let mut trace =
                 TraceBuilder::started(config().with_producer(|producer| producer.limits.retries = 2));
             trace.send(values(0..4)).retry(values(2..4));
@@ -191,11 +191,11 @@ mod tests {
         type Meanwhile = fn(&mut TraceBuilder);
         let cases: [(Meanwhile, CheckResult); 4] = [
             (|_| (), CheckResult::Violated),
-            (|trace| _ = trace.elect(Some(0), 0, &[0]), CheckResult::PermittedLoss),
-            (|trace| _ = trace.wait(30_000).fire_admin_fault(CONFIGURE), CheckResult::PermittedLoss),
+            (|trace| _ = trace.elect(Some(0), 0, &[0]), CheckResult::Harm),
+            (|trace| _ = trace.wait(30_000).fire_admin_fault(CONFIGURE), CheckResult::Harm),
             (
                 |trace| _ = trace.wait(30_000).write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1),
-                CheckResult::PermittedLoss,
+                CheckResult::Harm,
             ),
         ];
         for (number, (meanwhile, expected)) in cases.into_iter().enumerate() {
@@ -222,9 +222,9 @@ mod tests {
     #[test]
     fn a_producer_refuses_a_record_only_for_its_size_or_a_full_buffer() {
         for (error, bytes, in_flight, expected) in [
-            (ClientError::RecordTooLarge, Some((1 << 20) + 1), 0, CheckResult::PermittedLoss),
+            (ClientError::RecordTooLarge, Some((1 << 20) + 1), 0, CheckResult::Harm),
             (ClientError::RecordTooLarge, Some(1 << 20), 0, CheckResult::Violated),
-            (ClientError::BufferExhausted, None, 2_048, CheckResult::PermittedLoss),
+            (ClientError::BufferExhausted, None, 2_048, CheckResult::Harm),
             (ClientError::BufferExhausted, None, 2_047, CheckResult::Violated),
         ] {
             let mut trace = TraceBuilder::started(config());
@@ -247,7 +247,7 @@ mod tests {
         trace.fail(ClientError::Timeout, values(3..5)).fail(ClientError::Timeout, values(5..7));
         trace.fail(ErrorCode::InvalidRecord.into(), values(7..9));
         let result = trace.verdict(NAME);
-        assert_eq!((result.result, result.examined), (CheckResult::PermittedLoss, 8));
+        assert_eq!((result.result, result.examined), (CheckResult::Harm, 8));
         let listed: Vec<_> =
             result.permitted.iter().map(|loss| (loss.records, loss.reason.as_str())).collect();
         let (late, keyless) = (
@@ -321,7 +321,7 @@ mod tests {
             base_offset: None,
             values: values(number..number + 1),
         };
-        for (ms, expected) in [(50, CheckResult::PermittedLoss), (500, CheckResult::Violated)] {
+        for (ms, expected) in [(50, CheckResult::Harm), (500, CheckResult::Violated)] {
             let mut trace =
                 TraceBuilder::started(config().with_producer(|producer| producer.acks = Acks::None));
             trace.wait(1_000).elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 0);
@@ -359,7 +359,7 @@ mod tests {
     #[test]
     fn kip_345_only_a_new_coordinator_may_fence_a_member_and_only_one_that_was_not_persisted() {
         for (is_written, is_new, expected) in [
-            (false, true, CheckResult::PermittedLoss),
+            (false, true, CheckResult::Harm),
             (true, true, CheckResult::Violated),
             (false, false, CheckResult::Violated),
         ] {
@@ -382,7 +382,7 @@ mod tests {
         for (kind, down_ms, epoch, expected) in [
             (crash.clone(), 2_000, None, CheckResult::Violated),
             (crash.clone(), 2_000, Some(-2), CheckResult::Violated),
-            (crash.clone(), 2_000, Some(1), CheckResult::PermittedLoss),
+            (crash.clone(), 2_000, Some(1), CheckResult::Harm),
             (crash, 50_000, Some(1), CheckResult::Violated),
             (leave, 2_000, Some(1), CheckResult::Violated),
         ] {
@@ -416,7 +416,7 @@ mod tests {
     #[test]
     fn an_injected_error_explains_only_that_error_of_that_batch() {
         for (host, batch, error, expected) in [
-            (PRODUCER, 0, ErrorCode::InvalidTopicException.into(), CheckResult::PermittedLoss),
+            (PRODUCER, 0, ErrorCode::InvalidTopicException.into(), CheckResult::Harm),
             (PRODUCER, 0, ErrorCode::UnknownServerError.into(), CheckResult::Violated),
             (PRODUCER, 1, ErrorCode::InvalidTopicException.into(), CheckResult::Violated),
             (CONSUMER, 0, ErrorCode::InvalidTopicException.into(), CheckResult::Violated),
@@ -441,7 +441,7 @@ mod tests {
 
     #[test]
     fn an_injected_error_explains_only_an_immediate_exit() {
-        for (ms, expected) in [(0, CheckResult::PermittedLoss), (1_000, CheckResult::Violated)] {
+        for (ms, expected) in [(0, CheckResult::Harm), (1_000, CheckResult::Violated)] {
             let (api, broker) = (broker::wire::ApiKey::JoinGroup, plan::HostId(0));
             let (fault, error) = ("f".to_owned(), ErrorCode::InvalidGroupId.into());
             let kind = StopKind::Halt { reason: ExitReason::client(error) };
@@ -459,7 +459,7 @@ mod tests {
     fn an_exit_is_explained_only_if_its_error_was_legitimate() {
         for (largest_record, reason, expected) in [
             (100, ExitReason::ControlledShutdown, CheckResult::Held),
-            (2 << 20, ExitReason::client(ErrorCode::MessageTooLarge), CheckResult::PermittedLoss),
+            (2 << 20, ExitReason::client(ErrorCode::MessageTooLarge), CheckResult::Harm),
             (100, ExitReason::client(ErrorCode::MessageTooLarge), CheckResult::Violated),
             (2 << 20, ExitReason::client(ErrorCode::InvalidTxnState), CheckResult::Violated),
         ] {

@@ -209,7 +209,7 @@ impl Trace {
     #[track_caller]
     pub fn permits(&mut self, check: &str, cause: CauseKind, count: u64) {
         let finding = self.finding(check);
-        assert_eq!((finding.result, finding.count), (CheckResult::PermittedLoss, count), "{finding:?}");
+        assert_eq!((finding.result, finding.count), (CheckResult::Harm, count), "{finding:?}");
         assert!(finding.causes.contains(&cause), "{finding:?}");
     }
 }

@@ -490,7 +490,7 @@ mod tests {
 
     #[test]
     fn a_blocked_application_may_lack_output_only_for_input_that_it_has_not_passed() {
-        for (delivered, expected) in [(1..3, CheckResult::PermittedLoss), (2..4, CheckResult::Violated)] {
+        for (delivered, expected) in [(1..3, CheckResult::Harm), (2..4, CheckResult::Violated)] {
             let mut config = transform_config();
             let setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
             for group in config.groups.values_mut() {
@@ -504,7 +504,7 @@ mod tests {
 
     #[test]
     fn record_that_replaces_a_lost_one_has_its_own_copy() {
-        for (offset, wanted) in [(3, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
+        for (offset, wanted) in [(3, CheckResult::Harm), (2, CheckResult::Violated)] {
             let mut trace = copied(transform_config().with_unclean_elections());
             // Broker 1 does not have the fourth one.
             trace.append(0, AppendRole::Leader(0), batch(3, 1, 0, 2)).commit(0, 0, 3, 4);
@@ -561,8 +561,8 @@ mod tests {
     #[test]
     fn t_9_in_a_deleted_topic_a_copy_must_have_been_written() {
         for (is_written, is_committed, wanted) in [
-            (true, Some(true), CheckResult::PermittedLoss),
-            (true, None, CheckResult::PermittedLoss),
+            (true, Some(true), CheckResult::Harm),
+            (true, None, CheckResult::Harm),
             (true, Some(false), CheckResult::Violated),
             (false, Some(true), CheckResult::Violated),
         ] {
@@ -594,7 +594,7 @@ mod tests {
 
     #[test]
     fn kafka_12257_records_of_a_recreated_topic_above_the_old_end_must_be_copied() {
-        for (is_copied, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
+        for (is_copied, wanted) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
             let mut trace = copied(transform_config());
             trace
                 .poll_output(0, values(1..4))
@@ -629,7 +629,7 @@ mod tests {
     #[test]
     fn kip_848_two_members_may_copy_a_recreated_topic_until_both_know_of_it() {
         for (is_assigned_by_broker, generation, wanted) in [
-            (true, 1, CheckResult::PermittedLoss),
+            (true, 1, CheckResult::Harm),
             (true, 2, CheckResult::Violated),
             (false, 1, CheckResult::Violated),
         ] {
@@ -668,7 +668,7 @@ mod tests {
 
     #[test]
     fn the_leader_of_a_deleted_topic_may_send_an_application_back_in_the_new_one() {
-        for (back_to, wanted) in [(1, CheckResult::PermittedLoss), (2, CheckResult::Violated)] {
+        for (back_to, wanted) in [(1, CheckResult::Harm), (2, CheckResult::Violated)] {
             let config = transform_config();
             let mut trace = copied(config);
             let (id, kind, description) =
@@ -698,7 +698,7 @@ mod tests {
     #[test]
     fn only_a_stale_coordinator_may_return_an_offset_that_causes_reprocessing() {
         for (by, offset, wanted) in
-            [(0, 1, CheckResult::PermittedLoss), (0, 2, CheckResult::Violated), (1, 1, CheckResult::Violated)]
+            [(0, 1, CheckResult::Harm), (0, 2, CheckResult::Violated), (1, 1, CheckResult::Violated)]
         {
             let mut trace = copied(transform_config());
             let records = (0..).zip(values(10..13)).collect();
@@ -716,7 +716,7 @@ mod tests {
 
     #[test]
     fn application_waiting_for_the_old_topics_leader_epoch_copies_nothing() {
-        for (waits, wanted) in [(true, CheckResult::PermittedLoss), (false, CheckResult::Violated)] {
+        for (waits, wanted) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
             let mut trace = TraceBuilder::started(transform_config());
             trace.elect(Some(0), 1, &[0, 1, 2]).lead(0, 1, 0);
             trace.delete_topic().create("orders", NEW, 5);
@@ -739,7 +739,7 @@ mod tests {
     fn kip_1050_an_application_may_exit_when_its_output_can_never_be_written() {
         const ERROR: ErrorCode = ErrorCode::RecordListTooLarge;
         for (batch_size, reason, wanted) in [
-            (2 << 30, ExitReason::client(ERROR), (CheckResult::PermittedLoss, 2)),
+            (2 << 30, ExitReason::client(ERROR), (CheckResult::Harm, 2)),
             (16_384, ExitReason::client(ERROR), (CheckResult::Violated, 0)),
             (2 << 30, ExitReason::ControlledShutdown, (CheckResult::Violated, 0)),
         ] {

@@ -8,7 +8,7 @@ use plan::trace::{CrashMode, WorldEvent};
 use scenarios::model::{AlterTarget, FaultType};
 
 use super::tests::{started, started_with};
-use crate::CheckResult::{Held, PermittedLoss, Violated};
+use crate::CheckResult::{Harm, Held, Violated};
 use crate::fixture::*;
 
 impl TraceBuilder {
@@ -90,7 +90,7 @@ fn a_lossy_restart_is_unnoticed_only_if_it_ends_before_a_new_controller_reads_th
 #[test]
 fn a_follower_that_truncated_for_a_lossy_leader_may_lack_the_records_that_the_next_leader_brings_back() {
     let cases = [
-        ("nothing", PermittedLoss),
+        ("nothing", Harm),
         ("fetches and loses them", Violated),
         ("joins the ISR", Violated),
         ("rejoins the ISR", Violated),
@@ -161,13 +161,13 @@ fn only_a_released_replica_may_lack_committed_records_and_only_from_the_next_lea
     }
     let mut trace = committed_during_reassignment(1, 1);
     trace.register_partition(|state| (state.leader, state.leader_epoch) = (Some(NodeId(2)), 2)).lead(2, 2, 2);
-    assert_eq!(trace.outcome("leader-complete"), PermittedLoss);
+    assert_eq!(trace.outcome("leader-complete"), Harm);
 }
 
 /// Found by the random plan zookeeper-2026123002195.
 #[test]
 fn a_stale_leader_also_commits_without_a_released_replica() {
-    for (epoch, expected) in [(1, PermittedLoss), (0, Violated)] {
+    for (epoch, expected) in [(1, Harm), (0, Violated)] {
         let mut trace = committed();
         trace.register_partition(|state| state.removing = nodes(&[2]));
         trace.register_partition(|state| state.leader_epoch = epoch).lead(0, epoch, 2);

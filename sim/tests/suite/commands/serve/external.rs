@@ -111,7 +111,7 @@ fn records_that_a_failover_loses_with_acks_1_are_reported() {
     assert!(served.verdict().starts_with("PASS"), "{}", served.verdict());
     served.ctl(&["fault", "move_leader={ partition = 'orders/0', to = 'broker(1)' }"]);
     let verdict = served.verdict();
-    assert!(verdict.starts_with("PERMITTED topic orders: 5 records lost"), "{verdict}");
+    assert!(verdict.starts_with("HARM topic orders: 5 records lost"), "{verdict}");
     assert!(
         verdict.contains("acks=1") && verdict.contains("client test sent 6 records (6 acknowledged)"),
         "{verdict}"
@@ -133,11 +133,7 @@ fn a_retry_is_recognised_even_if_the_broker_sets_the_timestamp() {
     assert_eq!(produce_error(&mut leader, produce(&orders, b"same", -1)), ErrorCode::RequestTimedOut.code());
     assert!(served.verdict().starts_with("PASS"), "{}", served.verdict());
     write(&mut leader, &orders, b"same");
-    assert!(
-        served.verdict().starts_with("PERMITTED topic orders: 1 record duplicated"),
-        "{}",
-        served.verdict()
-    );
+    assert!(served.verdict().starts_with("HARM topic orders: 1 record duplicated"), "{}", served.verdict());
 }
 
 #[test]
@@ -198,7 +194,7 @@ fn a_transaction_is_expired_and_its_read_is_reported() {
     served.ctl(&["fault", "expire={ transaction = 'relay' }"]);
     served.ctl(&["wait", "lso(orders/0) == 2"]);
     let verdict = served.verdict();
-    assert!(verdict.starts_with("PERMITTED topic orders: 1 record read but aborted"), "{verdict}");
+    assert!(verdict.starts_with("HARM topic orders: 1 record read but aborted"), "{verdict}");
 }
 
 /// Returns a request for one record with acks=all.
@@ -237,7 +233,7 @@ fn retries_with_new_timestamps_and_reported_sends_are_checked() {
 
     served.ctl(&["sent", "shop", "orders", "a", "a", "b", "c"]);
     served.ctl(&["sent", "shop", "orders", "d", "e", "--error", "out of retries"]);
-    assert_verdict(&served, &["PERMITTED", "2 records failed to send", "out of retries"]);
+    assert_verdict(&served, &["HARM", "2 records failed to send", "out of retries"]);
     assert!(!served.verdict().contains("duplicated"), "{}", served.verdict());
     served.ctl(&["sent", "shop", "orders", "f"]);
     assert_verdict(
@@ -279,10 +275,7 @@ fn an_unclean_election_of_an_admin_client_permits_the_loss_and_the_skip() {
     for _ in 0..2 {
         write(&mut leader, &orders, b"new");
     }
-    assert_verdict(
-        &served,
-        &["PERMITTED topic orders: 2 records lost", "2 records never consumed", "requested"],
-    );
+    assert_verdict(&served, &["HARM topic orders: 2 records lost", "2 records never consumed", "requested"]);
 }
 
 #[test]
