@@ -48,7 +48,7 @@ fn language(has_external_clients: bool) -> Language {
         anomalies: Anomaly::ALL
             .map(Anomaly::name)
             .into_iter()
-            .chain(CauseKind::ALL.iter().map(|cause| cause.name()))
+            .chain(CauseKind::acceptable().map(CauseKind::name))
             .collect(),
         goals: Coverage::default().all().into_iter().map(|(name, _)| name).collect(),
         defects: Defect::ALL

@@ -17,6 +17,11 @@ macro_rules! causes {
             /// Every cause.
             pub const ALL: &[CauseKind] = &[$(CauseKind::$variant),+];
 
+            /// Returns the causes that `[expect] accept` can name: all but `unknown`.
+            pub fn acceptable() -> impl Iterator<Item = CauseKind> {
+                CauseKind::ALL.iter().copied().filter(|cause| *cause != CauseKind::Unknown)
+            }
+
             /// Returns the name used in reports and in `[expect] accept`.
             pub fn name(self) -> &'static str {
                 match self { $(CauseKind::$variant => $name),+ }
@@ -55,6 +60,7 @@ causes! {
     TieringReenabled = "tiering-reenabled", "Tiered storage was turned off and on, and records left the disk without an upload, a defect of Kafka 4.4.0.";
     DivergentRemoteRead = "divergent-remote-read", "A remote read returned records that an election had discarded, a defect of Kafka 4.4.0.";
     StaleUploadOffset = "stale-upload-offset", "After a truncation a replica deleted records that were not uploaded, a defect of Kafka 4.4.0.";
+    Unknown = "unknown", "No cause was recorded for the harm. It may be a bug in kafkasim.";
 }
 
 impl fmt::Display for CauseKind {

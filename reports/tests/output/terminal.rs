@@ -152,10 +152,7 @@ fn an_interrupted_suite_says_so() {
     let items = whole.items.into_iter().filter(|item| item.exit_code == 0).collect();
     let partial = SuiteReport::assemble(whole.tool, whole.plan_digest, false, items);
     let text = render::suite(&partial, "out", &narrow());
-    assert!(
-        text.starts_with("INTERRUPTED  3 runs: 3 as expected (1 with harm) (interrupted"),
-        "{text}"
-    );
+    assert!(text.starts_with("INTERRUPTED  3 runs: 3 as expected (1 with harm) (interrupted"), "{text}");
 }
 
 #[test]

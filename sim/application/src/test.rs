@@ -42,7 +42,7 @@ pub struct Test {
 pub struct Failure {
     /// The failing seed; `None` if the scenario cannot be run.
     pub seed: Option<u64>,
-    /// The ids of the violated checks.
+    /// The ids of the checks that were violated, or have found harm with an unknown cause.
     pub checks: Vec<&'static str>,
     message: String,
 }
@@ -217,8 +217,10 @@ impl Failure {
         ] {
             message += &format!("  {label:<8}{}\n", shell_line(&command));
         }
-        let violated = outcome.check_results.findings.iter().filter(|finding| finding.is_violated());
-        Failure { seed: Some(seed), checks: violated.map(|finding| finding.check).collect(), message }
+        let findings = outcome.check_results.findings.iter();
+        let failed = findings
+            .filter(|finding| finding.level == kafkasim::checks::Level::Error && finding.is_unexplained());
+        Failure { seed: Some(seed), checks: failed.map(|finding| finding.check).collect(), message }
     }
 }
 

@@ -84,11 +84,11 @@ struct ActiveCheck {
 }
 
 impl ActiveCheck {
-    /// Classifies the anomalies that the check has just reported as explained or as violations.
+    /// Classifies the anomalies that the check has just reported as harm or as violations.
     #[inline(always)]
     fn classify_anomalies(&mut self, event: &TraceEvent, model: &Model, causes: &Causes) {
         if !self.findings.anomalies.is_empty() {
-            self.tolerated.classify(&mut self.findings, event, model, causes.taints());
+            self.tolerated.classify(self.definition, &mut self.findings, event, model, causes.taints());
         }
     }
 }

@@ -86,7 +86,7 @@ impl Violation {
 /// (`RecordMetadata.UNKNOWN_PARTITION`).
 pub const WHOLE_TOPIC: i32 = -1;
 
-/// Harm to an application that a recorded cause explains: records that are lost, duplicated, reordered,
+/// Harm to an application, with its cause: records that are lost, duplicated, reordered,
 /// unread or not written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PermittedLoss {
@@ -198,7 +198,7 @@ impl Findings {
         }
     }
 
-    /// Reports something that is a violation unless a recorded cause explains it.
+    /// Reports something that a cause may explain.
     pub(crate) fn anomaly(&mut self, anomaly: Anomaly) {
         self.anomalies.push(anomaly);
     }
@@ -278,6 +278,12 @@ impl Finding {
     /// Returns whether the check was violated at error level, which fails the run.
     pub fn is_violated(&self) -> bool {
         self.result == CheckResult::Violated && self.level == Level::Error
+    }
+
+    /// Returns whether the check has found what no known behaviour of Kafka brings about: a violation, or harm with the
+    /// cause `unknown`.
+    pub fn is_unexplained(&self) -> bool {
+        self.result == CheckResult::Violated || self.causes.contains(&CauseKind::Unknown)
     }
 
     /// Returns the affected partitions as `topic/index`, sorted.

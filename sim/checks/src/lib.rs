@@ -3,7 +3,7 @@
 //! The checker sees only the trace (what nodes did) and the history (what clients sent and received), never a
 //! live node, so it could also check saved files. Each event first updates a shared model of the cluster
 //! ([`state::Model`]), and is then passed to the checks that subscribe to it. The result of a check is *held*,
-//! *violated*, *not applicable*, *vacuous* or *permitted loss*, together with the number of comparisons it
+//! *violated*, *not applicable*, *vacuous* or *harm*, together with the number of comparisons it
 //! made. A check never permits an anomaly itself: it reports it, and `causes/` decides whether a documented
 //! behaviour of Kafka explains it (`docs/concepts/verdicts-and-causes.md`).
 //!
@@ -18,7 +18,7 @@
 //! | `findings.rs` | [`Findings`], [`Violation`], [`PermittedLoss`], [`Finding`]: the results of a check |
 //! | `anomaly.rs` | what a check reports when some behaviour of Kafka might explain it |
 //! | `causes/` | the recorded causes, and the one function that decides whether they explain an anomaly |
-//! | `tolerated.rs` | turns anomalies into violations and permitted losses |
+//! | `tolerated.rs` | turns anomalies into violations, or into harm with a cause |
 //! | `measure/` | [`Measurements`]: availability, and the progress of readers |
 //! | `fixture/` | `TraceBuilder`: hand-written traces for tests |
 //!
@@ -80,6 +80,7 @@ pub use state::Coverage;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::Outcome;
 
     #[test]
     fn an_empty_trace_evaluates_no_check() {
@@ -87,7 +88,7 @@ mod tests {
         let is_late =
             |name: &str| CHECKS.iter().any(|row| row.name == name && row.kind == CheckKind::Liveness);
         assert!(check_results.findings.iter().all(|check| check.evaluations == 0 || is_late(check.check)));
-        assert!(check_results.findings.iter().all(|check| check.result != CheckResult::Held));
+        assert!(check_results.findings.iter().all(|check| check.outcome() != Outcome::Held));
     }
 
     #[test]
@@ -96,6 +97,6 @@ mod tests {
         config.plan.checks.levels.insert("log-bounds".to_owned(), Level::Off);
         let mut trace = fixture::TraceBuilder::started(config);
         trace.high_watermark(0, 0, 3, 2, None);
-        assert_eq!(trace.outcome("log-bounds"), CheckResult::NotApplicable);
+        assert_eq!(trace.outcome("log-bounds"), Outcome::NotApplicable);
     }
 }

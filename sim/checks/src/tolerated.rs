@@ -1,4 +1,4 @@
-//! Turns the anomalies that a check reports into violations and permitted losses.
+//! Turns the anomalies that a check reports into violations, or into harm with a cause.
 
 use std::ops::Range;
 
@@ -11,14 +11,44 @@ use state::{ContributingEvent, EvidenceStep, Model};
 
 use crate::anomaly::{Anomaly, RecordCount};
 use crate::causes::mirror::MirrorCause;
+use crate::causes::unknown::Unknown;
 use crate::causes::{Cause, ExplainedPart, Taints};
 use crate::findings::inclusive;
-use crate::{Finding, Findings, Level, PermittedLoss, Violation, WHOLE_TOPIC};
+use crate::{CheckDefinition, Finding, Findings, Level, PermittedLoss, Violation, WHOLE_TOPIC};
 
 /// Beyond this many entries, a permitted loss is added to one with the same reason in another partition.
 const MAX_LISTED_LOSSES: usize = 256;
 
-/// The anomalies of one check that causes have explained.
+/// The cause of a part of an anomaly, and how a report lists that part.
+struct Label {
+    cause: Cause,
+    /// `None` if the part is only counted.
+    harm: Option<Harm>,
+    reason: String,
+    responsible: Vec<ContributingEvent>,
+}
+
+impl Label {
+    fn of(part: &ExplainedPart<'_>) -> Label {
+        let taint = part.taint;
+        Label {
+            cause: taint.cause.clone(),
+            harm: part.harm,
+            reason: taint.text(),
+            responsible: taint.responsible.clone(),
+        }
+    }
+
+    /// Returns the label of an anomaly without a recorded cause; `None` if its kind does not harm records.
+    fn unknown(anomaly: &Anomaly, event: &TraceEvent, model: &Model) -> Option<Label> {
+        let cause = Cause::from(Unknown { has_external_clients: model.config().has_external_clients });
+        let (_, harm) = *cause.entry(anomaly.kind)?;
+        let responsible = vec![ContributingEvent::event(event, anomaly.summary.clone())];
+        Some(Label { reason: cause.text(), cause, harm, responsible })
+    }
+}
+
+/// The anomalies of one check that are no violations.
 #[derive(Debug, Default)]
 pub struct ExplainedAnomalies {
     /// The explained anomalies that harm an application.
@@ -33,52 +63,75 @@ pub struct ExplainedAnomalies {
 }
 
 impl ExplainedAnomalies {
-    /// Classifies the anomalies that a check has reported at this event as explained or as violations.
+    /// Labels the anomalies that a check has reported at this event with their causes. The rest are violations, or harm
+    /// with the cause `unknown`.
     #[cold]
-    pub fn classify(&mut self, findings: &mut Findings, event: &TraceEvent, model: &Model, taints: &Taints) {
+    pub fn classify(
+        &mut self,
+        definition: &CheckDefinition,
+        findings: &mut Findings,
+        event: &TraceEvent,
+        model: &Model,
+        taints: &Taints,
+    ) {
         for anomaly in std::mem::take(&mut findings.anomalies) {
-            let explanation = taints.explain(&anomaly, event.event);
-            if let Some(count) = anomaly.fixed_count() {
-                let offsets = anomaly.offsets.as_ref();
-                match explanation.parts.first() {
-                    Some(part) if explanation.unexplained.is_empty() => {
-                        self.add(&anomaly, part, (count, offsets), event, model)
-                    }
-                    _ if findings.violations.len() >= Findings::MAX_VIOLATIONS => findings.count += count,
-                    _ => findings
-                        .violation_with_count(count.max(1), violation(&anomaly, offsets, event, model)),
+            for (count, offsets) in self.add_explained(&anomaly, event, model, taints) {
+                if definition.reports_harm
+                    && let Some(label) = Label::unknown(&anomaly, event, model)
+                {
+                    self.add(&anomaly, label, (count, offsets.as_ref()), event, model);
+                } else if findings.violations.len() >= Findings::MAX_VIOLATIONS {
+                    findings.count += count;
+                } else {
+                    findings.violation_with_count(
+                        count.max(1),
+                        violation(&anomaly, offsets.as_ref(), event, model),
+                    );
                 }
-                continue;
-            }
-            for part in &explanation.parts {
-                if let Some((count, offsets)) = anomaly.records_in(&part.range, model) {
-                    self.add(&anomaly, part, (count, Some(&offsets)), event, model);
-                }
-            }
-            for (count, offsets) in
-                explanation.unexplained.iter().filter_map(|range| anomaly.records_in(range, model))
-            {
-                findings.violation_with_count(count, violation(&anomaly, Some(&offsets), event, model));
             }
         }
+    }
+
+    /// Adds the parts of an anomaly that recorded causes explain. Returns the number of records and the offsets of each
+    /// other part.
+    fn add_explained(
+        &mut self,
+        anomaly: &Anomaly,
+        event: &TraceEvent,
+        model: &Model,
+        taints: &Taints,
+    ) -> Vec<(u64, Option<Range<i64>>)> {
+        let explanation = taints.explain(anomaly, event.event);
+        if let Some(count) = anomaly.fixed_count() {
+            let Some(part) = explanation.parts.first().filter(|_| explanation.unexplained.is_empty()) else {
+                return vec![(count, anomaly.offsets.clone())];
+            };
+            self.explained += count.max(1);
+            self.add(anomaly, Label::of(part), (count, anomaly.offsets.as_ref()), event, model);
+            return Vec::new();
+        }
+        for part in &explanation.parts {
+            if let Some((count, offsets)) = anomaly.records_in(&part.range, model) {
+                self.explained += count.max(1);
+                self.add(anomaly, Label::of(part), (count, Some(&offsets)), event, model);
+            }
+        }
+        let others = explanation.unexplained.iter().filter_map(|range| anomaly.records_in(range, model));
+        others.map(|(count, offsets)| (count, Some(offsets))).collect()
     }
 
     fn add(
         &mut self,
         anomaly: &Anomaly,
-        part: &ExplainedPart<'_>,
+        Label { cause, harm, reason, mut responsible }: Label,
         (records, offsets): (u64, Option<&Range<i64>>),
         event: &TraceEvent,
         model: &Model,
     ) {
-        let cause = &part.taint.cause;
-        self.explained += records.max(1);
         self.causes.insert(cause.kind());
         self.is_notable |= !anomaly.kind.is_routine();
-        let Some(harm) = part.harm else { return };
-        let reason = part.taint.text();
-        let mut responsible: Vec<ContributingEvent> =
-            part.taint.responsible.iter().chain(&anomaly.evidence).cloned().collect();
+        let Some(harm) = harm else { return };
+        responsible.extend(anomaly.evidence.iter().cloned());
         if responsible.is_empty() && harm == Harm::Lost {
             responsible.push(ContributingEvent::event(event, reason.clone()));
         }
@@ -88,7 +141,8 @@ impl ExplainedAnomalies {
             |id: &&str| anomaly.is_about_stored_offset || model.config().share_groups.contains_key(*id);
         let owner = anomaly.group.as_deref().filter(is_owner);
         let mut deleted = Vec::new();
-        if let (Harm::Lost, true, Some(log), Some(offsets)) = (harm, is_deletion(cause), anomaly.log, offsets)
+        if let (Harm::Lost, true, Some(log), Some(offsets)) =
+            (harm, is_deletion(&cause), anomaly.log, offsets)
         {
             deleted.push((log, offsets.clone(), records));
         }

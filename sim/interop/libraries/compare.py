@@ -109,6 +109,7 @@ def simulate(kafkasim, run, directory):
     (directory / "simulated.json").write_text(done.stdout)
     report = json.loads(done.stdout)
     assert report["verdict"] not in ("violation", "inconclusive"), f"the simulated run ended with {report['reasons']}"
+    assert all(harm["cause"] != "unknown" for harm in report["permitted_anomalies"]), "the simulated run has harm without a cause"
     counts = anomalies(report)
     counts["repeated"] = report["groups"].get("g", {}).get("duplicates", 0)
     return counts

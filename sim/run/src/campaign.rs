@@ -1,7 +1,7 @@
 //! Measures how many random seeds it takes to find a failing run.
 
 use broker::collections::sort_by_key;
-use checks::{CheckResults, Finding};
+use checks::{CheckResults, Finding, Level};
 use plan::Plan;
 
 use super::RunOutcome;
@@ -18,8 +18,8 @@ pub struct Campaign {
     pub failed_check: Option<String>,
 }
 
-/// Runs the plans in order until one violates a check of level `error`. That run stops soon after the
-/// violation.
+/// Runs the plans in order until a check of level `error` finds a violation, or harm with an unknown cause. A run
+/// stops soon after a violation.
 pub fn campaign(plans: impl Iterator<Item = Plan>, setup: &RunSetup<'_>) -> Campaign {
     let mut campaign = Campaign { seeds: 0, events: 0, failed_check: None };
     let options = RunOptions { until_violation: true, ..RunOptions::default() };
@@ -37,16 +37,17 @@ pub fn campaign(plans: impl Iterator<Item = Plan>, setup: &RunSetup<'_>) -> Camp
 
 /// Returns the first violated check of a failing run, or `panic` if a broker broke one of its own invariants.
 fn failed_check(outcome: &RunOutcome) -> Option<String> {
-    let violated = first_violated(&outcome.check_results);
+    let violated = first_unexplained(&outcome.check_results);
     violated.or_else(|| outcome.stats.panics.first().map(|_| "panic".to_owned()))
 }
 
-/// Returns the check of level `error` with the earliest violation. On a tie, the check that comes first in
-/// the table wins.
-fn first_violated(check_results: &CheckResults) -> Option<String> {
-    let violated = check_results.findings.iter().filter(|finding| finding.is_violated());
+/// Returns the check of level `error` with the earliest violation, or else one that has found harm with an unknown
+/// cause. On a tie, the check that comes first in the table wins.
+fn first_unexplained(check_results: &CheckResults) -> Option<String> {
+    let findings = check_results.findings.iter();
+    let unexplained = findings.filter(|finding| finding.level == Level::Error && finding.is_unexplained());
     let event = |finding: &&Finding| finding.violations.first().map_or(u64::MAX, |first| first.event);
-    violated.min_by_key(event).map(|finding| finding.check.to_owned())
+    unexplained.min_by_key(event).map(|finding| finding.check.to_owned())
 }
 
 /// Returns the median (the upper one for an even count). `None` stands for a search that found no failure,

@@ -94,9 +94,9 @@ pub fn worst_exit_code(codes: impl IntoIterator<Item = u8>) -> u8 {
 
 /// Decides the verdict of a run.
 ///
-/// A violation always counts, whatever evidence is missing. So does harm that the scenario does not
-/// accept, in a run that completed and that the checks could verify. Otherwise any missing evidence makes the run
-/// inconclusive, so that it cannot pass by luck.
+/// A violation always counts, whatever evidence is missing. So does harm that the scenario does not accept, if its
+/// cause is `unknown`, or if the run completed and the checks could verify it. Otherwise any missing evidence makes
+/// the run inconclusive, so that it cannot pass by luck.
 pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
     let is_error_level = |finding: &&Finding| finding.level == Level::Error;
     let error_level = || evidence.findings.iter().filter(is_error_level);
@@ -114,11 +114,11 @@ pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
         .collect();
     reasons.extend(violated.iter().map(|finding| describe(finding, "is violated")));
     let expects_pass = evidence.expect.verdict == ExpectedVerdict::Pass;
-    let is_conclusive = !harmed.is_empty()
-        && !is_accepted
-        && error_level().all(|finding| finding.unverified.is_empty())
-        && expects_pass
-        && evidence.end_reason == EndReason::Settled;
+    let is_complete = evidence.end_reason == EndReason::Settled
+        && error_level().all(|finding| finding.unverified.is_empty());
+    let has_unknown_cause = harmed.iter().any(|finding| finding.is_unexplained());
+    let is_conclusive =
+        expects_pass && !is_accepted && !harmed.is_empty() && (is_complete || has_unknown_cause);
     let verdict = if !reasons.is_empty() {
         Verdict::Violation
     } else if !missing.is_empty() && !is_conclusive {

@@ -204,6 +204,11 @@ fn missing_evidence_does_not_hide_harm_in_a_completed_run() {
         seen.end_reason = EndReason::TimeLimit;
     };
     assert_verdict(cut_short, Verdict::Inconclusive, Outcome::Inconclusive, 2);
+    let without_cause = |seen: &mut Seen| {
+        cut_short(seen);
+        seen.findings[0].causes.insert(CauseKind::Unknown);
+    };
+    assert_verdict(without_cause, Verdict::Harm, Outcome::Unexpected, 1);
     let hoped_for = |seen: &mut Seen| {
         lost(seen);
         expects(seen, ExpectedVerdict::Harm);

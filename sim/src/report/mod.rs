@@ -200,9 +200,7 @@ fn expected(outcome: &RunOutcome) -> Expected {
     };
     let is_accepted = |anomaly: &Anomaly| expect.accept.contains(anomaly.name());
     let accept = Anomaly::ALL.into_iter().filter(is_accepted).collect();
-    let accept_causes = reports::model::CauseKind::ALL
-        .iter()
-        .copied()
+    let accept_causes = reports::model::CauseKind::acceptable()
         .filter(|cause| expect.accept.contains(cause.name()))
         .collect();
     Expected {

@@ -16,7 +16,7 @@ pub enum Kind {
     Mixed,
     /// A safe configuration, with faults that it must survive.
     Safe,
-    /// Any configuration and any faults; every anomaly must be permitted by a setting.
+    /// Any configuration and any faults; no invariant may be violated.
     Any,
     /// Permanent faults, restart policies, rolling updates, poison records, librdkafka and error codes.
     Deployments,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use reports::model::CauseKind;
+use reports::model::{Anomaly, CauseKind};
 use scenarios::faults::{self, admin};
 use scenarios::model::{
     Condition, CrashMode, Fault, FaultAction, Micros, Operation, Point, RollingMode, SiteAction, Target,
@@ -115,7 +115,7 @@ pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> String {
          [checks]\ndefault = \"error\"\nliveness = {{ level = \"error\", settle_within = \"3m\" }}\n\n\
          [expect]\nunfired = \"accepted\"\naccept = {:?}\n",
         Vec::from_iter(script.faults.iter().map(Fault::to_string)).join("\n"),
-        Vec::from_iter(accepted(base, &script.faults).into_iter().map(CauseKind::name)),
+        accepted(base, &script.faults),
     )
 }
 
@@ -124,24 +124,28 @@ pub(super) fn loses_data(action: &FaultAction) -> bool {
     matches!(action, FaultAction::Crash { mode: CrashMode::Power | CrashMode::Wipe, .. })
 }
 
-/// Returns the causes that a plan with these faults may show. A safe plan accepts only those that its own
-/// operations bring about, and those that no configuration of Kafka rules out.
-fn accepted(base: &BaseScenario, faults: &[Fault]) -> BTreeSet<CauseKind> {
+/// Returns the value of `[expect] accept`. A plan that is not safe accepts all harm, and so tests only the invariants.
+fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
+    if !base.has.safety {
+        return Anomaly::ALL.map(Anomaly::name).into();
+    }
+    safe_causes(base, faults).into_iter().map(CauseKind::name).collect()
+}
+
+/// Returns the causes that a safe plan with these faults may show: those that its own operations bring about, and
+/// those that no configuration of Kafka rules out.
+fn safe_causes(base: &BaseScenario, faults: &[Fault]) -> BTreeSet<CauseKind> {
     use CauseKind::*;
     let (has, mut causes) = (base.has, base.causes.clone());
     // Every producer has a delivery timeout (KIP-91), and a node that has been replaced learns of it late.
     causes.extend([SendFailed, SequenceReset, StaleAuthority]);
     // No configuration avoids these defects of Kafka 3.9.
-    let of_zookeeper = [ResentWrite, PartialMetadata];
     if has.zookeeper || has.zookeeper_target {
-        causes.extend(of_zookeeper);
+        causes.extend([ResentWrite, PartialMetadata]);
     }
     // A migration can block elections in any configuration, as KAFKA-20488 does.
     if has.migration {
         causes.insert(Blocked);
-    }
-    if !has.safety {
-        causes.extend(CauseKind::ALL.iter().filter(|cause| !of_zookeeper.contains(cause)));
     }
     for fault in faults {
         let FaultAction::Operate { operation, .. } = &fault.action else { continue };

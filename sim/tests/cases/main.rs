@@ -13,8 +13,10 @@ use kafkasim::report::{Reruns, ScenarioSource, report_with_candidates};
 use kafkasim::run::{RunOptions, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use libtest_mimic::{Arguments, Failed, Trial};
+use reports::model::CauseKind;
 use reports::render::{self, Style};
 use scenarios::Overrides;
+use scenarios::model::ExpectedVerdict;
 use scenarios::shipped::{self, ScenarioFile};
 
 use budget::Budget;
@@ -113,6 +115,7 @@ impl Case {
         }
         let mut failures = report.contradictions();
         failures.extend(screen_overflow(&report));
+        failures.extend(unknown_cause(&report, &plan));
         failures.extend(self.budget().spend(outcome.events).err());
         if self.expectations.is_empty() && !self.name.starts_with("scenarios/") {
             failures.push(
@@ -134,6 +137,22 @@ impl Case {
             return Ok(());
         }
         Err(format!("{}\n\n{}", failures.join("\n"), render::run(&report, &Style::default())).into())
+    }
+}
+
+/// Describes a mismatch between defects and the cause `unknown`. Harm has that cause only with a defect, and a scenario
+/// that expects harm from a defect must find such harm.
+fn unknown_cause(report: &reports::Report, plan: &Plan) -> Option<String> {
+    let check = report.checks.iter().find(|check| check.causes.contains(&CauseKind::Unknown));
+    let has_defects = !report.defects.is_empty();
+    match check {
+        Some(check) if !has_defects => {
+            Some(format!("expected a cause for the harm in {}, found `unknown`", check.name))
+        }
+        None if has_defects && plan.expect.verdict == ExpectedVerdict::Harm => {
+            Some("expected harm with the cause `unknown`, found none".to_owned())
+        }
+        _ => None,
     }
 }
 

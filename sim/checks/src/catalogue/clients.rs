@@ -33,7 +33,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "D-4, D-5; KIP-98",
         &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Read],
         CheckerConfig::has_producers,
-    )
+    ).of_harm()
     .with_external(external::duplicated),
     row::<producer::ProducerOrder>(
         "producer-order",
@@ -42,7 +42,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "H-5; KIP-98",
         &[Fault, Heal, Restart, Change, Append, Ack, Truncation, Read],
         CheckerConfig::has_producers,
-    )
+    ).of_harm()
     .with_external(external::reordered),
     row::<producer::KeyOrder>(
         "key-order",
@@ -51,7 +51,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "H-5; KIP-195",
         &[Fault, Heal, Restart, Change, Append, Read],
         CheckerConfig::has_keys,
-    ),
+    ).of_harm(),
     row::<producer::WritesSucceed>(
         "writes-succeed",
         CheckKind::History,
@@ -59,7 +59,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "H-1; ours",
         &[Fault, Heal, Restart, Change, Append, Ack],
         CheckerConfig::has_producers,
-    )
+    ).of_harm()
     .with_external(external::failed_sends),
     row::<producer::NoFatalErrors>(
         "no-fatal-errors",
@@ -76,7 +76,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "H-3; Jepsen nonmonotonic-poll, poll-skip",
         &[Fault, Heal, Restart, Change, Truncation, Lost, Read],
         CheckerConfig::has_standalone_consumers,
-    )
+    ).of_harm()
     .with_external(external::gaps_in_responses),
     row::<consumer::TruncationNoticed>(
         "truncation-noticed",
@@ -181,7 +181,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "G-9",
         &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_groups,
-    )
+    ).of_harm()
     .with_external(external::unread_by_groups),
     row::<group::GroupResumes>(
         "group-resumes",
@@ -206,7 +206,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "T-9; KIP-98, KIP-447",
         &[Fault, Heal, Restart, Change, Read],
         CheckerConfig::has_transactions,
-    ),
+    ).of_harm(),
     row::<transaction::TransactionStates>(
         "transaction-states",
         CheckKind::State,
@@ -230,7 +230,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "KIP-98, KIP-939",
         &[Fault, Heal, Restart, Change],
         CheckerConfig::has_standalone_transactions,
-    ),
+    ).of_harm(),
     row::<transaction::NoAbortedReads>(
         "no-aborted-reads",
         CheckKind::History,
@@ -242,7 +242,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
                 || config.has_standalone_transactions()
                 || config.streams.values().any(|stream| stream.is_exactly_once)
         },
-    )
+    ).of_harm()
     .with_external(external::aborted_reads),
     row::<stream::StreamResults>(
         "stream-results",
@@ -251,7 +251,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "W-1; KIP-129",
         &[Fault, Heal, Task],
         CheckerConfig::has_streams,
-    ),
+    ).of_harm(),
     row::<stream::StoresMatch<false>>(
         "store-restored",
         CheckKind::History,

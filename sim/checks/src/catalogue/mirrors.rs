@@ -12,7 +12,8 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "KIP-382",
         &[Fault],
         |config| config.has_mirrors,
-    ),
+    )
+    .of_harm(),
     row::<mirror::CopiesOnce>(
         "mirror-copies-once",
         CheckKind::History,
@@ -20,7 +21,8 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "KIP-382, KIP-618",
         &[Fault],
         |config| config.has_mirrors,
-    ),
+    )
+    .of_harm(),
     row::<mirror::OffsetSyncs>(
         "mirror-offset-syncs",
         CheckKind::History,
@@ -52,5 +54,6 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "KIP-545",
         &[Fault],
         |config| config.has_mirrors && !(config.groups.is_empty() && config.share_groups.is_empty()),
-    ),
+    )
+    .of_harm(),
 ];

@@ -53,11 +53,18 @@ pub struct CheckDefinition {
     pub bounds: &'static [(&'static str, bool)],
     /// Evaluates the property for external clients, at the end of the run.
     pub external: Option<ExternalCheck>,
+    /// Whether it is a check of harm: it counts what applications experience, and so reports harm to records as harm
+    /// also if no cause was recorded. For the other checks, that is a violation.
+    pub reports_harm: bool,
 }
 
 type ExternalCheck = fn(&EndOfRun, &Model, &mut Findings);
 
 impl CheckDefinition {
+    const fn of_harm(self) -> CheckDefinition {
+        CheckDefinition { reports_harm: true, ..self }
+    }
+
     const fn with_external(self, external: ExternalCheck) -> CheckDefinition {
         CheckDefinition { external: Some(external), ..self }
     }
@@ -81,6 +88,7 @@ const fn row<C: Check + Default + 'static>(
         applies,
         bounds: &[],
         external: None,
+        reports_harm: false,
     }
 }
 

@@ -20,7 +20,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "KIP-932, KIP-1191",
         EVIDENCE,
         CheckerConfig::has_share_groups,
-    ),
+    ).of_harm(),
     row::<share::AcknowledgedOnce>(
         "share-acknowledged-once",
         CheckKind::State,

@@ -2,7 +2,8 @@
 //!
 //! Each cause has a module of its name. It implements [`Behaviour`], which gives its source, the anomalies that it can
 //! explain, its text and its limits, and [`Detector`], which records each occurrence as a [`Taint`] with an exact scope.
-//! [`Taints::explain`] alone decides whether a taint explains an anomaly; what it does not explain is a violation.
+//! [`Taints::explain`] alone decides whether a taint explains an anomaly. What it does not explain is harm with the cause
+//! [`unknown`] for a check of harm, and otherwise a violation.
 //! `mirror/`, `shares/`, `tiered.rs`, `streams.rs` and `external.rs` have the causes of one feature each.
 //!
 //! A false alarm is fixed by correcting a scope or a derivation, never by widening a scope beyond what the cause can
@@ -42,6 +43,7 @@ pub mod taint;
 mod tests;
 pub mod tiered;
 pub mod topic_replaced;
+pub mod unknown;
 pub mod weak_ack;
 pub mod write_wait;
 
@@ -94,6 +96,7 @@ causes! {
     ShareGroup(shares::ShareCause),
     Tiering(TieringDefect),
     SegmentsForgotten(tiered::ForgottenSegments),
+    Unknown(unknown::Unknown),
 }
 
 // A detector can derive from the taints of those before it.
@@ -133,7 +136,7 @@ detectors! {
 
 impl Cause {
     /// Returns how a report lists an anomaly of this kind; `None` if the cause cannot explain it.
-    fn entry(&self, kind: AnomalyKind) -> Option<&'static Entry> {
+    pub(crate) fn entry(&self, kind: AnomalyKind) -> Option<&'static Entry> {
         self.explains().iter().copied().flatten().find(|(listed, _)| *listed == kind)
     }
 

@@ -196,13 +196,13 @@ mod tests {
     use state::ProducerSpec;
 
     use super::*;
-    use crate::CheckResult;
+    use crate::fixture::Outcome;
     use crate::fixture::{ConfigEdits, PRODUCER, TraceBuilder, config, partition, values};
     use crate::properties::zk_mode;
 
     /// Sends eight records with `acks=0`, of which one is lost. Record 3 is in flight when a follower crashes, record 5 is
     /// the first that arrives afterwards, and at the end the leader stays down.
-    fn outcome_of_loss(mut trace: TraceBuilder, lost: u64) -> CheckResult {
+    fn outcome_of_loss(mut trace: TraceBuilder, lost: u64) -> Outcome {
         for n in 0..8 {
             let record = values(n..n + 1);
             let written = HistoryEvent::Acked {
@@ -226,21 +226,21 @@ mod tests {
 
     #[test]
     fn acks_0_explains_only_the_losses_around_a_fault() {
-        use CheckResult::{Harm, Violated};
+        use Outcome::{Harm, UnknownHarm};
         let config = || config().with_producer(|producer| producer.acks = Acks::None);
-        for (lost, expected) in [(1, Violated), (3, Harm), (4, Harm), (6, Violated)] {
+        for (lost, expected) in [(1, UnknownHarm), (3, Harm), (4, Harm), (6, UnknownHarm)] {
             for start in [TraceBuilder::started, zk_mode::tests::started_with] {
                 assert_eq!(outcome_of_loss(start(config()), lost), expected, "record {lost}");
             }
         }
         // Only in ZooKeeper mode can the first leader reject a write.
-        assert_eq!(outcome_of_loss(TraceBuilder::started(config()), 0), Violated);
+        assert_eq!(outcome_of_loss(TraceBuilder::started(config()), 0), UnknownHarm);
         assert_eq!(outcome_of_loss(zk_mode::tests::started_with(config()), 0), Harm);
     }
 
     #[test]
     fn a_send_before_the_first_leader_explains_losses_for_one_round_trip() {
-        for (ms, expected) in [(50, CheckResult::Harm), (150, CheckResult::Violated)] {
+        for (ms, expected) in [(50, Outcome::Harm), (150, Outcome::UnknownHarm)] {
             let mut config = config().with_producer(|producer| producer.acks = Acks::None);
             config.plan.faults.clear();
             let mut trace = TraceBuilder::started(config);

@@ -3,7 +3,6 @@
 use plan::history::Acks;
 use state::NotIdempotent;
 
-use crate::CheckResult;
 use crate::fixture::*;
 
 /// Returns a trace in which successive leaders acknowledge one record at offsets 0 and 1, without a retry.
@@ -23,7 +22,7 @@ fn acknowledged_twice(is_overwritten: bool) -> TraceBuilder {
 
 #[test]
 fn a_duplicate_in_a_deleted_topic_is_found_unless_the_first_copy_was_overwritten() {
-    for (is_overwritten, expected) in [(false, CheckResult::Violated), (true, CheckResult::Held)] {
+    for (is_overwritten, expected) in [(false, Outcome::UnknownHarm), (true, Outcome::Held)] {
         let mut trace = acknowledged_twice(is_overwritten);
         trace.fire_admin_fault(DELETE_TOPIC).delete_topic();
         assert_eq!(trace.outcome("no-duplicates"), expected, "{is_overwritten}");

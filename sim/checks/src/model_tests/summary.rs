@@ -4,7 +4,6 @@ use broker::trace::{AppendRole, BatchSummary, Observation, ProducerSummary};
 use plan::trace::CrashMode;
 use state::{CheckerConfig, SUMMARISED};
 
-use crate::CheckResult;
 use crate::fixture::*;
 
 const BATCHES: i64 = 600;
@@ -41,7 +40,7 @@ fn only_recent_batches_are_kept() {
     let chains = log.replicas.values().map(|replica| &replica.chain).chain([&log.committed]);
     let kept = chains.map(|chain| chain.batch_count()).chain([log.appends_by_epoch[&0].batches.len()]).max();
     assert!(kept < Some(16), "{kept:?}");
-    assert_eq!(trace.outcome("acked-writes-durable"), CheckResult::Held);
+    assert_eq!(trace.outcome("acked-writes-durable"), Outcome::Held);
 }
 
 #[test]
@@ -51,13 +50,13 @@ fn a_quiet_log_is_summarised_after_hours_and_a_duplicate_is_still_found() {
         let end = trace.model().logs().find(|(_, state)| state.id == log()).unwrap().1.summary.end;
         assert!(summarised.contains(&end), "{end}");
         trace.poll(2 * BATCHES, values(5..6));
-        assert_eq!(trace.outcome("no-duplicates"), CheckResult::Violated);
+        assert_eq!(trace.outcome("no-duplicates"), Outcome::UnknownHarm);
     }
 }
 
 #[test]
 fn an_old_batch_that_changed_during_recovery_is_found() {
-    for (crc, expected) in [(1, CheckResult::Held), (2, CheckResult::Violated)] {
+    for (crc, expected) in [(1, Outcome::Held), (2, Outcome::Violated)] {
         let (mut trace, mut batches) = (long(), batches());
         batches[3].crc = crc;
         trace.crash(1, CrashMode::Process).open(1, 1, &batches);
@@ -79,7 +78,7 @@ fn wrong_producer_state_is_found_after_a_reopened_log_was_summarised_again() {
         let state = ProducerSummary { producer_id: 7, producer_epoch: 0, last_sequence, last_offset };
         Observation::ProducerStates { log: log(), log_end, states: vec![state] }
     };
-    for (last_offset, expected) in [(log_end - 1, CheckResult::Held), (5, CheckResult::Violated)] {
+    for (last_offset, expected) in [(log_end - 1, Outcome::Held), (5, Outcome::Violated)] {
         let mut trace = long();
         trace.crash(1, CrashMode::Process).open(1, 1, &batches);
         trace.node(1, states(log_end - 1)).node(1, states(last_offset));
@@ -89,7 +88,7 @@ fn wrong_producer_state_is_found_after_a_reopened_log_was_summarised_again() {
 
 #[test]
 fn an_old_batch_that_is_fetched_again_with_other_content_is_found() {
-    for (crc, expected) in [(1, CheckResult::Held), (2, CheckResult::Violated)] {
+    for (crc, expected) in [(1, Outcome::Held), (2, Outcome::Violated)] {
         let (mut trace, mut batches) = (long(), batches());
         batches[3].crc = crc;
         trace.crash(1, CrashMode::Wipe).open(1, 1, &[]);
@@ -104,7 +103,7 @@ fn an_old_batch_that_is_fetched_again_with_other_content_is_found() {
 fn a_duplicate_of_an_old_record_is_found() {
     let mut trace = long();
     trace.poll(2 * BATCHES, values(5..6));
-    assert_eq!(trace.outcome("no-duplicates"), CheckResult::Violated);
+    assert_eq!(trace.outcome("no-duplicates"), Outcome::UnknownHarm);
 }
 
 #[test]
@@ -114,7 +113,7 @@ fn a_loss_of_old_records_is_counted_exactly() {
     trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 10);
     let finding = trace.verdict("acked-writes-durable");
     let lost = &finding.permitted[0];
-    assert_eq!((finding.result, lost.offsets), (CheckResult::Harm, (10, 2 * BATCHES - 1)));
+    assert_eq!((finding.outcome(), lost.offsets), (Outcome::Harm, (10, 2 * BATCHES - 1)));
 }
 
 #[test]

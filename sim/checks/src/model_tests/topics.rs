@@ -4,7 +4,6 @@ use broker::ids::TopicId;
 use broker::trace::MetadataEvent;
 use plan::history::HistoryEvent;
 
-use crate::CheckResult;
 use crate::fixture::*;
 
 const OLD: TopicId = TopicId::from_u128(8);
@@ -29,7 +28,7 @@ fn recreated(trace: &mut TraceBuilder) {
 #[test]
 fn records_of_a_topic_deleted_on_request_are_a_permitted_loss() {
     let result = deleted(true).verdict("acked-writes-durable");
-    assert_eq!(result.result, CheckResult::Harm);
+    assert_eq!(result.outcome(), Outcome::Harm);
     assert_eq!((result.permitted[0].records, result.permitted[0].offsets), (2, (0, 1)));
     assert_eq!(result.permitted[0].responsible[0].fault.as_deref(), Some("drop#1"));
 }
@@ -37,7 +36,7 @@ fn records_of_a_topic_deleted_on_request_are_a_permitted_loss() {
 #[test]
 fn an_unrequested_topic_deletion_is_a_violation() {
     let result = deleted(false).verdict("acked-writes-durable");
-    assert_eq!((result.result, result.count), (CheckResult::Violated, 2));
+    assert_eq!((result.outcome(), result.count), (Outcome::Violated, 2));
     assert!(result.violations[0].summary.contains("no request"), "{}", result.violations[0].summary);
 }
 
@@ -56,7 +55,7 @@ fn late_responses_about_the_old_topic_do_not_apply_to_the_new_one() {
         // The second acknowledgement and read contradict the first.
         trace.ack(0, values(8..9));
         let result = trace.verdict("offsets-consistent");
-        assert_eq!(result.result == CheckResult::Violated, is_notified, "{result:?}");
+        assert_eq!(result.outcome() == Outcome::Violated, is_notified, "{result:?}");
     }
 }
 
@@ -68,7 +67,7 @@ fn a_client_that_never_knew_the_old_topic_refers_to_the_new_one() {
         trace.client(host, HistoryEvent::TopicFound { topic: "orders".to_owned(), topic_id: NEW });
     }
     trace.ack(0, values(7..9)).ack(0, values(8..9));
-    assert_eq!(trace.outcome("offsets-consistent"), CheckResult::Violated);
+    assert_eq!(trace.outcome("offsets-consistent"), Outcome::Violated);
 }
 
 fn polled_from(topic_id: TopicId) -> HistoryEvent {
@@ -81,7 +80,7 @@ fn polled_from(topic_id: TopicId) -> HistoryEvent {
 
 #[test]
 fn records_fetched_from_the_old_topic_may_be_delivered_late() {
-    for (topic_id, wanted) in [(OLD, CheckResult::Held), (NEW, CheckResult::Violated)] {
+    for (topic_id, wanted) in [(OLD, Outcome::Held), (NEW, Outcome::Violated)] {
         let mut trace = deleted(true);
         recreated(&mut trace);
         for host in [PRODUCER, CONSUMER] {
@@ -103,7 +102,7 @@ fn records_fetched_from_the_new_topic_count_even_after_stale_metadata() {
     }
     trace.ack(0, values(7..9));
     trace.client(CONSUMER, polled_from(NEW));
-    assert_eq!(trace.outcome("offsets-consistent"), CheckResult::Violated);
+    assert_eq!(trace.outcome("offsets-consistent"), Outcome::Violated);
 }
 
 #[test]
@@ -112,10 +111,10 @@ fn a_leader_of_the_old_topic_may_continue_after_its_followers_are_deleted() {
         trace.write(0, &[], batch(2, 1, 0, 5)).commit(0, 0, 2, 3);
         trace.outcome("high-watermark-on-quorum")
     };
-    assert_eq!(moves(deleted(true)), CheckResult::Held);
+    assert_eq!(moves(deleted(true)), Outcome::Held);
     let mut trace = TraceBuilder::started(config());
     trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-    assert_eq!(moves(trace), CheckResult::Violated);
+    assert_eq!(moves(trace), Outcome::Violated);
 }
 
 #[test]
@@ -131,6 +130,6 @@ fn offsets_restart_in_the_new_topic() {
     let checks = trace.finish_at(&end).findings;
     for name in ["offsets-consistent", "no-duplicates", "producer-order", "reads-monotonic"] {
         let result = checks.iter().find(|check| check.check == name).expect("it exists");
-        assert_ne!(result.result, CheckResult::Violated, "{name}: {:?}", result.violations);
+        assert!(!result.is_unexplained(), "{name}: {result:?}");
     }
 }

@@ -4,12 +4,11 @@ use broker::trace::{ConfigResource, MetadataEvent};
 use plan::trace::CrashMode;
 use scenarios::model::{AlterTarget, Operation};
 
-use crate::CheckResult;
 use crate::fixture::*;
 
 /// Runs a trace in which the only ISR member crashes with two acknowledged records, and another broker is
 /// elected.
-fn lost(before: impl FnOnce(&mut TraceBuilder)) -> (CheckResult, CheckResult) {
+fn lost(before: impl FnOnce(&mut TraceBuilder)) -> (Outcome, Outcome) {
     let mut config = config().with_fault("force", "elect = { partition = 'orders/0', kind = 'unclean' }");
     let topic = |name: &str| AlterTarget::Topic(name.to_owned());
     for (id, whose) in [
@@ -27,7 +26,7 @@ fn lost(before: impl FnOnce(&mut TraceBuilder)) -> (CheckResult, CheckResult) {
     before(&mut trace);
     trace.elect(Some(1), 1, &[1]).lead(1, 1, 0);
     let checks = trace.finish().findings;
-    let of = |name: &str| checks.iter().find(|check| check.check == name).map(|check| check.result);
+    let of = |name: &str| checks.iter().find(|check| check.check == name).map(|check| check.outcome());
     (of("isr-legal").expect("it exists"), of("acked-writes-durable").expect("it exists"))
 }
 
@@ -41,8 +40,8 @@ fn commit_setting(trace: &mut TraceBuilder, resource: &ConfigResource, value: &s
 
 #[test]
 fn unclean_elections_enabled_at_runtime_are_permitted() {
-    let permitted = (CheckResult::Held, CheckResult::Harm);
-    let forbidden = (CheckResult::Violated, CheckResult::Violated);
+    let permitted = (Outcome::Held, Outcome::Harm);
+    let forbidden = (Outcome::Violated, Outcome::Violated);
     assert_eq!(lost(|_| ()), forbidden);
     assert_eq!(
         lost(|trace| commit_setting(
@@ -64,12 +63,12 @@ fn unclean_elections_enabled_at_runtime_are_permitted() {
 
 #[test]
 fn a_requested_unclean_election_is_allowed_until_its_response() {
-    let permitted = (CheckResult::Held, CheckResult::Harm);
+    let permitted = (Outcome::Held, Outcome::Harm);
     assert_eq!(lost(|trace| _ = trace.fire_admin_fault("force")), permitted);
     assert_eq!(
         lost(|trace| _ = trace.fire_admin_fault("force").operate("force")),
         permitted,
         "the second is pending"
     );
-    assert_eq!(lost(|trace| _ = trace.operate("force")).0, CheckResult::Violated);
+    assert_eq!(lost(|trace| _ = trace.operate("force")).0, Outcome::Violated);
 }

@@ -37,14 +37,13 @@ mod tests {
     use plan::trace::CrashMode;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     #[test]
     fn a_crash_is_not_a_panic() {
         let mut trace = TraceBuilder::started(config());
         trace.crash(1, CrashMode::Process);
-        assert_eq!(trace.outcome("broker-invariants"), CheckResult::Held);
+        assert_eq!(trace.outcome("broker-invariants"), Outcome::Held);
     }
 
     #[test]

@@ -187,7 +187,6 @@ mod tests {
     use broker::trace::{Election, QuorumRole};
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod snapshot_start {
@@ -201,7 +200,7 @@ mod tests {
             Observation::LogStartAdvanced { log: LogId::metadata(), from: 0, to }
         }
 
-        fn outcome(records: &[Observation]) -> CheckResult {
+        fn outcome(records: &[Observation]) -> Outcome {
             let mut trace = committed_quorum();
             for data in records.iter() {
                 trace.node(0, data.clone());
@@ -211,12 +210,12 @@ mod tests {
 
         #[test]
         fn a_log_that_starts_at_a_snapshot_is_accepted() {
-            assert_eq!(outcome(&[written(1, 1), starts(1)]), CheckResult::Held);
+            assert_eq!(outcome(&[written(1, 1), starts(1)]), Outcome::Held);
         }
 
         #[test]
         fn q_14_a_start_without_a_snapshot_is_rejected() {
-            assert_eq!(outcome(&[starts(1)]), CheckResult::Violated);
+            assert_eq!(outcome(&[starts(1)]), Outcome::Violated);
             let opened = Observation::LogOpened {
                 log: LogId::metadata(),
                 log_start: 1,
@@ -224,13 +223,13 @@ mod tests {
                 high_watermark: 1,
                 batches: vec![],
             };
-            assert_eq!(outcome(&[opened]), CheckResult::Violated);
+            assert_eq!(outcome(&[opened]), Outcome::Violated);
         }
 
         #[test]
         fn q_14_a_snapshot_of_uncommitted_records_or_with_the_wrong_epoch_is_rejected() {
-            assert_eq!(outcome(&[written(2, 1)]), CheckResult::Violated);
-            assert_eq!(outcome(&[written(1, 3)]), CheckResult::Violated);
+            assert_eq!(outcome(&[written(2, 1)]), Outcome::Violated);
+            assert_eq!(outcome(&[written(1, 3)]), Outcome::Violated);
         }
 
         #[test]
@@ -241,15 +240,15 @@ mod tests {
                 leader: Some(NodeId(0)),
             };
             let loaded = Observation::SnapshotLoaded { offset: 1, epoch: 1, digest: 7 };
-            assert_eq!(outcome(std::slice::from_ref(&loaded)), CheckResult::Held);
-            assert_eq!(outcome(&[leads, loaded]), CheckResult::Violated);
+            assert_eq!(outcome(std::slice::from_ref(&loaded)), Outcome::Held);
+            assert_eq!(outcome(&[leads, loaded]), Outcome::Violated);
         }
     }
 
     mod log_matching {
         use super::*;
 
-        fn outcome(records: &[(u32, Observation)]) -> CheckResult {
+        fn outcome(records: &[(u32, Observation)]) -> Outcome {
             let mut trace = TraceBuilder::with(quorum());
             for (host, data) in records.iter() {
                 trace.node(*host, data.clone());
@@ -280,10 +279,10 @@ mod tests {
                 (0, loaded(9)),
                 (1, loaded(9)),
             ];
-            assert_eq!(outcome(&reported), CheckResult::Held);
+            assert_eq!(outcome(&reported), Outcome::Held);
             assert_eq!(
                 outcome(&reported[..1]),
-                CheckResult::Vacuous,
+                Outcome::Vacuous,
                 "a single node has nothing to be compared with"
             );
         }
@@ -311,14 +310,14 @@ mod tests {
         #[test]
         fn different_min_isr_configs_are_accepted_but_different_records_are_not() {
             let reported = |isr: &[i32]| outcome(&[(0, partition(&[0, 1], 2)), (1, partition(isr, 1))]);
-            assert_eq!((reported(&[0, 1]), reported(&[0])), (CheckResult::Held, CheckResult::Violated));
+            assert_eq!((reported(&[0, 1]), reported(&[0])), (Outcome::Held, Outcome::Violated));
         }
 
         #[test]
         fn q_17_nodes_that_differ_are_rejected() {
-            assert_eq!(outcome(&[(0, fenced(1)), (1, fenced(2))]), CheckResult::Violated);
-            assert_eq!(outcome(&[(0, applied(7)), (1, applied(8))]), CheckResult::Violated);
-            assert_eq!(outcome(&[(0, loaded(7)), (1, loaded(8))]), CheckResult::Violated);
+            assert_eq!(outcome(&[(0, fenced(1)), (1, fenced(2))]), Outcome::Violated);
+            assert_eq!(outcome(&[(0, applied(7)), (1, applied(8))]), Outcome::Violated);
+            assert_eq!(outcome(&[(0, loaded(7)), (1, loaded(8))]), Outcome::Violated);
         }
     }
 }

@@ -157,7 +157,7 @@ mod tests {
     use scenarios::model::Operation;
 
     use super::*;
-    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::Outcome::{Held, Violated};
     use crate::fixture::*;
 
     /// Returns a trace in which the operator has set these rates, one after another.

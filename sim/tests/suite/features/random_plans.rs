@@ -41,7 +41,7 @@ fn the_settle_phase_does_not_wait_for_a_transaction_that_its_coordinator_has_los
         assert_eq!(saved_trial(Kind::Deployments, seed).problem, None, "{seed}");
     }
     let text = saved_plan(Kind::Deployments, 2_026_122_901_152);
-    assert_has(&run(&format!("defects = ['C04']\n{text}"), 1), &["FAIL", "no-aborted-reads"]);
+    assert_has(&run(&format!("defects = ['C04']\n{text}"), 1), &["HARM", "cause unknown"]);
 }
 
 /// A group resets to a log start offset that a crash has reverted, gets its coordinator only at the end of the run, or

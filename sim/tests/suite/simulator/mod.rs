@@ -2,7 +2,6 @@
 
 mod as_in_kafka;
 mod determinism;
-mod masking;
 mod museum;
 mod plans;
 mod run_nodes;

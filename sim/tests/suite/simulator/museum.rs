@@ -1,4 +1,4 @@
-//! Tests that the checker can be trusted: an injected defect fails the check that its scenario names, the
+//! Tests that the checker can be trusted: an injected defect is caught by the check that its scenario names, the
 //! same run without the defect passes, permitted losses are counted exactly, and no scenario proves anything
 //! without its faults.
 //!
@@ -52,6 +52,11 @@ fn result_of(outcome: &RunOutcome, check: &str) -> Option<CheckResult> {
     outcome.check_results.findings.iter().find(|finding| finding.check == check).map(|finding| finding.result)
 }
 
+/// Returns whether a check has found a violation, or harm with the cause `unknown`.
+fn is_caught_by(outcome: &RunOutcome, check: &str) -> bool {
+    outcome.check_results.findings.iter().any(|finding| finding.check == check && finding.is_unexplained())
+}
+
 /// Returns a line for each run that has an unexpected result or an inconsistent report.
 fn failures(parsed: &Parsed, want: Verdict, extra: impl Fn(&RunOutcome) -> bool + Sync) -> Vec<String> {
     let evaluate = |planned: &PlannedRun, outcome: &RunOutcome| {
@@ -71,11 +76,12 @@ fn failures(parsed: &Parsed, want: Verdict, extra: impl Fn(&RunOutcome) -> bool 
 }
 
 #[test]
-fn every_defect_has_a_museum_scenario_that_expects_a_check_to_fail() {
+fn every_defect_has_a_museum_scenario_that_expects_a_check_to_catch_it() {
     for defect in broker::defects::Defect::ALL {
         let file = format!("museum/{}-{}.toml", defect.id(), defect.name());
         let expect = scenario(&file, &Overrides::default()).scenario.expect;
-        assert!(expect.verdict == ExpectedVerdict::Violation && expect.check.is_some(), "{file}: {expect:?}");
+        let is_found = matches!(expect.verdict, ExpectedVerdict::Violation | ExpectedVerdict::Harm);
+        assert!(is_found && expect.check.is_some(), "{file}: {expect:?}");
     }
 }
 
@@ -131,12 +137,12 @@ fn every_zookeeper_twin_fails_its_check_unless_it_is_listed() {
         };
         // A scenario that uses what only KRaft has is refused.
         let Some(outcome) = run(&[]) else { continue };
-        let is_violated = |check: &str| result_of(&outcome, check) == Some(CheckResult::Violated);
+        let is_caught = |check: &str| is_caught_by(&outcome, check);
         let is_own = |id: &&str| file.starts_with(&format!("museum/{id}-"));
         let listed = UNCAUGHT_TWINS.iter().find(|(_, ids)| ids.iter().any(is_own)).map(|(twin, _)| *twin);
         let seen = match listed {
-            _ if outcome.plan.expect.check.as_deref().is_some_and(is_violated) => None,
-            Some(Twin::CaughtBy(check)) if is_violated(check) => listed,
+            _ if outcome.plan.expect.check.as_deref().is_some_and(is_caught) => None,
+            Some(Twin::CaughtBy(check)) if is_caught(check) => listed,
             _ if run(&[("defects", "[]")])
                 .is_some_and(|control| control.fingerprint == outcome.fingerprint) =>
             {
@@ -161,8 +167,11 @@ fn defects_are_caught() {
     for file in known_bug_scenarios() {
         let directed = scenario(&file, &Overrides::default());
         let check = expected(&directed);
-        let is_caught = |outcome: &RunOutcome| result_of(outcome, &check) == Some(CheckResult::Violated);
-        wrong.extend(failures(&directed, Verdict::Violation, is_caught));
+        let verdict = match directed.scenario.expect.verdict {
+            ExpectedVerdict::Harm => Verdict::Harm,
+            _ => Verdict::Violation,
+        };
+        wrong.extend(failures(&directed, verdict, |outcome| is_caught_by(outcome, &check)));
     }
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
@@ -172,7 +181,7 @@ fn controls_pass() {
     for file in known_bug_scenarios() {
         let is_clean = |outcome: &RunOutcome| {
             let findings = &outcome.check_results.findings;
-            findings.iter().all(|finding| finding.result != CheckResult::Violated)
+            findings.iter().all(|finding| !finding.is_unexplained())
         };
         wrong.extend(failures(&variant(&file, "control"), Verdict::Pass, is_clean));
     }

@@ -173,8 +173,7 @@ fn every_fault_type_fires_and_the_cluster_settles_after_it() {
         let outcome = simulate(&with_one_fault(fault), &RunSetup::kafka(), RunOptions::default());
         assert_eq!(outcome.unfired, [], "{fault}");
         assert_eq!(outcome.end_reason, EndReason::Settled, "{fault}: {:?}", outcome.unsettled);
-        let wrong =
-            outcome.check_results.findings.iter().find(|finding| finding.result == CheckResult::Violated);
+        let wrong = outcome.check_results.findings.iter().find(|finding| finding.is_unexplained());
         assert!(wrong.is_none() && outcome.stats.panics.is_empty(), "{fault}: {wrong:?}");
     }
 }

@@ -10,7 +10,7 @@ use kafkasim::run::{KafkaChecker, RunChecker, RunOptions, RunSetup, simulate, su
 use kafkasim::seed::Seed;
 use kafkasim::soak::{Kind, file};
 use kafkasim::state::CheckerConfig;
-use reports::model::{CheckResult, Verdict};
+use reports::model::Verdict;
 use scenarios::Overrides;
 
 use super::runs::{planned_runs, rotated, scenario};
@@ -19,11 +19,10 @@ fn forgetful(plan: &Plan) -> Box<dyn RunChecker> {
     Box::new(KafkaChecker::adjusted(plan, |config| CheckerConfig { recent_records: Some(8), ..config }))
 }
 
-/// Returns the violated checks.
+/// Returns the checks that are violated, or have found harm with the cause `unknown`.
 fn violations(plan: &Plan, stage: &RunSetup<'_>) -> Vec<&'static str> {
     let outcome = simulate(plan, stage, RunOptions::default());
-    let violated =
-        outcome.check_results.findings.iter().filter(|finding| finding.result == CheckResult::Violated);
+    let violated = outcome.check_results.findings.iter().filter(|finding| finding.is_unexplained());
     violated.map(|finding| finding.check).collect()
 }
 

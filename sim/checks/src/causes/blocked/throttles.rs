@@ -134,13 +134,13 @@ mod tests {
     use scenarios::model::{AlterTarget, ConfigMap, Operation};
 
     use super::*;
-    use crate::CheckResult;
+    use crate::fixture::Outcome;
     use crate::fixture::{ConfigEdits, TraceBuilder, batch, config, log};
 
     /// Returns the result of `isr-full` if leader 0 throttles broker 2 at 100 bytes per second, the rate in the
     /// metadata, after the operator has set these configs. The leader writes this many records every 10 s,
     /// and the settle phase ends with this ISR.
-    fn result(rates: &[&str], replicas: &str, records: i64, final_isr: &[i32]) -> CheckResult {
+    fn result(rates: &[&str], replicas: &str, records: i64, final_isr: &[i32]) -> Outcome {
         let (mut config, side) = (config(), ThrottleSide::Leader);
         let config_with = |name: &str, value: &str| ConfigMap::from([(name.to_owned(), value.to_owned())]);
         config = config.with_setting(side.replicas_config(), replicas);
@@ -171,37 +171,37 @@ mod tests {
         }
         trace.event(None, EventData::World(WorldEvent::PhaseStarted { name: "settle".to_owned() }));
         trace.elect(Some(0), 0, final_isr);
-        trace.verdict_after(60_000, "isr-full").result
+        trace.verdict_after(60_000, "isr-full").outcome()
     }
 
     #[test]
     fn a_configured_throttle_explains_a_lagging_follower() {
-        assert_eq!(result(&["100"], "0:0", 20, &[0, 1, 2]), CheckResult::Harm);
+        assert_eq!(result(&["100"], "0:0", 20, &[0, 1, 2]), Outcome::Harm);
     }
 
     #[test]
     fn a_throttle_with_another_rate_or_replica_explains_nothing() {
-        assert_eq!(result(&["200"], "0:0", 20, &[0, 1, 2]), CheckResult::Violated);
-        assert_eq!(result(&["100"], "0:1", 20, &[0, 1, 2]), CheckResult::Violated);
+        assert_eq!(result(&["200"], "0:0", 20, &[0, 1, 2]), Outcome::Violated);
+        assert_eq!(result(&["100"], "0:1", 20, &[0, 1, 2]), Outcome::Violated);
     }
 
     #[test]
     fn a_rate_that_only_the_controller_reports_explains_nothing() {
-        assert_eq!(result(&[], "0:0", 20, &[0, 1, 2]), CheckResult::Violated);
+        assert_eq!(result(&[], "0:0", 20, &[0, 1, 2]), Outcome::Violated);
     }
 
     #[test]
     fn the_follower_must_rejoin_once_the_throttle_is_removed() {
-        assert_eq!(result(&["100"], "0:0", 20, &[0, 1]), CheckResult::Violated);
+        assert_eq!(result(&["100"], "0:0", 20, &[0, 1]), Outcome::Violated);
     }
 
     #[test]
     fn a_rate_that_the_traffic_does_not_reach_explains_nothing() {
-        assert_eq!(result(&["100"], "0:0", 2, &[0, 1, 2]), CheckResult::Violated);
+        assert_eq!(result(&["100"], "0:0", 2, &[0, 1, 2]), Outcome::Violated);
     }
 
     #[test]
     fn a_rate_that_was_replaced_explains_nothing() {
-        assert_eq!(result(&["100", "900"], "0:0", 20, &[0, 1, 2]), CheckResult::Violated);
+        assert_eq!(result(&["100", "900"], "0:0", 20, &[0, 1, 2]), Outcome::Violated);
     }
 }

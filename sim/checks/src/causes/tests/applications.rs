@@ -15,7 +15,7 @@ use scenarios::model::OnFailure;
 use state::{CheckerConfig, EndOfRun, FinalRecord, PoisonSpec, ProducerSpec, StreamSpec};
 use streams::Topology;
 
-use super::{assert_explained, assert_violated};
+use super::{assert_explained, assert_unexplained};
 use crate::fixture::*;
 use crate::properties::group::fixture::{GROUP, group_config};
 
@@ -47,7 +47,7 @@ fn only_different_hashes_explain_a_key_in_two_partitions() {
         trace.verdict_at(&end, "key-order")
     };
     assert_explained(&finding(KeyHash::Crc32), CauseKind::ClientSetting);
-    assert_violated(&finding(KeyHash::Murmur2));
+    assert_unexplained(&finding(KeyHash::Murmur2));
 }
 
 #[test]
@@ -70,8 +70,8 @@ fn only_its_timeout_explains_the_abort_of_a_checkpointed_transaction() {
         trace.verdict("transactions-commit")
     };
     assert_explained(&finding(60_000, "job"), CauseKind::ClientSetting);
-    assert_violated(&finding(59_000, "job"));
-    assert_violated(&finding(60_000, "other"));
+    assert_unexplained(&finding(59_000, "job"));
+    assert_unexplained(&finding(60_000, "other"));
 }
 
 /// Returns a config whose producer has the `transactional.id` "job".
@@ -143,11 +143,11 @@ fn only_a_request_that_is_handled_after_its_own_newest_fences_a_producer() {
         };
         assert_explained(&abort(&[1, 0]), CauseKind::ClientSetting);
         assert_explained(&exit(&[1, 0], ErrorCode::ProducerFenced), CauseKind::Blocked);
-        assert_violated(&exit(&[1, 0], ErrorCode::InvalidRecord));
+        assert_unexplained(&exit(&[1, 0], ErrorCode::InvalidRecord));
         // No client has sent request 2.
         for handled in [&[0, 1][..], &[1], &[1, 2]] {
-            assert_violated(&abort(handled));
-            assert_violated(&exit(handled, ErrorCode::ProducerFenced));
+            assert_unexplained(&abort(handled));
+            assert_unexplained(&exit(handled, ErrorCode::ProducerFenced));
         }
     }
 }
@@ -203,8 +203,8 @@ fn a_commit_may_fail_only_between_the_start_of_a_rebalance_and_the_next_assignme
         trace.verdict("no-fatal-errors")
     };
     assert_explained(&finding(ApiKey::Heartbeat, false), CauseKind::Blocked);
-    assert_violated(&finding(ApiKey::Heartbeat, true));
-    assert_violated(&finding(ApiKey::OffsetCommit, false));
+    assert_unexplained(&finding(ApiKey::Heartbeat, true));
+    assert_unexplained(&finding(ApiKey::OffsetCommit, false));
 }
 
 #[test]
@@ -227,8 +227,8 @@ fn a_commit_may_find_no_group_only_between_the_loss_of_its_records_and_the_next_
         trace.verdict("no-fatal-errors")
     };
     assert_explained(&finding(true, false), CauseKind::Blocked);
-    assert_violated(&finding(false, false));
-    assert_violated(&finding(true, true));
+    assert_unexplained(&finding(false, false));
+    assert_unexplained(&finding(true, true));
 }
 
 #[test]
@@ -247,8 +247,8 @@ fn a_sequence_error_explains_an_abort_only_if_a_batch_of_that_producer_epoch_was
         trace.verdict("transactions-commit")
     };
     assert_explained(&finding(7, 1), CauseKind::ClientSetting);
-    assert_violated(&finding(7, 0));
-    assert_violated(&finding(8, 1));
+    assert_unexplained(&finding(7, 0));
+    assert_unexplained(&finding(8, 1));
 }
 
 /// Starts a trace in which this host is planned to fail at the producer's record `n`.
@@ -271,10 +271,10 @@ fn a_processing_failure_is_a_cause_only_with_the_planned_member_record_and_react
         trace.verdict("no-fatal-errors")
     };
     assert_explained(&finding(with_poison(CONSUMER, 3, OnFailure::Crash)), CauseKind::Blocked);
-    assert_violated(&finding(with_poison(CONSUMER, 4, OnFailure::Crash)));
-    assert_violated(&finding(with_poison(CONSUMER, 3, OnFailure::Skip)));
-    assert_violated(&finding(with_poison(PRODUCER, 3, OnFailure::Crash)));
-    assert_violated(&finding(TraceBuilder::started(group_config())));
+    assert_unexplained(&finding(with_poison(CONSUMER, 4, OnFailure::Crash)));
+    assert_unexplained(&finding(with_poison(CONSUMER, 3, OnFailure::Skip)));
+    assert_unexplained(&finding(with_poison(PRODUCER, 3, OnFailure::Crash)));
+    assert_unexplained(&finding(TraceBuilder::started(group_config())));
 }
 
 #[test]
@@ -296,9 +296,9 @@ fn a_poison_record_explains_no_earlier_record_and_none_once_the_group_is_past_it
         trace.verdict("group-reads-all")
     };
     assert_explained(&finding(3, OnFailure::Retry, 3), CauseKind::Blocked);
-    assert_violated(&finding(2, OnFailure::Retry, 3));
-    assert_violated(&finding(3, OnFailure::Retry, 4));
-    assert_violated(&finding(3, OnFailure::Skip, 3));
+    assert_unexplained(&finding(2, OnFailure::Retry, 3));
+    assert_unexplained(&finding(3, OnFailure::Retry, 4));
+    assert_unexplained(&finding(3, OnFailure::Skip, 3));
 }
 
 #[test]
@@ -326,7 +326,7 @@ fn only_a_timeout_explains_an_abort_and_also_of_later_records() {
         trace.verdict("transactions-commit")
     };
     assert_explained(&finding("job"), CauseKind::ClientSetting);
-    assert_violated(&finding("other"));
+    assert_unexplained(&finding("other"));
 }
 
 #[test]
@@ -349,8 +349,8 @@ fn an_exit_explains_the_abort_only_of_the_transaction_that_it_leaves_open() {
         trace.verdict("transactions-commit")
     };
     assert_explained(&finding(PRODUCER, false), CauseKind::ClientSetting);
-    assert_violated(&finding(CONSUMER, false));
-    assert_violated(&finding(PRODUCER, true));
+    assert_unexplained(&finding(CONSUMER, false));
+    assert_unexplained(&finding(PRODUCER, true));
 }
 
 #[test]
@@ -367,7 +367,7 @@ fn an_expired_transactional_id_explains_an_abort_only_after_an_idle_period() {
         trace.verdict("transactions-commit")
     };
     assert_explained(&finding(10_000), CauseKind::ClientSetting);
-    assert_violated(&finding(9_000));
+    assert_unexplained(&finding(9_000));
 }
 
 #[test]
@@ -378,13 +378,13 @@ fn a_transaction_timeout_explains_only_the_exit_of_a_fenced_producer() {
         trace.verdict("no-fatal-errors")
     };
     assert_explained(&finding(60_000, ErrorCode::ProducerFenced.into()), CauseKind::Blocked);
-    assert_violated(&finding(59_000, ErrorCode::ProducerFenced.into()));
+    assert_unexplained(&finding(59_000, ErrorCode::ProducerFenced.into()));
     for error in [
         ErrorCode::InvalidProducerIdMapping.into(),
         ErrorCode::UnknownServerError.into(),
         ClientError::Timeout,
     ] {
-        assert_violated(&finding(60_000, error));
+        assert_unexplained(&finding(60_000, error));
     }
 }
 
@@ -412,9 +412,9 @@ fn an_added_partition_explains_only_that_the_assignor_refuses_a_topology_that_ca
         trace.verdict("no-fatal-errors")
     };
     assert_explained(&finding(COUNT, refusal(false)), CauseKind::Blocked);
-    assert_violated(&finding(COPY, refusal(false)));
-    assert_violated(&finding(COUNT, refusal(true)));
-    assert_violated(&finding(COUNT, ExitReason::client(ErrorCode::InvalidRequest)));
+    assert_unexplained(&finding(COPY, refusal(false)));
+    assert_unexplained(&finding(COUNT, refusal(true)));
+    assert_unexplained(&finding(COUNT, ExitReason::client(ErrorCode::InvalidRequest)));
 }
 
 #[test]
@@ -437,7 +437,7 @@ fn a_stream_thread_may_fail_only_after_task_timeout_ms_and_a_fault() {
         trace.verdict("no-fatal-errors")
     };
     assert_explained(&finding(true, 20_000, ClientError::Timeout), CauseKind::Blocked);
-    assert_violated(&finding(true, 19_000, ClientError::Timeout));
-    assert_violated(&finding(false, 20_000, ClientError::Timeout));
-    assert_violated(&finding(true, 20_000, ErrorCode::UnknownServerError.into()));
+    assert_unexplained(&finding(true, 19_000, ClientError::Timeout));
+    assert_unexplained(&finding(false, 20_000, ClientError::Timeout));
+    assert_unexplained(&finding(true, 20_000, ErrorCode::UnknownServerError.into()));
 }

@@ -13,7 +13,7 @@ use plan::trace::{CrashMode, WorldEvent};
 use reports::model::CauseKind::{Blocked, CommittedSuffixLost};
 use state::CheckerConfig;
 
-use super::{assert_explained, assert_violated};
+use super::{assert_explained, assert_unexplained};
 use crate::Finding;
 use crate::fixture::*;
 use crate::properties::group::fixture::{GROUP, group_config};
@@ -162,9 +162,9 @@ fn a_lost_batch_explains_only_the_offset_commits_in_it() {
         trace.verdict("committed-offsets-durable")
     };
     assert_explained(&fetch(None, Some(5)), CommittedSuffixLost);
-    assert_violated(&fetch(None, Some(3)));
-    assert_violated(&fetch(None, None));
-    assert_violated(&fetch(Some(11), Some(5)));
+    assert_unexplained(&fetch(None, Some(3)));
+    assert_unexplained(&fetch(None, None));
+    assert_unexplained(&fetch(Some(11), Some(5)));
 }
 
 #[test]
@@ -181,10 +181,10 @@ fn a_lost_commit_explains_one_more_copy_only_of_the_input_that_it_covered() {
         coordinator.trace.poll_output(0, values(0..3 + times));
         coordinator.trace.verdict("exactly-once")
     };
-    assert_violated(&copy_again(0, 1));
+    assert_unexplained(&copy_again(0, 1));
     assert_explained(&copy_again(1, 1), CommittedSuffixLost);
-    assert_violated(&copy_again(2, 1));
-    assert_violated(&copy_again(1, 2));
+    assert_unexplained(&copy_again(2, 1));
+    assert_unexplained(&copy_again(1, 2));
 }
 
 #[test]
@@ -195,8 +195,8 @@ fn a_generation_may_repeat_once_and_only_if_its_record_was_lost() {
         coordinator.trace.verdict("group-owners")
     };
     assert_explained(&owners(|trace| trace.isolate().assign(2).fail_over().assign(2)), CommittedSuffixLost);
-    assert_violated(&owners(|trace| trace.assign(2).isolate().commit_offset(1).fail_over().assign(2)));
-    assert_violated(&owners(|trace| trace.isolate().assign(2).fail_over().assign(2).assign(2)));
+    assert_unexplained(&owners(|trace| trace.assign(2).isolate().commit_offset(1).fail_over().assign(2)));
+    assert_unexplained(&owners(|trace| trace.isolate().assign(2).fail_over().assign(2).assign(2)));
 }
 
 #[test]
@@ -218,8 +218,8 @@ fn a_lost_member_id_explains_only_the_fencing_of_the_process_that_received_it() 
         coordinator.trace.verdict("no-fatal-errors")
     };
     assert_explained(&fenced(|trace| join(trace.isolate()).fail_over()), CommittedSuffixLost);
-    assert_violated(&fenced(|trace| join(trace).isolate().commit_offset(1).fail_over()));
-    assert_violated(&fenced(|trace| join(restart(join(trace.isolate()).fail_over()))));
+    assert_unexplained(&fenced(|trace| join(trace).isolate().commit_offset(1).fail_over()));
+    assert_unexplained(&fenced(|trace| join(restart(join(trace.isolate()).fail_over()))));
 }
 
 /// Returns the finding for a trace in which transactions 0 to 2 are stored, the state of transaction 3 is
@@ -237,7 +237,7 @@ fn duplicate_after_lost_state(later: u64, n: u64) -> Finding {
 
 #[test]
 fn lost_transaction_state_explains_nothing_before_the_previous_transaction() {
-    assert_violated(&duplicate_after_lost_state(0, 1));
+    assert_unexplained(&duplicate_after_lost_state(0, 1));
     assert_explained(&duplicate_after_lost_state(0, 2), CommittedSuffixLost);
     assert_explained(&duplicate_after_lost_state(0, 3), CommittedSuffixLost);
 }
@@ -246,7 +246,7 @@ fn lost_transaction_state_explains_nothing_before_the_previous_transaction() {
 fn lost_transaction_state_explains_nothing_after_two_more_commits() {
     assert_explained(&duplicate_after_lost_state(1, 5), CommittedSuffixLost);
     assert_explained(&duplicate_after_lost_state(3, 5), CommittedSuffixLost);
-    assert_violated(&duplicate_after_lost_state(3, 6));
+    assert_unexplained(&duplicate_after_lost_state(3, 6));
 }
 
 #[test]
@@ -276,9 +276,9 @@ fn a_retried_epoch_bump_is_fenced_only_by_a_coordinator_that_has_loaded_since_th
     };
     assert_explained(&fenced(|trace| elect(bump(abort(trace))).lead(1)), Blocked);
     assert_explained(&fenced(|trace| bump(abort(elect(trace))).lead(1)), Blocked);
-    assert_violated(&fenced(|trace| bump(abort(elect(trace).lead(1)))));
-    assert_violated(&fenced(|trace| elect(bump(abort(trace)))));
-    assert_violated(&fenced(|trace| abort(elect(trace)).lead(1)));
+    assert_unexplained(&fenced(|trace| bump(abort(elect(trace).lead(1)))));
+    assert_unexplained(&fenced(|trace| elect(bump(abort(trace)))));
+    assert_unexplained(&fenced(|trace| abort(elect(trace)).lead(1)));
 }
 
 #[test]
@@ -292,7 +292,7 @@ fn lost_transaction_state_explains_only_the_exit_of_a_fenced_or_unknown_producer
     };
     assert_explained(&finding(ErrorCode::ProducerFenced), CommittedSuffixLost);
     assert_explained(&finding(ErrorCode::InvalidProducerIdMapping), CommittedSuffixLost);
-    assert_violated(&finding(ErrorCode::UnknownServerError));
+    assert_unexplained(&finding(ErrorCode::UnknownServerError));
 }
 
 /// Offset 0 is aborted, and the transaction at offset 2 is aborted after the batch at offset 3 was lost. A
@@ -320,8 +320,8 @@ fn aborted_read(is_marker_lost: bool, read: Offset) -> Finding {
 #[test]
 fn a_lost_marker_explains_only_reads_of_its_own_transaction() {
     assert_explained(&aborted_read(true, 2), CommittedSuffixLost);
-    assert_violated(&aborted_read(true, 0));
-    assert_violated(&aborted_read(false, 2));
+    assert_unexplained(&aborted_read(true, 0));
+    assert_unexplained(&aborted_read(false, 2));
 }
 
 /// A `read_committed` consumer has read the transaction at offset 2. After offset 3 is lost, it gets this end offset.
@@ -342,6 +342,6 @@ fn earlier_stable_offset(is_marker_lost: bool, offset: Offset) -> Finding {
 #[test]
 fn a_lost_marker_moves_the_last_stable_offset_only_to_its_own_transaction() {
     assert_explained(&earlier_stable_offset(true, 2), CommittedSuffixLost);
-    assert_violated(&earlier_stable_offset(true, 0));
-    assert_violated(&earlier_stable_offset(false, 2));
+    assert_unexplained(&earlier_stable_offset(true, 0));
+    assert_unexplained(&earlier_stable_offset(false, 2));
 }

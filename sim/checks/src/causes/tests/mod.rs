@@ -19,20 +19,21 @@ mod tiered;
 use plan::trace::CrashMode;
 use reports::model::CauseKind;
 
+use crate::Finding;
+use crate::fixture::Outcome;
 use crate::fixture::{ConfigEdits, TraceBuilder, batch, config, values};
-use crate::{CheckResult, Finding};
 
 /// Asserts that a check reported anomalies, and that this cause and no other explained all of them.
 #[track_caller]
 fn assert_explained(finding: &Finding, cause: CauseKind) {
     let causes: Vec<CauseKind> = finding.causes.iter().copied().collect();
-    assert_eq!((finding.result, causes), (CheckResult::Harm, vec![cause]), "{finding:#?}");
+    assert_eq!((finding.outcome(), causes), (Outcome::Harm, vec![cause]), "{finding:#?}");
     assert!(finding.explained > 0, "{finding:#?}");
 }
 
 #[track_caller]
-fn assert_violated(finding: &Finding) {
-    assert_eq!(finding.result, CheckResult::Violated, "{finding:#?}");
+fn assert_unexplained(finding: &Finding) {
+    assert!(finding.is_unexplained(), "{finding:#?}");
 }
 
 /// Returns a trace in which offsets 0..4 are committed and read, and only broker 0 has offsets 2..4.

@@ -12,8 +12,7 @@ use plan::trace::{CrashMode, RequestPart, WorldEvent};
 use reports::model::CauseKind;
 use scenarios::model::FaultType;
 
-use super::{assert_explained, assert_violated};
-use crate::CheckResult;
+use super::{assert_explained, assert_unexplained};
 use crate::fixture::*;
 use crate::properties::group::fixture::{GROUP, group_config};
 
@@ -34,9 +33,9 @@ fn a_removed_broker_explains_only_a_partition_that_no_other_replica_may_lead() {
     };
     let inside = finding(&[0], "false", 0);
     assert!(inside.violations.is_empty() && inside.causes.contains(&CauseKind::Blocked), "{inside:#?}");
-    assert_violated(&finding(&[0, 1], "false", 0));
-    assert_violated(&finding(&[0], "true", 0));
-    assert_violated(&finding(&[0], "false", 2));
+    assert_unexplained(&finding(&[0, 1], "false", 0));
+    assert_unexplained(&finding(&[0], "true", 0));
+    assert_unexplained(&finding(&[0], "false", 2));
 }
 
 #[test]
@@ -69,9 +68,9 @@ fn a_permanent_network_fault_explains_only_the_partitions_that_it_can_disturb() 
         let inside = finding("metadata_lag = 'broker(1)', for = 'forever'", target);
         assert!(inside.violations.is_empty() && !inside.skipped.is_empty(), "{inside:#?}");
     }
-    assert_violated(&finding("metadata_lag = 'broker(1)', for = 'forever'", CONSUMER));
-    assert_violated(&finding("partition = { isolate = 'broker(1)' }, for = 'forever'", 2));
-    assert_violated(&finding("metadata_lag = 'broker(1)'", 0));
+    assert_unexplained(&finding("metadata_lag = 'broker(1)', for = 'forever'", CONSUMER));
+    assert_unexplained(&finding("partition = { isolate = 'broker(1)' }, for = 'forever'", 2));
+    assert_unexplained(&finding("metadata_lag = 'broker(1)'", 0));
 }
 
 #[test]
@@ -89,8 +88,8 @@ fn a_topic_may_stay_unread_only_while_a_deployment_leaves_it_without_a_subscribe
         trace.verdict("group-reads-all")
     };
     assert_explained(&finding(true, false), CauseKind::Blocked);
-    assert_violated(&finding(false, false));
-    assert_violated(&finding(true, true));
+    assert_unexplained(&finding(false, false));
+    assert_unexplained(&finding(true, true));
 }
 
 #[test]
@@ -143,7 +142,7 @@ fn an_injected_error_explains_no_record_that_is_sent_later() {
         .wait(1)
         .send(values(1..2))
         .fail(error.into(), values(1..2));
-    assert_violated(&trace.verdict("writes-succeed"));
+    assert_unexplained(&trace.verdict("writes-succeed"));
 }
 
 #[test]
@@ -162,8 +161,8 @@ fn an_injected_unknown_id_explains_fencing_only_until_the_next_transaction() {
         trace.verdict("no-fatal-errors")
     };
     assert_explained(&finding(ErrorCode::InvalidProducerIdMapping, false), CauseKind::Blocked);
-    assert_violated(&finding(ErrorCode::NotCoordinator, false));
-    assert_violated(&finding(ErrorCode::InvalidProducerIdMapping, true));
+    assert_unexplained(&finding(ErrorCode::NotCoordinator, false));
+    assert_unexplained(&finding(ErrorCode::InvalidProducerIdMapping, true));
 }
 
 #[test]
@@ -181,7 +180,7 @@ fn an_injected_offset_out_of_range_resets_only_the_position_that_the_consumer_ha
         trace.client(CONSUMER, at(0, PositionReason::Reset));
         trace.outcome("reads-monotonic")
     };
-    assert_eq!(result(ErrorCode::OffsetOutOfRange, false), CheckResult::Held);
-    assert_eq!(result(ErrorCode::NotLeaderOrFollower, false), CheckResult::Violated);
-    assert_eq!(result(ErrorCode::OffsetOutOfRange, true), CheckResult::Violated);
+    assert_eq!(result(ErrorCode::OffsetOutOfRange, false), Outcome::Held);
+    assert_eq!(result(ErrorCode::NotLeaderOrFollower, false), Outcome::Violated);
+    assert_eq!(result(ErrorCode::OffsetOutOfRange, true), Outcome::Violated);
 }

@@ -8,7 +8,7 @@ use plan::history::HistoryEvent;
 use plan::trace::CrashMode;
 use reports::model::CauseKind;
 
-use super::{assert_explained, assert_violated, under_replicated};
+use super::{assert_explained, assert_unexplained, under_replicated};
 use crate::fixture::*;
 use crate::{Finding, Findings};
 
@@ -32,7 +32,7 @@ fn an_unclean_election_that_loses_nothing_explains_nothing() {
         trace.append(1, broker::trace::AppendRole::Follower, batch(2, 2, 0, 2)).elect_unclean(4);
         misbehave(trace.write(1, &[], batch(4, 2, 1, 3)).commit(1, 1, 4, 6));
         let finding = trace.verdict(check);
-        assert_violated(&finding);
+        assert_unexplained(&finding);
         assert_eq!(finding.explained, 0, "{check}");
     }
 }
@@ -55,15 +55,15 @@ fn truncated_in_old_epoch(has_leader: bool, to: i64) -> Finding {
 fn a_follower_may_truncate_only_what_its_stale_leader_has_lost() {
     let finding = truncated_in_old_epoch(true, 2);
     assert!(finding.violations.is_empty() && finding.explained > 0, "{finding:?}");
-    assert_violated(&truncated_in_old_epoch(true, 0));
-    assert_violated(&truncated_in_old_epoch(false, 2));
+    assert_unexplained(&truncated_in_old_epoch(true, 0));
+    assert_unexplained(&truncated_in_old_epoch(false, 2));
 }
 
 #[test]
 fn a_cause_does_not_explain_an_anomaly_that_was_detected_before_it() {
     let mut trace = under_replicated();
     trace.ack(2, values(10..12)).elect_unclean(2);
-    assert_violated(&trace.verdict("offsets-consistent"));
+    assert_unexplained(&trace.verdict("offsets-consistent"));
 }
 
 /// An input record is copied a second time, before or after a stale coordinator returns an old offset. Both
@@ -89,7 +89,7 @@ fn copied_twice(is_before: bool) -> Finding {
 #[test]
 fn a_cause_does_not_explain_an_anomaly_that_happened_before_it_and_was_detected_later() {
     assert_explained(&copied_twice(false), CauseKind::StaleAuthority);
-    assert_violated(&copied_twice(true));
+    assert_unexplained(&copied_twice(true));
 }
 
 #[test]

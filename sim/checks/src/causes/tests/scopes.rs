@@ -20,7 +20,7 @@ use streams::format::RawRecord;
 
 use self::Case::{After, Inside, Outside};
 use super::tiered::{divergent_remote_read, stale_upload_offset, tiering_reenabled};
-use super::{assert_explained, assert_violated, under_replicated};
+use super::{assert_explained, assert_unexplained, under_replicated};
 use crate::Finding;
 use crate::fixture::*;
 use crate::properties::group::fixture::{GROUP, group_config};
@@ -46,6 +46,7 @@ macro_rules! cases {
         fn finding(cause: CauseKind, case: Case) -> Finding {
             match cause {
                 $(CauseKind::$cause => $traces(case),)+
+                CauseKind::Unknown => unreachable!("it is what lies outside of every scope"),
             }
         }
 
@@ -59,12 +60,12 @@ macro_rules! cases {
 
             #[test]
             fn does_not_explain_one_just_outside() {
-                assert_violated(&finding(CauseKind::$cause, Outside));
+                assert_unexplained(&finding(CauseKind::$cause, Outside));
             }
 
             #[test]
             fn does_not_explain_one_after_its_end() {
-                assert_violated(&finding(CauseKind::$cause, After));
+                assert_unexplained(&finding(CauseKind::$cause, After));
             }
         })+
     };

@@ -86,7 +86,6 @@ impl Check for OffsetsConsistent {
 mod tests {
     use plan::trace::CrashMode;
 
-    use crate::CheckResult;
     use crate::fixture::*;
 
     #[test]
@@ -94,7 +93,7 @@ mod tests {
         let mut trace = TraceBuilder::new();
         trace.ack(0, values(1..4)).poll(0, values(1..4));
         let result = trace.verdict("offsets-consistent");
-        assert_eq!((result.result, result.evaluations), (CheckResult::Held, 3));
+        assert_eq!((result.outcome(), result.evaluations), (Outcome::Held, 3));
     }
 
     #[test]
@@ -107,8 +106,8 @@ mod tests {
     #[test]
     fn a_leader_without_a_successor_may_lose_committed_records_in_a_power_loss() {
         for (mode, check, wanted) in [
-            (CrashMode::Power, "offsets-consistent", CheckResult::Harm),
-            (CrashMode::Process, "leader-complete", CheckResult::Violated),
+            (CrashMode::Power, "offsets-consistent", Outcome::Harm),
+            (CrashMode::Process, "leader-complete", Outcome::Violated),
         ] {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1], batch(0, 2, 0, 1)).elect(None, 1, &[0]).commit(0, 0, 0, 2);
@@ -122,6 +121,6 @@ mod tests {
     fn an_offset_seen_only_once_is_vacuous() {
         let mut trace = TraceBuilder::new();
         trace.ack(0, values(1..4));
-        assert_eq!(trace.outcome("offsets-consistent"), CheckResult::Vacuous);
+        assert_eq!(trace.outcome("offsets-consistent"), Outcome::Vacuous);
     }
 }

@@ -430,7 +430,6 @@ mod tests {
     use plan::history::{HistoryEvent, PositionReason};
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod reads_monotonic {
@@ -453,12 +452,12 @@ mod tests {
             let reason = PositionReason::TruncationDetected;
             trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
             trace.poll(0, values(1..3));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
         fn only_read_committed_consumers_may_skip_aborted_records() {
-            for (is_read_committed, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+            for (is_read_committed, wanted) in [(true, Outcome::Held), (false, Outcome::UnknownHarm)] {
                 let mut config = transform_config();
                 for group in config.groups.values_mut() {
                     group.transform.output_topic = Some("orders".to_owned());
@@ -477,7 +476,7 @@ mod tests {
 
         #[test]
         fn a_committed_offset_beyond_the_log_end_may_be_reset_although_the_log_has_grown() {
-            for (due, wanted) in [(5, CheckResult::Violated), (6, CheckResult::Held)] {
+            for (due, wanted) in [(5, Outcome::Violated), (6, Outcome::Held)] {
                 let positioned =
                     |offset, reason| HistoryEvent::Positioned { partition: partition(), offset, reason };
                 let mut trace = committed();
@@ -490,9 +489,7 @@ mod tests {
 
         #[test]
         fn kip_232_a_reset_from_a_valid_offset_is_rejected() {
-            for (due, wanted) in
-                [(3, CheckResult::Violated), (5, CheckResult::Violated), (6, CheckResult::Held)]
-            {
+            for (due, wanted) in [(3, Outcome::Violated), (5, Outcome::Violated), (6, Outcome::Held)] {
                 let mut trace = committed();
                 for (offset, reason) in [(due, PositionReason::Committed), (0, PositionReason::Reset)] {
                     trace.client(
@@ -506,7 +503,7 @@ mod tests {
 
         #[test]
         fn switching_to_a_recreated_topic_and_back_clears_the_position() {
-            for (turns, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+            for (turns, wanted) in [(true, Outcome::Held), (false, Outcome::Violated)] {
                 let mut trace = committed();
                 trace.poll(0, values(1..3));
                 for topic_id in [TopicId::from_u128(9), log().topic_id] {
@@ -526,7 +523,7 @@ mod tests {
         fn h_3_a_redelivered_record_is_rejected() {
             let mut trace = committed();
             trace.poll(0, values(1..3)).poll(1, values(2..3));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
@@ -534,7 +531,8 @@ mod tests {
             let mut trace = committed();
             trace.poll(0, values(1..3)).poll(4, values(4..5));
             let result = trace.verdict(NAME);
-            assert!(result.violations[0].summary.contains("offset 3"), "{}", result.violations[0].summary);
+            let (_, seen) = result.unknown_harm();
+            assert!(seen[0].contains("offset 3"), "{seen:?}");
         }
     }
 
@@ -561,12 +559,12 @@ mod tests {
                 .poll(0, values(1..4))
                 .client(CONSUMER, observe_offsets(3))
                 .client(PRODUCER, observe_offsets(1));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held, "each client is tracked separately");
+            assert_eq!(trace.outcome(NAME), Outcome::Held, "each client is tracked separately");
         }
 
         #[test]
         fn an_end_offset_above_the_high_watermark_is_rejected() {
-            for (end, expected) in [(5, CheckResult::Held), (7, CheckResult::Violated)] {
+            for (end, expected) in [(5, Outcome::Held), (7, Outcome::Violated)] {
                 let mut trace = committed();
                 trace.write(0, &[], batch(5, 2, 0, 2)).client(CONSUMER, observe_offsets(end));
                 assert_eq!(trace.outcome(NAME), expected, "{end}");
@@ -575,7 +573,7 @@ mod tests {
 
         #[test]
         fn a_reset_continues_at_the_returned_end_offset() {
-            for (offset, expected) in [(3, CheckResult::Held), (4, CheckResult::Violated)] {
+            for (offset, expected) in [(3, Outcome::Held), (4, Outcome::Violated)] {
                 let (mut trace, reason) = (committed(), PositionReason::Reset);
                 trace.client(CONSUMER, observe_offsets(3));
                 trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason });
@@ -590,12 +588,12 @@ mod tests {
             assert_eq!(trace.verdict(NAME).violations[0].offsets, Some((2, 2)));
             let mut trace = committed();
             trace.client(CONSUMER, observe_offsets(5)).client(CONSUMER, observe_offsets(4));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
         fn p_14_reading_uncommitted_records_is_rejected() {
-            for (read, expected) in [(1..3, CheckResult::Held), (1..4, CheckResult::Violated)] {
+            for (read, expected) in [(1..3, Outcome::Held), (1..4, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace
                     .write(0, &[1, 2], batch(0, 2, 0, 1))
@@ -612,12 +610,12 @@ mod tests {
             let reason = PositionReason::TruncationDetected;
             trace.poll(0, values(1..4));
             trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 1, reason });
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
         fn a_truncation_at_an_offset_of_a_deleted_topic_does_not_apply_to_the_new_one() {
-            for (committed, expected) in [(5, CheckResult::Held), (6, CheckResult::Violated)] {
+            for (committed, expected) in [(5, Outcome::Held), (6, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
                 let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(7));
@@ -637,7 +635,7 @@ mod tests {
 
         #[test]
         fn a_consumer_sent_back_to_a_deleted_topic_has_its_leader_epoch() {
-            for (is_led_back, expected) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+            for (is_led_back, expected) in [(true, Outcome::Held), (false, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
                 let (old, new) = (TopicId::from_u128(6), TopicId::from_u128(7));
@@ -655,7 +653,7 @@ mod tests {
 
         #[test]
         fn a_broker_with_stale_metadata_may_return_the_end_of_a_deleted_topic() {
-            for (end, expected) in [(5, CheckResult::Held), (6, CheckResult::Violated)] {
+            for (end, expected) in [(5, Outcome::Held), (6, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
                 let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(7));
@@ -673,7 +671,7 @@ mod tests {
             let reason = PositionReason::TruncationDetected;
             trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 4, reason });
             trace.client(CONSUMER, observe_offsets(3));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
     }
 }

@@ -246,12 +246,11 @@ mod tests {
     use plan::history::{HistoryEvent, PositionReason};
     use plan::trace::CrashMode;
 
-    use crate::CheckResult;
     use crate::fixture::*;
 
     /// Runs a trace in which the consumer has read four records from broker 0, broker 1 takes over with only
     /// two of them, and other records follow.
-    fn outcome(notices: bool, old_log_goes_on: bool) -> CheckResult {
+    fn outcome(notices: bool, old_log_goes_on: bool) -> Outcome {
         let mut trace = TraceBuilder::started(config());
         trace.write(0, &[1, 2], batch(0, 2, 0, 1)).append(0, AppendRole::Leader(0), batch(2, 2, 0, 2));
         trace.commit(0, 0, 0, 4).poll(0, values(1..5));
@@ -272,7 +271,7 @@ mod tests {
     /// Runs a trace in which brokers 0 and 1 share two records and lead in turns. The consumer has read one
     /// more record, of epoch 2, from broker 1 when broker 0 leads again with four more records of epoch
     /// `first`.
-    fn outcome_after_two_elections(first: i32) -> CheckResult {
+    fn outcome_after_two_elections(first: i32) -> Outcome {
         let config = config().with_unclean_elections();
         let mut trace = TraceBuilder::started(config);
         trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).elect(Some(0), 1, &[0]).lead(0, 1, 2);
@@ -293,13 +292,13 @@ mod tests {
 
     #[test]
     fn kip_320_a_leader_without_the_epoch_of_the_position_cannot_show_a_truncation() {
-        assert_eq!(outcome_after_two_elections(1), CheckResult::Harm);
-        assert_eq!(outcome_after_two_elections(3), CheckResult::Violated);
+        assert_eq!(outcome_after_two_elections(1), Outcome::Harm);
+        assert_eq!(outcome_after_two_elections(3), Outcome::Violated);
     }
 
     /// Runs a trace in which the consumer has read two records from broker 0, and possibly prefetched more,
     /// when a power loss destroys them all. Four other records follow, and the log starts at `start`.
-    fn outcome_after_power_loss(is_fetched: bool, start: i64) -> CheckResult {
+    fn outcome_after_power_loss(is_fetched: bool, start: i64) -> Outcome {
         let mut trace = TraceBuilder::started(config());
         trace.append(0, AppendRole::Leader(0), batch(0, 2, 0, 1)).commit(0, 0, 0, 2).poll(0, values(1..3));
         if is_fetched {
@@ -320,7 +319,7 @@ mod tests {
             trace.crash(0, CrashMode::Power).open(0, 1, &[]).elect(Some(0), epoch, &[0]).lead(0, epoch, 0);
             let reason = PositionReason::Reset;
             trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
-            assert_eq!(trace.outcome("truncation-noticed") == CheckResult::Violated, epoch == 1);
+            assert_eq!(trace.outcome("truncation-noticed") == Outcome::Violated, epoch == 1);
         }
     }
 
@@ -332,26 +331,26 @@ mod tests {
             trace.commit(0, 0, 0, 4).poll(0, values(1..5)).elect(Some(1), 1, &[1, 2]).lead(1, 1, 2);
             let reason = PositionReason::TruncationDetected;
             trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason });
-            assert_eq!(trace.outcome("truncation-noticed") == CheckResult::Violated, offset == 3);
+            assert_eq!(trace.outcome("truncation-noticed") == Outcome::Violated, offset == 3);
         }
     }
 
     #[test]
     fn records_fetched_before_a_power_loss_may_be_delivered_after_it() {
-        assert_eq!(outcome_after_power_loss(true, 0), CheckResult::Held);
-        assert_eq!(outcome_after_power_loss(false, 0), CheckResult::Violated);
+        assert_eq!(outcome_after_power_loss(true, 0), Outcome::Held);
+        assert_eq!(outcome_after_power_loss(false, 0), Outcome::Violated);
     }
 
     #[test]
     fn kip_107_a_divergence_below_the_log_start_offset_cannot_be_detected() {
-        assert_eq!(outcome_after_power_loss(false, 1), CheckResult::Violated);
-        assert_eq!(outcome_after_power_loss(false, 2), CheckResult::Held);
+        assert_eq!(outcome_after_power_loss(false, 1), Outcome::Violated);
+        assert_eq!(outcome_after_power_loss(false, 2), Outcome::Held);
     }
 
     #[test]
     fn kip_320_continuing_after_an_undetected_truncation_is_rejected() {
-        assert_eq!(outcome(false, false), CheckResult::Violated);
-        assert_ne!(outcome(true, false), CheckResult::Violated);
-        assert_eq!(outcome(false, true), CheckResult::Held, "these may be records of the old log");
+        assert_eq!(outcome(false, false), Outcome::Violated);
+        assert_ne!(outcome(true, false), Outcome::Violated);
+        assert_eq!(outcome(false, true), Outcome::Held, "these may be records of the old log");
     }
 }

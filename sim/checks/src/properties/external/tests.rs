@@ -9,7 +9,7 @@ use plan::history::{
 };
 use state::CheckerConfig;
 
-use crate::CheckResult::{self, Harm, Held, Violated};
+use crate::fixture::Outcome::{self, Harm, Held, UnknownHarm, Violated};
 use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, batch, config, log, partition, values};
 use crate::properties::group::fixture::{GROUP, group_config};
 
@@ -56,9 +56,9 @@ fn append(trace: &mut TraceBuilder, sent: &SentBatch, base: Offset, followers: &
     trace.write(0, followers, batch(base, sent.record_count() as i64, 0, sent.crc));
 }
 
-fn result(trace: TraceBuilder, check: &str) -> (CheckResult, u64) {
+fn result(trace: TraceBuilder, check: &str) -> (Outcome, u64) {
     let finding = trace.verdict(check);
-    (finding.result, finding.count)
+    (finding.outcome(), finding.count)
 }
 
 /// Three records are acknowledged that only broker 0 has.
@@ -100,7 +100,7 @@ fn a_record_with_acks_0_is_lost_once_its_connection_has_closed() {
 
 #[test]
 fn a_retry_explains_a_duplicate_or_a_reordering_only_without_idempotence() {
-    for (is_idempotent, expected) in [(false, Harm), (true, Violated)] {
+    for (is_idempotent, expected) in [(false, Harm), (true, UnknownHarm)] {
         for (is_appended_twice, check) in [(true, "no-duplicates"), (false, "producer-order")] {
             let mut trace = started();
             let first = send(&mut trace, Acks::All, is_idempotent, 0..2);
@@ -172,9 +172,12 @@ fn only_a_transactional_batch_of_an_earlier_run_may_be_missing_from_a_fetch() {
         trace.node(0, Observation::LogDeleted { log: log() });
         trace.open(0, 1, &[written(0, 7, false), written(1, 7, true), written(2, 8, false)]);
         fetch(trace.lead(0, 0, 3).commit(0, 0, 0, 3), 0..3, delivered, is_read_committed);
-        trace.verdict("reads-monotonic").result
+        trace.verdict("reads-monotonic").outcome()
     };
-    assert_eq!([result(2..3, true), result(0..1, true), result(2..3, false)], [Held, Violated, Violated]);
+    assert_eq!(
+        [result(2..3, true), result(0..1, true), result(2..3, false)],
+        [Held, UnknownHarm, UnknownHarm]
+    );
 }
 
 #[test]
@@ -187,7 +190,7 @@ fn a_seek_explains_unfetched_records_but_a_commit_beyond_them_does_not() {
     let mut committed = reading();
     commit(&mut committed, 8);
     fetch(&mut committed, 8..10, 8..10, false);
-    assert_eq!(result(committed, "group-reads-all"), (Violated, 5));
+    assert_eq!(result(committed, "group-reads-all"), (UnknownHarm, 5));
 }
 
 #[test]
@@ -260,12 +263,14 @@ fn mixed_group(fetched: Offset, processed: Offset) -> TraceBuilder {
 
 #[test]
 fn the_reads_of_simulated_and_external_members_add_up() {
-    for (fetched, processed, expected) in [(8, 0, Held), (7, 0, Violated), (8, 8, Held), (8, 7, Violated)] {
-        let seen = mixed_group(fetched, processed).verdict_undrained("group-reads-all").result;
+    for (fetched, processed, expected) in
+        [(8, 0, Held), (7, 0, UnknownHarm), (8, 8, Held), (8, 7, UnknownHarm)]
+    {
+        let seen = mixed_group(fetched, processed).verdict_undrained("group-reads-all").outcome();
         assert_eq!(seen, expected, "fetched to {fetched}, processed to {processed}");
     }
     for (fetched, expected) in [(8, Held), (7, Violated)] {
-        assert_eq!(mixed_group(fetched, 0).verdict_undrained("commits-behind-reads").result, expected);
+        assert_eq!(mixed_group(fetched, 0).verdict_undrained("commits-behind-reads").outcome(), expected);
     }
     assert_eq!(mixed_group(8, 0).finish().measurements.readers.len(), 1);
 }
@@ -284,13 +289,13 @@ fn a_negative_offset_is_not_the_start_of_a_group() {
 fn a_response_that_omits_records_is_a_violation() {
     let mut trace = reading();
     fetch(&mut trace, 3..10, 5..10, false);
-    assert_eq!(result(trace, "reads-monotonic"), (Violated, 2));
+    assert_eq!(result(trace, "reads-monotonic"), (UnknownHarm, 2));
 }
 
 #[test]
 fn only_read_uncommitted_explains_an_aborted_read() {
     for (is_read_committed, delivered, expected) in
-        [(true, 1..2, Held), (true, 0..2, Violated), (false, 0..2, Harm)]
+        [(true, 1..2, Held), (true, 0..2, UnknownHarm), (false, 0..2, Harm)]
     {
         let mut trace = started();
         trace.transaction(0, true).commit(0, 0, 0, 2);
@@ -306,7 +311,7 @@ fn an_aborted_record_that_is_processed_has_been_read() {
     commit(&mut trace, 0);
     fetch(&mut trace, 0..2, 1..2, true);
     external(&mut trace, ExternalEvent::Processed { group: "g".into(), partition: partition(), offset: 0 });
-    assert_eq!(result(trace, "no-aborted-reads").0, Violated);
+    assert_eq!(result(trace, "no-aborted-reads").0, UnknownHarm);
 }
 
 #[test]
@@ -347,7 +352,8 @@ fn report_send(trace: &mut TraceBuilder, number: i64, sequence: Option<u64>, err
 
 #[test]
 fn a_record_is_overtaken_across_producer_ids_only_if_it_was_renumbered() {
-    for (producer_id, is_renumbered, expected) in [(2, true, Harm), (2, false, Held), (1, false, Violated)] {
+    for (producer_id, is_renumbered, expected) in [(2, true, Harm), (2, false, Held), (1, false, UnknownHarm)]
+    {
         let mut trace = started();
         write(&mut trace, unsent(Acks::All, true, 1..2), 0, true);
         write(&mut trace, SentBatch { producer_id, is_renumbered, ..unsent(Acks::All, true, 0..1) }, 1, true);
@@ -399,13 +405,13 @@ fn reports_that_match_no_request_prove_nothing() {
     let mut trace = unreplicated(Acks::Leader);
     report_send(&mut trace, 7, None, None);
     let finding = trace.verdict("acked-writes-durable");
-    assert_eq!((finding.result, finding.unverified.len()), (Held, 1));
+    assert_eq!((finding.outcome(), finding.unverified.len()), (Held, 1));
 }
 
 #[test]
 fn a_reordering_inside_the_client_is_permitted_only_without_idempotence() {
     for (is_idempotent, sequences, expected) in
-        [(false, [2, 0, 1], (Harm, 2)), (true, [2, 0, 1], (Violated, 2)), (true, [0, 0, 1], (Held, 0))]
+        [(false, [2, 0, 1], (Harm, 2)), (true, [2, 0, 1], (UnknownHarm, 2)), (true, [0, 0, 1], (Held, 0))]
     {
         let mut trace = started();
         write(&mut trace, unsent(Acks::All, is_idempotent, 0..3), 0, true);
@@ -473,7 +479,7 @@ fn recreated() -> TraceBuilder {
 #[test]
 fn a_re_created_topic_explains_unread_records_only_below_the_former_position() {
     for (fetched, committed, expected) in
-        [(3..10, 10, (Harm, 3)), (3..8, 10, (Violated, 2)), (0..2, 2, (Held, 0))]
+        [(3..10, 10, (Harm, 3)), (3..8, 10, (UnknownHarm, 5)), (0..2, 2, (Held, 0))]
     {
         let mut trace = recreated();
         fetch(&mut trace, fetched.clone(), fetched, false);
@@ -512,5 +518,5 @@ fn a_requested_deletion_does_not_explain_records_that_were_skipped_before() {
     let request = Arc::new(AdminRequest::DeleteTopics(vec!["orders".into()]));
     external(&mut trace, ExternalEvent::AdminRequested { client: "admin".into(), request });
     trace.delete_topic();
-    assert_eq!(result(trace, "group-reads-all"), (Violated, 5));
+    assert_eq!(result(trace, "group-reads-all"), (UnknownHarm, 5));
 }

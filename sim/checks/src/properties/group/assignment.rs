@@ -416,13 +416,13 @@ mod tests {
 
     use super::super::fixture::{GROUP, Member, group_config};
     use super::*;
-    use crate::CheckResult;
+    use crate::fixture::Outcome;
     use crate::fixture::{CONSUMER, ConfigEdits, TraceBuilder};
 
     mod owners {
         use super::*;
 
-        fn outcome(assignments: &[(i32, &[&str])]) -> CheckResult {
+        fn outcome(assignments: &[(i32, &[&str])]) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0);
             for (generation, members) in assignments {
@@ -433,12 +433,12 @@ mod tests {
 
         #[test]
         fn single_owners_and_increasing_generations_are_accepted() {
-            assert_eq!(outcome(&[(1, &["a", "-b"]), (2, &["-a", "b"]), (5, &[])]), CheckResult::Held);
+            assert_eq!(outcome(&[(1, &["a", "-b"]), (2, &["-a", "b"]), (5, &[])]), Outcome::Held);
         }
 
         #[test]
         fn g_1_two_owners_are_rejected() {
-            assert_eq!(outcome(&[(1, &["a", "b"])]), CheckResult::Violated);
+            assert_eq!(outcome(&[(1, &["a", "b"])]), Outcome::Violated);
         }
 
         #[test]
@@ -460,12 +460,12 @@ mod tests {
 
         #[test]
         fn g_6_a_repeated_generation_is_rejected() {
-            assert_eq!(outcome(&[(2, &["a"]), (2, &["b"])]), CheckResult::Violated);
+            assert_eq!(outcome(&[(2, &["a"]), (2, &["b"])]), Outcome::Violated);
         }
 
         #[test]
         fn g_6_a_generation_may_repeat_if_its_record_was_lost() {
-            for (unclean_by_default, wanted) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
+            for (unclean_by_default, wanted) in [(true, Outcome::Harm), (false, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(
                     group_config()
                         .with_node_setting("unclean.leader.election.enable", &unclean_by_default.to_string()),
@@ -482,7 +482,7 @@ mod tests {
 
         #[test]
         fn a_group_whose_offsets_were_deleted_with_their_topic_ends_with_its_last_member() {
-            for (has_committed_again, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
+            for (has_committed_again, wanted) in [(false, Outcome::Held), (true, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).assigned(2, &["a"]).accepted("a", 2, 1).offset_deleted().commit_acked(1);
                 if has_committed_again {
@@ -497,12 +497,12 @@ mod tests {
         fn late_reports_of_a_stale_coordinator_are_ignored() {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).assigned(2, &["a"]).coordinate(1).assigned(1, &["b"]);
-            assert_eq!(trace.outcome("group-owners"), CheckResult::Held);
+            assert_eq!(trace.outcome("group-owners"), Outcome::Held);
         }
 
         #[test]
         fn kip_345_a_static_member_that_appears_twice_is_rejected() {
-            for (is_static, wanted) in [(true, CheckResult::Violated), (false, CheckResult::Held)] {
+            for (is_static, wanted) in [(true, Outcome::Violated), (false, Outcome::Held)] {
                 let mut config = group_config();
                 config.groups.get_mut(GROUP).expect("the fixture has the group").is_static = is_static;
                 config.plan.hosts[CONSUMER as usize].name = "billing-0".to_owned();
@@ -517,7 +517,7 @@ mod tests {
         use super::*;
 
         /// Runs a trace of these pairs of the group epoch and the epoch of the only member.
-        fn outcome(steps: &[(i32, Option<i32>)]) -> CheckResult {
+        fn outcome(steps: &[(i32, Option<i32>)]) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0);
             for (group, member) in steps.iter() {
@@ -528,7 +528,7 @@ mod tests {
 
         #[test]
         fn only_an_unknown_member_shows_that_a_group_restarted_before_a_coordinator_change() {
-            let (held, violated) = (CheckResult::Held, CheckResult::Violated);
+            let (held, violated) = (Outcome::Held, Outcome::Violated);
             for (next, found, wanted) in
                 [(1, "c", held), (1, "a", violated), (0, "c", held), (0, "a", violated)]
             {
@@ -554,20 +554,20 @@ mod tests {
 
         #[test]
         fn increasing_epochs_are_accepted() {
-            assert_eq!(outcome(&[(1, Some(1)), (3, Some(1)), (3, Some(3))]), CheckResult::Held);
-            assert_eq!(outcome(&[(2, Some(2)), (2, Some(-2)), (2, Some(2))]), CheckResult::Held, "away");
+            assert_eq!(outcome(&[(1, Some(1)), (3, Some(1)), (3, Some(3))]), Outcome::Held);
+            assert_eq!(outcome(&[(2, Some(2)), (2, Some(-2)), (2, Some(2))]), Outcome::Held, "away");
             assert_eq!(
                 outcome(&[(2, Some(2)), (3, None), (4, Some(0))]),
-                CheckResult::Held,
+                Outcome::Held,
                 "the member rejoins"
             );
-            assert_eq!(outcome(&[(5, Some(5)), (0, None), (1, Some(1))]), CheckResult::Held, "another group");
+            assert_eq!(outcome(&[(5, Some(5)), (0, None), (1, Some(1))]), Outcome::Held, "another group");
         }
 
         #[test]
         fn a_new_coordinator_may_load_a_member_that_left_and_rejoined() {
             for (epoch, member, wanted) in
-                [(3, 0, CheckResult::Held), (3, 1, CheckResult::Violated), (2, 0, CheckResult::Violated)]
+                [(3, 0, Outcome::Held), (3, 1, Outcome::Violated), (2, 0, Outcome::Violated)]
             {
                 let mut trace = TraceBuilder::started(group_config());
                 trace
@@ -580,13 +580,13 @@ mod tests {
 
         #[test]
         fn g_6_a_decreasing_group_or_member_epoch_is_rejected() {
-            assert_eq!(outcome(&[(3, Some(1)), (2, Some(1))]), CheckResult::Violated);
-            assert_eq!(outcome(&[(3, Some(3)), (3, Some(2))]), CheckResult::Violated);
+            assert_eq!(outcome(&[(3, Some(1)), (2, Some(1))]), Outcome::Violated);
+            assert_eq!(outcome(&[(3, Some(3)), (3, Some(2))]), Outcome::Violated);
         }
 
         #[test]
         fn lost_epochs_may_repeat_if_the_configuration_allows_the_loss() {
-            for (unclean_by_default, wanted) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
+            for (unclean_by_default, wanted) in [(true, Outcome::Harm), (false, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(
                     group_config()
                         .with_node_setting("unclean.leader.election.enable", &unclean_by_default.to_string()),
@@ -603,14 +603,14 @@ mod tests {
 
         #[test]
         fn g_3_a_member_ahead_of_its_group_is_rejected() {
-            assert_eq!(outcome(&[(3, Some(4))]), CheckResult::Violated);
+            assert_eq!(outcome(&[(3, Some(4))]), Outcome::Violated);
         }
     }
 
     mod holders {
         use super::*;
 
-        fn outcome(steps: &[&[Member<'_>]]) -> CheckResult {
+        fn outcome(steps: &[&[Member<'_>]]) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0);
             for members in steps.iter() {
@@ -622,11 +622,8 @@ mod tests {
         #[test]
         fn a_partition_that_was_revoked_first_is_accepted() {
             let first = [("a", Some(1), &[0, 1][..])];
-            assert_eq!(
-                outcome(&[&first, &[("a", Some(2), &[0])], &[("b", Some(2), &[1])]]),
-                CheckResult::Held
-            );
-            assert_eq!(outcome(&[&first, &[("a", None, &[]), ("a2", Some(2), &[0, 1])]]), CheckResult::Held);
+            assert_eq!(outcome(&[&first, &[("a", Some(2), &[0])], &[("b", Some(2), &[1])]]), Outcome::Held);
+            assert_eq!(outcome(&[&first, &[("a", None, &[]), ("a2", Some(2), &[0, 1])]]), Outcome::Held);
         }
 
         /// The re-elected broker's log may prevail in the end, and it then reports its state. Found by
@@ -637,20 +634,20 @@ mod tests {
             trace.coordinate(0).update_members(9, &[("a", Some(1), &[0])]);
             trace.elect_coordinator(None, 1).update_members(9, &[("a", None, &[])]);
             trace.elect_coordinator(Some(0), 2).update_members(9, &[("b", Some(2), &[0])]);
-            assert_eq!(trace.outcome("group-single-holder"), CheckResult::Held);
+            assert_eq!(trace.outcome("group-single-holder"), Outcome::Held);
         }
 
         #[test]
         fn g_1_a_partition_with_two_members_is_rejected() {
             let first = [("a", Some(1), &[0, 1][..])];
-            assert_eq!(outcome(&[&first, &[("b", Some(2), &[1])]]), CheckResult::Violated);
+            assert_eq!(outcome(&[&first, &[("b", Some(2), &[1])]]), Outcome::Violated);
         }
     }
 
     mod subscribed {
         use super::*;
 
-        fn outcome(topic: &str) -> CheckResult {
+        fn outcome(topic: &str) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             let assignment = vec![("a".into(), vec![TopicPartition::new(topic, 0)])];
             trace.node(0, Observation::GroupTarget { group: GROUP.into(), group_epoch: 1, assignment });
@@ -659,12 +656,12 @@ mod tests {
 
         #[test]
         fn a_topic_of_the_group_is_accepted() {
-            assert_eq!(outcome("orders"), CheckResult::Held);
+            assert_eq!(outcome("orders"), Outcome::Held);
         }
 
         #[test]
         fn g_2_an_unsubscribed_topic_is_rejected() {
-            assert_eq!(outcome("payments"), CheckResult::Violated);
+            assert_eq!(outcome("payments"), Outcome::Violated);
         }
     }
 }

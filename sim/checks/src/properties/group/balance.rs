@@ -63,12 +63,12 @@ mod tests {
     use plan::HostId;
 
     use super::*;
-    use crate::CheckResult::{self, Held, Violated};
+    use crate::fixture::Outcome::{self, Held, Violated};
     use crate::fixture::{TraceBuilder, config};
 
     /// Checks a target of two members. Each letter is a topic of a subscription, or one partition of that
     /// topic.
-    fn outcome(subscriptions: [&str; 2], targets: [&str; 2]) -> CheckResult {
+    fn outcome(subscriptions: [&str; 2], targets: [&str; 2]) -> Outcome {
         let mut group = GroupSpec { is_uniform: true, ..GroupSpec::default() };
         for (host, topics) in (0..).zip(subscriptions) {
             group.add_member(HostId(host), &topics.chars().map(String::from).collect::<Vec<_>>());

@@ -184,10 +184,10 @@ impl Check for CommitFencing {
 #[cfg(test)]
 mod tests {
     use super::super::fixture::group_config;
-    use crate::CheckResult;
+    use crate::fixture::Outcome;
     use crate::fixture::{ConfigEdits, TraceBuilder};
 
-    fn outcome(member: &str, generation: i32) -> CheckResult {
+    fn outcome(member: &str, generation: i32) -> Outcome {
         let mut trace = TraceBuilder::started(group_config());
         trace.coordinate(0).assigned(1, &["a"]).assigned(2, &["a", "-b"]).accepted(member, generation, 0);
         trace.outcome("commit-fencing")
@@ -197,14 +197,14 @@ mod tests {
     fn commits_accepted_by_a_stale_coordinator_are_not_checked() {
         let mut trace = TraceBuilder::started(group_config());
         trace.coordinate(0).assigned(1, &["a"]).assigned(2, &["b"]).coordinate(1).accepted("a", 1, 0);
-        assert_eq!(trace.outcome("commit-fencing"), CheckResult::Vacuous);
+        assert_eq!(trace.outcome("commit-fencing"), Outcome::Vacuous);
     }
 
     /// Two branches of a log may each have a generation with the same number. Found by the random plan
     /// any-810006163.
     #[test]
     fn a_generation_on_a_lost_branch_does_not_fence_commits() {
-        for (is_lost, wanted) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
+        for (is_lost, wanted) in [(true, Outcome::Harm), (false, Outcome::Violated)] {
             let config = group_config().with_unclean_elections();
             let mut trace = TraceBuilder::started(config);
             trace.coordinate(0).persist_group(0).assigned(1, &["a"]);
@@ -218,11 +218,11 @@ mod tests {
 
     #[test]
     fn members_of_this_generation_and_the_next_are_accepted() {
-        assert_eq!((outcome("a", 2), outcome("c", 3)), (CheckResult::Held, CheckResult::Held));
-        assert_eq!(outcome("", -1), CheckResult::Vacuous, "a client outside any group");
+        assert_eq!((outcome("a", 2), outcome("c", 3)), (Outcome::Held, Outcome::Held));
+        assert_eq!(outcome("", -1), Outcome::Vacuous, "a client outside any group");
         assert_eq!(
             (outcome("z", -1), outcome("a", -1)),
-            (CheckResult::Vacuous, CheckResult::Violated),
+            (Outcome::Vacuous, Outcome::Violated),
             "z uses manual assignment"
         );
     }
@@ -237,8 +237,8 @@ mod tests {
             trace.accepted(member, epoch, 0);
             trace.outcome("commit-fencing")
         };
-        assert_eq!((outcome("a", 4), outcome("b", 5)), (CheckResult::Held, CheckResult::Held));
-        assert_eq!((outcome("b", 4), outcome("c", 5)), (CheckResult::Violated, CheckResult::Violated));
+        assert_eq!((outcome("a", 4), outcome("b", 5)), (Outcome::Held, Outcome::Held));
+        assert_eq!((outcome("b", 4), outcome("c", 5)), (Outcome::Violated, Outcome::Violated));
     }
 
     #[test]
@@ -252,18 +252,18 @@ mod tests {
             trace.update_members(4, &[("c", None, &[])]).accepted(member, generation, 0);
             trace.outcome("commit-fencing")
         };
-        assert_eq!((outcome("a", 3), outcome("d", 5)), (CheckResult::Held, CheckResult::Held));
-        assert_eq!((outcome("a", 2), outcome("c", 4)), (CheckResult::Violated, CheckResult::Violated));
+        assert_eq!((outcome("a", 3), outcome("d", 5)), (Outcome::Held, Outcome::Held));
+        assert_eq!((outcome("a", 2), outcome("c", 4)), (Outcome::Violated, Outcome::Violated));
     }
 
     #[test]
     fn g_7_commits_from_a_zombie_or_a_non_member_are_rejected() {
-        assert_eq!((outcome("a", 1), outcome("c", 2)), (CheckResult::Violated, CheckResult::Violated));
+        assert_eq!((outcome("a", 1), outcome("c", 2)), (Outcome::Violated, Outcome::Violated));
     }
 
     #[test]
     fn kip_1251_an_old_epoch_may_commit_only_partitions_owned_since_then() {
-        for (had, wanted) in [(&[0], CheckResult::Held), (&[1], CheckResult::Violated)] {
+        for (had, wanted) in [(&[0], Outcome::Held), (&[1], Outcome::Violated)] {
             let mut trace = TraceBuilder::started(group_config());
             // The group's state from before the loss does not count.
             trace.coordinate(0).update_members(5, &[("a", Some(5), &[0])]).load_members(1, &[]);

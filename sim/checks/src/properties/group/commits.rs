@@ -260,7 +260,7 @@ mod tests {
     use plan::trace::{CrashMode, StopKind, WorldEvent};
 
     use super::super::fixture::{GROUP, group_config};
-    use crate::CheckResult;
+    use crate::fixture::Outcome;
     use crate::fixture::{CONSUMER, TraceBuilder, batch, values};
 
     mod durable {
@@ -268,7 +268,7 @@ mod tests {
 
         #[test]
         fn an_acknowledged_commit_was_accepted() {
-            for (accepted, expected) in [(5, CheckResult::Held), (4, CheckResult::Violated)] {
+            for (accepted, expected) in [(5, Outcome::Held), (4, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 let requested_at = trace.coordinate(0).accepted("a", 1, accepted).commit_acked(5).at();
                 trace.offset_fetched(requested_at, Some(accepted));
@@ -278,7 +278,7 @@ mod tests {
 
         #[test]
         fn the_offsets_of_a_deleted_topic_are_removed_in_a_fault_free_cluster() {
-            for (wait_ms, expected) in [(29_000, CheckResult::Held), (31_000, CheckResult::Violated)] {
+            for (wait_ms, expected) in [(29_000, Outcome::Held), (31_000, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).replace_topic(true);
                 let requested_at = trace.wait(wait_ms).at();
@@ -291,7 +291,7 @@ mod tests {
 
         /// Runs a trace in which 5 and 9 are committed, only 5 is acknowledged, and OffsetFetch returns
         /// `offset`.
-        fn fetch_outcome(offset: Option<i64>) -> CheckResult {
+        fn fetch_outcome(offset: Option<i64>) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).accepted("a", 1, 9);
             let now = trace.at();
@@ -301,25 +301,19 @@ mod tests {
 
         #[test]
         fn the_last_known_offset_and_a_later_one_are_accepted() {
-            assert_eq!(
-                (fetch_outcome(Some(5)), fetch_outcome(Some(9))),
-                (CheckResult::Held, CheckResult::Held)
-            );
+            assert_eq!((fetch_outcome(Some(5)), fetch_outcome(Some(9))), (Outcome::Held, Outcome::Held));
             let mut trace = TraceBuilder::started(group_config());
             let before = trace.coordinate(0).at();
             trace.accepted("a", 1, 5).commit_acked(5).offset_fetched(before, None);
-            assert_eq!(trace.outcome(NAME), CheckResult::Held, "requested before anything was committed");
+            assert_eq!(trace.outcome(NAME), Outcome::Held, "requested before anything was committed");
         }
 
         #[test]
         fn g_8_missing_older_and_never_committed_offsets_are_rejected() {
-            assert_eq!(
-                (fetch_outcome(None), fetch_outcome(Some(7))),
-                (CheckResult::Violated, CheckResult::Violated)
-            );
+            assert_eq!((fetch_outcome(None), fetch_outcome(Some(7))), (Outcome::Violated, Outcome::Violated));
             // A stale coordinator may return an old offset: museum/swarm-groups, seed 16, with two brokers
             // down.
-            for (coordinator, wanted) in [(0, CheckResult::Violated), (1, CheckResult::Harm)] {
+            for (coordinator, wanted) in [(0, Outcome::Violated), (1, Outcome::Harm)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace
                     .coordinate(0)
@@ -335,7 +329,7 @@ mod tests {
 
         /// Runs a trace in which 5 is committed, the topic is deleted, and 7 is committed before the
         /// coordinator learns of the deletion, if it does. OffsetFetch then returns `offset`.
-        fn fetch_outcome_after_recreation(is_deletion_applied: bool, offset: Option<i64>) -> CheckResult {
+        fn fetch_outcome_after_recreation(is_deletion_applied: bool, offset: Option<i64>) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             trace
                 .coordinate(0)
@@ -357,26 +351,26 @@ mod tests {
             let fetch_outcome = fetch_outcome_after_recreation;
             assert_eq!(
                 (fetch_outcome(true, Some(7)), fetch_outcome(true, None)),
-                (CheckResult::Held, CheckResult::Harm)
+                (Outcome::Held, Outcome::Harm)
             );
             assert_eq!(
                 (fetch_outcome(false, Some(7)), fetch_outcome(false, None)),
-                (CheckResult::Held, CheckResult::Violated)
+                (Outcome::Held, Outcome::Violated)
             );
-            assert_eq!(fetch_outcome(true, Some(9)), CheckResult::Violated);
+            assert_eq!(fetch_outcome(true, Some(9)), Outcome::Violated);
             // Nothing was deleted.
             let mut trace = TraceBuilder::started(group_config());
             let now = trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).offset_deleted().at();
             trace.offset_fetched(now, None);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
         fn an_old_deletion_does_not_explain_removed_offsets_in_a_fault_free_cluster() {
             for (wait_ms, has_fault, expected) in [
-                (29_000, false, CheckResult::Harm),
-                (31_000, false, CheckResult::Violated),
-                (31_000, true, CheckResult::Harm),
+                (29_000, false, Outcome::Harm),
+                (31_000, false, Outcome::Violated),
+                (31_000, true, Outcome::Harm),
             ] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).replace_topic(true).accepted("a", 1, 7).commit_acked(7);
@@ -392,9 +386,9 @@ mod tests {
         #[test]
         fn a_commit_acknowledged_after_a_deletion_belongs_to_the_old_topic() {
             for (knows_the_new_one, is_committed_again, wanted) in [
-                (false, false, CheckResult::Vacuous),
-                (true, false, CheckResult::Harm),
-                (true, true, CheckResult::Violated),
+                (false, false, Outcome::Vacuous),
+                (true, false, Outcome::Harm),
+                (true, true, Outcome::Violated),
             ] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).accepted("a", 1, 5).replace_topic(knows_the_new_one).offset_deleted();
@@ -409,7 +403,7 @@ mod tests {
 
         #[test]
         fn a_new_coordinator_may_not_know_yet_that_the_last_offset_was_committed() {
-            for (start, wanted) in [(1, CheckResult::Harm), (0, CheckResult::Violated)] {
+            for (start, wanted) in [(1, Outcome::Harm), (0, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).commit_acked(9);
                 trace.elect_coordinator(Some(0), 1).become_coordinator(0, 1, start);
@@ -421,7 +415,7 @@ mod tests {
 
         /// Runs a trace in which offset 9 is acknowledged, the only member is away for `ms` milliseconds, and
         /// OffsetFetch then returns no offset.
-        fn after_absence(ms: u64) -> CheckResult {
+        fn after_absence(ms: u64) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).world(CONSUMER, WorldEvent::Started { incarnation: 0 });
             trace.accepted("a", 1, 9).commit_acked(9);
@@ -434,7 +428,7 @@ mod tests {
 
         /// Runs a trace in which offset 9 is acknowledged, the member keeps running, and OffsetFetch returns
         /// no offset after the events of `meanwhile`.
-        fn after(meanwhile: impl Fn(&mut TraceBuilder) -> &mut TraceBuilder) -> CheckResult {
+        fn after(meanwhile: impl Fn(&mut TraceBuilder) -> &mut TraceBuilder) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).accepted("a", 1, 9).commit_acked(9);
             let now = meanwhile(&mut trace).at();
@@ -444,7 +438,7 @@ mod tests {
 
         #[test]
         fn off_4_a_running_client_outside_its_group_does_not_prevent_offset_expiry() {
-            for (ms, wanted) in [(60_000, CheckResult::Harm), (59_000, CheckResult::Violated)] {
+            for (ms, wanted) in [(60_000, Outcome::Harm), (59_000, Outcome::Violated)] {
                 let empty = || broker::trace::Observation::GroupEmpty { group: GROUP.into() };
                 assert_eq!(
                     after(|trace| trace.wait(9_000).node(0, empty()).wait(ms).assigned(1, &["a"])),
@@ -461,7 +455,7 @@ mod tests {
                     wanted
                 );
             }
-            assert_eq!(after(|trace| trace.wait(99_000).assigned(2, &["a"])), CheckResult::Violated);
+            assert_eq!(after(|trace| trace.wait(99_000).assigned(2, &["a"])), Outcome::Violated);
         }
 
         #[test]
@@ -479,22 +473,19 @@ mod tests {
                 trace.node(0, old.clone()).wait(99_000).accepted("a", 1, 10).commit_acked(10);
                 trace.update_members(2, &[("a", None, &[])]).update_members(3, &[("a", Some(3), &[])])
             });
-            assert_eq!(result, CheckResult::Violated);
+            assert_eq!(result, Outcome::Violated);
         }
 
         #[test]
         fn off_4_offsets_may_expire_after_the_group_was_empty_for_the_retention_time() {
-            assert_eq!(
-                (after_absence(60_000), after_absence(59_000)),
-                (CheckResult::Harm, CheckResult::Violated)
-            );
+            assert_eq!((after_absence(60_000), after_absence(59_000)), (Outcome::Harm, Outcome::Violated));
         }
     }
 
     mod behind_reads {
         use super::*;
 
-        fn outcome(commit: i64) -> CheckResult {
+        fn outcome(commit: i64) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             trace.positioned(4).poll(4, values(1..3)).accepted("a", 1, commit);
             trace.outcome("commits-behind-reads")
@@ -502,19 +493,19 @@ mod tests {
 
         #[test]
         fn offsets_that_were_read_may_be_committed() {
-            assert_eq!((outcome(6), outcome(4)), (CheckResult::Held, CheckResult::Held));
+            assert_eq!((outcome(6), outcome(4)), (Outcome::Held, Outcome::Held));
         }
 
         #[test]
         fn offsets_read_from_a_topic_may_be_committed_after_its_deletion() {
             let mut trace = TraceBuilder::started(group_config());
             trace.positioned(4).poll(4, values(1..3)).delete_topic().accepted("a", 1, 6);
-            assert_eq!(trace.outcome("commits-behind-reads"), CheckResult::Held);
+            assert_eq!(trace.outcome("commits-behind-reads"), Outcome::Held);
         }
 
         #[test]
         fn a_member_reading_a_deleted_topic_may_commit_only_what_it_read() {
-            for (commit, wanted) in [(6, CheckResult::Held), (7, CheckResult::Violated)] {
+            for (commit, wanted) in [(6, Outcome::Held), (7, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.positioned(0).poll(0, values(1..3)).delete_topic();
                 trace.poll(2, values(3..7)).accepted("a", 1, commit);
@@ -524,12 +515,12 @@ mod tests {
 
         #[test]
         fn g_10_committing_unread_offsets_is_rejected() {
-            assert_eq!(outcome(7), CheckResult::Violated);
+            assert_eq!(outcome(7), Outcome::Violated);
         }
 
         /// Runs a trace in which record 0 is read, its commit marker is at offset 1, an aborted transaction
         /// has offsets 2 and 3, and record 4 follows.
-        fn behind_a_marker(commit: i64, is_read_committed: bool) -> CheckResult {
+        fn behind_a_marker(commit: i64, is_read_committed: bool) -> Outcome {
             let mut config = group_config();
             config.groups.get_mut(GROUP).expect("the fixture has the group").is_read_committed =
                 is_read_committed;
@@ -541,13 +532,13 @@ mod tests {
 
         #[test]
         fn a_commit_may_pass_markers_and_aborted_records() {
-            assert_eq!(behind_a_marker(2, false), CheckResult::Held);
-            assert_eq!(behind_a_marker(4, true), CheckResult::Held);
+            assert_eq!(behind_a_marker(2, false), Outcome::Held);
+            assert_eq!(behind_a_marker(4, true), Outcome::Held);
         }
 
         #[test]
         fn a_late_commit_may_pass_a_marker_of_the_deleted_topic() {
-            for (commit, wanted) in [(2, CheckResult::Held), (3, CheckResult::Violated)] {
+            for (commit, wanted) in [(2, Outcome::Held), (3, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.transaction(0, false).commit(0, 0, 0, 2).positioned(0).poll(0, values(1..2));
                 trace.delete_topic().create("orders", TopicId::from_u128(9), 1).accepted("a", 1, commit);
@@ -559,10 +550,10 @@ mod tests {
         fn g_10_a_commit_past_the_next_unread_record_is_rejected() {
             assert_eq!(
                 behind_a_marker(3, false),
-                CheckResult::Violated,
+                Outcome::Violated,
                 "a read_uncommitted consumer receives offset 2"
             );
-            assert_eq!(behind_a_marker(5, true), CheckResult::Violated, "4 was not read");
+            assert_eq!(behind_a_marker(5, true), Outcome::Violated, "4 was not read");
         }
     }
 }

@@ -153,7 +153,7 @@ impl Check for GroupResumes {
 mod tests {
     use super::super::fixture::{GROUP, group_config};
     use super::*;
-    use crate::CheckResult;
+    use crate::fixture::Outcome;
     use crate::fixture::{CONSUMER, TraceBuilder, partition, values};
 
     mod hand_over {
@@ -161,7 +161,7 @@ mod tests {
 
         /// Runs a trace in which a member reads four records, gets this commit acknowledged, and revokes its
         /// partitions, possibly with another commit in flight.
-        fn outcome(committed: i64, at_once: bool, is_saved: bool) -> CheckResult {
+        fn outcome(committed: i64, at_once: bool, is_saved: bool) -> Outcome {
             let mut config = group_config();
             config.groups.get_mut(GROUP).expect("the fixture has the group").auto_commits = true;
             let mut trace = TraceBuilder::started(config);
@@ -179,9 +179,7 @@ mod tests {
         #[test]
         fn an_automatic_commit_covers_what_was_received_or_stored() {
             for (storing_members, consumed) in [(vec![], 4), (vec![HostId(CONSUMER)], 2)] {
-                for (offset, expected) in
-                    [(consumed, CheckResult::Held), (consumed - 1, CheckResult::Violated)]
-                {
+                for (offset, expected) in [(consumed, Outcome::Held), (consumed - 1, Outcome::Violated)] {
                     let mut config = group_config();
                     config
                         .groups
@@ -206,19 +204,19 @@ mod tests {
 
         #[test]
         fn kafka_14196_records_read_after_the_final_commit_are_rejected() {
-            assert_eq!(outcome(4, true, true), CheckResult::Held);
-            assert_eq!(outcome(3, true, true), CheckResult::Violated);
+            assert_eq!(outcome(4, true, true), Outcome::Held);
+            assert_eq!(outcome(3, true, true), Outcome::Violated);
             assert_eq!(
                 outcome(3, false, true),
-                CheckResult::Vacuous,
+                Outcome::Vacuous,
                 "that was not the last commit, or it failed"
             );
-            assert_eq!(outcome(3, true, false), CheckResult::Vacuous, "the final commit timed out");
+            assert_eq!(outcome(3, true, false), Outcome::Vacuous, "the final commit timed out");
         }
 
         #[test]
         fn skipped_offsets_do_not_count_as_read() {
-            for (reads_on, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
+            for (reads_on, wanted) in [(false, Outcome::Held), (true, Outcome::Violated)] {
                 let mut config = group_config();
                 config.groups.get_mut(GROUP).expect("the fixture has the group").auto_commits = true;
                 let mut trace = TraceBuilder::started(config);
@@ -237,7 +235,7 @@ mod tests {
     mod resumes {
         use super::*;
 
-        fn outcome(fetched_offset: Option<i64>, offset: i64, reason: PositionReason) -> CheckResult {
+        fn outcome(fetched_offset: Option<i64>, offset: i64, reason: PositionReason) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             let now = trace.at();
             trace.offset_fetched(now, fetched_offset);
@@ -247,15 +245,15 @@ mod tests {
 
         #[test]
         fn starting_at_the_committed_offset_or_anywhere_without_one_is_accepted() {
-            assert_eq!(outcome(Some(5), 5, PositionReason::Committed), CheckResult::Held);
-            assert_eq!(outcome(None, 9, PositionReason::Start), CheckResult::Held);
+            assert_eq!(outcome(Some(5), 5, PositionReason::Committed), Outcome::Held);
+            assert_eq!(outcome(None, 9, PositionReason::Start), Outcome::Held);
         }
 
         #[test]
         fn g_8_starting_elsewhere_than_the_committed_offset_is_rejected() {
-            assert_eq!(outcome(Some(5), 4, PositionReason::Committed), CheckResult::Violated);
-            assert_eq!(outcome(Some(5), 0, PositionReason::Start), CheckResult::Violated);
-            assert_eq!(outcome(None, 0, PositionReason::Committed), CheckResult::Violated);
+            assert_eq!(outcome(Some(5), 4, PositionReason::Committed), Outcome::Violated);
+            assert_eq!(outcome(Some(5), 0, PositionReason::Start), Outcome::Violated);
+            assert_eq!(outcome(None, 0, PositionReason::Committed), Outcome::Violated);
         }
     }
 }

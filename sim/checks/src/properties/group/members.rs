@@ -183,7 +183,7 @@ impl Check for RevocationsBounded {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::CheckResult::{Held, Vacuous, Violated};
+    use crate::fixture::Outcome::{Held, Vacuous, Violated};
     use crate::fixture::TraceBuilder;
     use crate::properties::group::fixture::{GROUP, group_config};
 

@@ -119,7 +119,7 @@ mod tests {
 
     use super::super::fixture::{GROUP, group_config};
     use super::*;
-    use crate::CheckResult;
+    use crate::fixture::Outcome;
     use crate::fixture::{CONSUMER, ConfigEdits, DELETE_TOPIC, TraceBuilder, batch, log, partition, values};
 
     const NAME: &str = "group-reads-all";
@@ -138,14 +138,14 @@ mod tests {
 
     /// Runs a trace of ten records, delivered in these runs to a group that has read the first two and has
     /// committed offset 8.
-    fn outcome(runs: &[(i64, u64)]) -> CheckResult {
+    fn outcome(runs: &[(i64, u64)]) -> Outcome {
         let mut trace = started(group_config());
         trace.positioned(0).poll(0, values(0..2));
         for (from, count) in runs {
             trace.poll(*from, values(0..*count));
         }
         trace.commit_acked(8);
-        trace.verdict_undrained(NAME).result
+        trace.verdict_undrained(NAME).outcome()
     }
 
     const NO_OFFSET: &str = "the group had no committed offset, and auto.offset.reset=latest";
@@ -159,19 +159,19 @@ mod tests {
 
     #[test]
     fn everything_at_least_once_is_accepted() {
-        assert_eq!(outcome(&[(2, 6)]), CheckResult::Held);
-        assert_eq!(outcome(&[(2, 3), (4, 5), (2, 1)]), CheckResult::Held);
+        assert_eq!(outcome(&[(2, 6)]), Outcome::Held);
+        assert_eq!(outcome(&[(2, 3), (4, 5), (2, 1)]), Outcome::Held);
     }
 
     #[test]
     fn g_9_an_undelivered_record_is_rejected() {
-        assert_eq!(outcome(&[(2, 2), (5, 4)]), CheckResult::Violated);
-        assert_eq!(outcome(&[(2, 5)]), CheckResult::Violated);
+        assert_eq!(outcome(&[(2, 2), (5, 4)]), Outcome::UnknownHarm);
+        assert_eq!(outcome(&[(2, 5)]), Outcome::UnknownHarm);
     }
 
     #[test]
     fn g_9_a_group_has_read_to_the_end_once_the_run_has_drained() {
-        for (read, expected) in [(10, CheckResult::Held), (9, CheckResult::Violated)] {
+        for (read, expected) in [(10, Outcome::Held), (9, Outcome::UnknownHarm)] {
             let mut trace = started(group_config());
             trace.positioned(0).poll(0, values(0..read)).commit_acked(8);
             assert_eq!(trace.outcome(NAME), expected, "{read}");
@@ -180,7 +180,7 @@ mod tests {
 
     /// Runs a trace in which eight records are polled and committed, three of them are processed, and the
     /// member may then crash.
-    fn half_done(in_background: bool, dies: bool) -> CheckResult {
+    fn half_done(in_background: bool, dies: bool) -> Outcome {
         let mut trace = started(config(|group| {
             (group.processing.takes_time, group.processing.may_commit_early, group.auto_commits) =
                 (true, in_background, true);
@@ -192,24 +192,24 @@ mod tests {
         if dies {
             trace.world(CONSUMER, WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Process) });
         }
-        trace.verdict_undrained(NAME).result
+        trace.verdict_undrained(NAME).outcome()
     }
 
     #[test]
     fn the_records_after_a_failed_one_are_not_done() {
-        for (processed, expected) in [(8, CheckResult::Held), (3, CheckResult::Violated)] {
+        for (processed, expected) in [(8, Outcome::Held), (3, Outcome::UnknownHarm)] {
             let mut trace = started(config(|group| group.processing.takes_time = true));
             trace.positioned(0).poll(0, values(0..8));
             trace
                 .client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, processed) })
                 .commit_acked(8);
-            assert_eq!(trace.verdict_undrained(NAME).result, expected, "{processed}");
+            assert_eq!(trace.verdict_undrained(NAME).outcome(), expected, "{processed}");
         }
     }
 
     #[test]
     fn a_blocked_group_may_leave_records_unprocessed_only_beyond_its_commit() {
-        for (committed, expected) in [(3, CheckResult::Harm), (4, CheckResult::Violated)] {
+        for (committed, expected) in [(3, Outcome::Harm), (4, Outcome::UnknownHarm)] {
             let mut trace = started(config(|group| {
                 (group.processing.takes_time, group.auto_commits) = (true, false);
                 group.blocking_setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
@@ -223,19 +223,19 @@ mod tests {
 
     #[test]
     fn records_still_being_processed_are_not_lost() {
-        assert_eq!(half_done(true, false), CheckResult::Held);
+        assert_eq!(half_done(true, false), Outcome::Held);
     }
 
     #[test]
     fn g_9_losing_unprocessed_records_in_a_crash_is_permitted_only_with_background_processing() {
-        assert_eq!(half_done(true, true), CheckResult::Harm);
-        assert_eq!(half_done(false, true), CheckResult::Violated);
+        assert_eq!(half_done(true, true), Outcome::Harm);
+        assert_eq!(half_done(false, true), Outcome::UnknownHarm);
     }
 
     /// Returns the permitted losses: the kind of harm, the number of records and the reason.
     fn permitted(trace: TraceBuilder) -> Vec<(Harm, u64, String)> {
         let result = trace.verdict(NAME);
-        assert!(result.violations.is_empty(), "{:?}", result.violations);
+        assert!(!result.is_unexplained(), "{result:?}");
         result.permitted.into_iter().map(|loss| (loss.anomaly, loss.records, loss.reason)).collect()
     }
 
@@ -254,7 +254,7 @@ mod tests {
         let found = permitted(skipping(true));
         assert!(found.iter().all(|loss| loss.2 == NO_OFFSET), "{found:?}");
         assert_eq!(found.iter().map(|loss| loss.1).sum::<u64>(), 2 + 4);
-        assert_eq!(skipping(false).outcome(NAME), CheckResult::Violated);
+        assert_eq!(skipping(false).outcome(NAME), Outcome::UnknownHarm);
     }
 
     #[test]
@@ -289,7 +289,7 @@ mod tests {
 
     #[test]
     fn a_reset_by_duration_skips_only_older_records() {
-        for (age_s, expected) in [(61, CheckResult::Harm), (59, CheckResult::Violated)] {
+        for (age_s, expected) in [(61, Outcome::Harm), (59, Outcome::UnknownHarm)] {
             let mut trace = started(config(|group| {
                 group.skipping_reset_policy = Some("auto.offset.reset=by_duration:PT1M".to_owned());
                 group.reset_duration = Some(broker::time::Duration::from_secs(60));
@@ -305,7 +305,7 @@ mod tests {
 
     #[test]
     fn a_read_committed_group_resets_no_further_than_an_open_transaction() {
-        for (offset, expected) in [(10, CheckResult::Harm), (12, CheckResult::Violated)] {
+        for (offset, expected) in [(10, Outcome::Harm), (12, Outcome::UnknownHarm)] {
             let mut trace = started(config(|group| {
                 (group.skipping_reset_policy, group.is_read_committed) = (latest(true), true)
             }));
@@ -316,7 +316,7 @@ mod tests {
             trace
                 .client(CONSUMER, HistoryEvent::Positioned { partition, offset, reason })
                 .commit_acked(offset);
-            assert_eq!(trace.verdict_undrained(NAME).result, expected, "{offset}");
+            assert_eq!(trace.verdict_undrained(NAME).outcome(), expected, "{offset}");
         }
     }
 
@@ -349,7 +349,7 @@ mod tests {
             .poll(5, values(5..10))
             .commit_acked(10)
             .advance_start(1, 0, 5);
-        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        assert_eq!(trace.outcome(NAME), Outcome::UnknownHarm);
     }
 
     #[test]
@@ -360,7 +360,7 @@ mod tests {
         trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
         let result = trace.verdict_undrained(NAME);
         let [loss] = &result.permitted[..] else { panic!("{result:?}") };
-        assert_eq!(result.result, CheckResult::Harm);
+        assert_eq!(result.outcome(), Outcome::Harm);
         assert_eq!((loss.anomaly, loss.records, loss.reason.as_str()), (Harm::Lost, 3, "retention.ms=1"));
     }
 
@@ -420,7 +420,7 @@ mod tests {
 
     #[test]
     fn a_member_may_start_at_the_end_of_a_recreated_topic_only_with_reset_to_latest() {
-        for (is_latest, wanted) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
+        for (is_latest, wanted) in [(true, Outcome::Harm), (false, Outcome::UnknownHarm)] {
             let mut trace =
                 TraceBuilder::started(config(|group| group.skipping_reset_policy = latest(is_latest)));
             let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));

@@ -115,7 +115,7 @@ impl Check for GroupKeepsPartitions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::Outcome::{Held, Violated};
     use crate::fixture::TraceBuilder;
     use crate::properties::group::fixture::{GROUP, group_config};
 

@@ -217,7 +217,7 @@ mod tests {
 
     use super::super::fixture::{GROUP, group_config};
     use super::*;
-    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::Outcome::{Held, Violated};
     use crate::fixture::*;
 
     #[test]

@@ -281,8 +281,8 @@ mod tests {
     use broker::trace::{ConfigResource, Election, MetadataEvent, Observation};
     use plan::trace::CrashMode;
 
+    use crate::Finding;
     use crate::fixture::*;
-    use crate::{CheckResult, Finding};
 
     mod unclean_exclusion {
         use super::*;
@@ -303,7 +303,7 @@ mod tests {
             let mut trace = lossy();
             trace.register(2).append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1));
             trace.elect(Some(0), 0, &[0, 1, 2]);
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
@@ -319,14 +319,14 @@ mod tests {
             trace.register(2).append(2, broker::trace::AppendRole::Follower, batch(0, 2, 0, 1));
             trace.write(0, &[1], batch(2, 2, 0, 2)).elect(Some(1), 1, &[0, 1]).lead(1, 1, 4);
             trace.elect(Some(1), 1, &[0, 1, 2]);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
         fn r12_a_broker_that_stays_eligible_is_rejected_when_it_is_unfenced() {
             let mut trace = lossy();
             trace.register_partition(|state| state.elr = nodes(&[2])).register(2);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
@@ -335,19 +335,19 @@ mod tests {
             trace.register_partition(|state| state.elr = nodes(&[2]));
             trace.feature("eligible.leader.replicas.version", 1);
             trace.feature("eligible.leader.replicas.version", 0).register(2);
-            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
+            assert_eq!(trace.outcome(NAME), Outcome::Vacuous);
         }
 
         #[test]
         fn losses_in_a_deleted_topic_are_ignored() {
             let mut trace = lossy();
             trace.register_partition(|state| state.elr = nodes(&[2])).delete_topic().register(2);
-            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
+            assert_eq!(trace.outcome(NAME), Outcome::Vacuous);
         }
 
         #[test]
         fn r10_the_last_member_may_stay_only_without_eligible_leader_replicas() {
-            for (level, expected) in [(0, CheckResult::Vacuous), (1, CheckResult::Violated)] {
+            for (level, expected) in [(0, Outcome::Vacuous), (1, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.feature("eligible.leader.replicas.version", level);
                 trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).elect(Some(0), 0, &[0]);
@@ -375,7 +375,7 @@ mod tests {
                 0,
                 &[0, 1, 2],
             );
-            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Held);
+            assert_eq!(trace.outcome("candidates-complete"), Outcome::Held);
         }
 
         #[test]
@@ -392,19 +392,19 @@ mod tests {
             let mut trace = committed();
             trace.node(0, broker::trace::Observation::LogStartAdvanced { log: log(), from: 0, to: 2 });
             trace.elect(Some(0), 0, &[0, 1, 2]);
-            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Held);
+            assert_eq!(trace.outcome("candidates-complete"), Outcome::Held);
         }
 
         #[test]
         fn p_3_a_member_that_truncates_a_committed_record_is_rejected() {
             let mut trace = committed();
             trace.truncate(1, 2, 0);
-            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Violated);
+            assert_eq!(trace.outcome("candidates-complete"), Outcome::Violated);
         }
 
         #[test]
         fn p_3_an_eligible_leader_replica_that_lacks_a_committed_record_is_rejected() {
-            for (truncated, expected) in [(2, CheckResult::Held), (0, CheckResult::Violated)] {
+            for (truncated, expected) in [(2, Outcome::Held), (0, Outcome::Violated)] {
                 let mut trace = committed();
                 trace.elect(Some(0), 0, &[0]).truncate(1, 2, truncated);
                 trace.register_partition(|state| state.elr = nodes(&[1]));
@@ -417,7 +417,7 @@ mod tests {
         #[test]
         fn commits_of_a_stale_leader_count_if_its_successor_has_the_records() {
             for (followers, begins_at, expected) in
-                [(&[1][..], 2, CheckResult::Violated), (&[], 0, CheckResult::Held)]
+                [(&[1][..], 2, Outcome::Violated), (&[], 0, Outcome::Held)]
             {
                 let mut trace = TraceBuilder::started(config());
                 trace.elect(Some(0), 0, &[0, 1]).write(0, followers, batch(0, 2, 0, 1));
@@ -431,7 +431,7 @@ mod tests {
         /// commit. Found by the random plan any-820028360.
         #[test]
         fn records_committed_under_an_old_min_isr_may_be_missing() {
-            for (min_isr, expected) in [(1, CheckResult::Harm), (2, CheckResult::Violated)] {
+            for (min_isr, expected) in [(1, Outcome::Harm), (2, Outcome::Violated)] {
                 let mut trace = committed();
                 trace.register_partition(|state| {
                     (state.isr, state.elr, state.min_isr) = (nodes(&[0]), nodes(&[1]), 2);
@@ -448,14 +448,14 @@ mod tests {
         fn a_lossy_broker_that_has_not_registered_again_is_skipped() {
             let mut trace = committed();
             trace.crash(1, CrashMode::Power).open(1, 1, &[]).elect(Some(0), 0, &[0, 1]);
-            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Held);
+            assert_eq!(trace.outcome("candidates-complete"), Outcome::Held);
         }
 
         #[test]
         fn a_lossy_broker_that_registers_and_stays_in_the_isr_is_rejected() {
             let mut trace = committed();
             trace.crash(1, CrashMode::Power).open(1, 1, &[]).register(1);
-            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Violated);
+            assert_eq!(trace.outcome("candidates-complete"), Outcome::Violated);
         }
     }
 
@@ -477,13 +477,13 @@ mod tests {
 
         #[test]
         fn p_2_a_leader_that_has_everything_is_accepted() {
-            assert_eq!(takeover(2).outcome("leader-complete"), CheckResult::Held);
+            assert_eq!(takeover(2).outcome("leader-complete"), Outcome::Held);
         }
 
         #[test]
         fn p_2_a_leader_without_a_committed_record_is_rejected() {
             let result = takeover(1).verdict("leader-complete");
-            assert_eq!((result.result, result.count), (CheckResult::Violated, 2));
+            assert_eq!((result.outcome(), result.count), (Outcome::Violated, 2));
             assert_eq!(result.violations[0].offsets, Some((2, 3)));
             assert!(result.violations[0].steps.iter().any(|step| step.description.contains("(crash-0)")));
         }
@@ -502,7 +502,7 @@ mod tests {
             trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
             let result = trace.verdict("leader-complete");
-            assert_eq!(result.result, CheckResult::Harm);
+            assert_eq!(result.outcome(), Outcome::Harm);
             assert_eq!((result.permitted[0].records, result.permitted[0].offsets), (3, (0, 2)));
             let causes = &result.permitted[0].responsible;
             assert_eq!(causes[0].fault.as_deref(), Some("crash-0#1"));
@@ -512,10 +512,10 @@ mod tests {
         #[test]
         fn only_a_lossy_power_loss_of_the_last_in_sync_replica_is_permitted() {
             for (mode, isr, expected) in [
-                (CrashMode::Power, &[0][..], CheckResult::Harm),
-                (CrashMode::Wipe, &[0], CheckResult::Harm),
-                (CrashMode::Process, &[0], CheckResult::Violated),
-                (CrashMode::Power, &[0, 1], CheckResult::Violated),
+                (CrashMode::Power, &[0][..], Outcome::Harm),
+                (CrashMode::Wipe, &[0], Outcome::Harm),
+                (CrashMode::Process, &[0], Outcome::Violated),
+                (CrashMode::Power, &[0, 1], Outcome::Violated),
             ] {
                 let mut trace = TraceBuilder::started(config());
                 trace
@@ -536,7 +536,7 @@ mod tests {
             trace.elect(Some(0), 0, &[0]).crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]);
             trace.crash(0, CrashMode::Wipe).open(0, 2, &[]).register(0);
             trace.elect(Some(0), 1, &[0]);
-            assert_eq!(trace.outcome("candidates-complete"), CheckResult::Harm);
+            assert_eq!(trace.outcome("candidates-complete"), Outcome::Harm);
         }
 
         /// Runs a trace in which these brokers lose their log tails. The last of them is the last member of
@@ -579,18 +579,18 @@ mod tests {
                 trace.crash(1, CrashMode::Process).open(1, 1, &all).register(1);
             };
             let result = last_leader_loses(down, true);
-            assert_eq!(result.result, CheckResult::Harm);
+            assert_eq!(result.outcome(), Outcome::Harm);
             let causes: Vec<_> =
                 result.permitted[0].responsible.iter().filter_map(|step| step.fault.clone()).collect();
             assert_eq!(causes, ["crash-1#1", "crash-0#1"]);
             assert_eq!(
-                last_leader_loses(down, false).result,
-                CheckResult::Violated,
+                last_leader_loses(down, false).outcome(),
+                Outcome::Violated,
                 "another replica was eligible"
             );
             assert_eq!(
-                last_leader_loses(|_| (), true).result,
-                CheckResult::Violated,
+                last_leader_loses(|_| (), true).outcome(),
+                Outcome::Violated,
                 "one crash must lose nothing"
             );
             let back = |trace: &mut TraceBuilder| {
@@ -598,8 +598,8 @@ mod tests {
                 trace.elect(Some(0), 0, &[0, 1, 2]);
             };
             assert_eq!(
-                last_leader_loses(back, true).result,
-                CheckResult::Violated,
+                last_leader_loses(back, true).outcome(),
+                Outcome::Violated,
                 "the first crash no longer overlaps"
             );
         }
@@ -609,18 +609,18 @@ mod tests {
             let unregistered = |trace: &mut TraceBuilder| {
                 trace.commit_metadata(MetadataEvent::BrokerUnregistered { broker: NodeId(1) }).register(1);
             };
-            assert_eq!(last_leader_loses(unregistered, true).result, CheckResult::Harm);
+            assert_eq!(last_leader_loses(unregistered, true).outcome(), Outcome::Harm);
             let back = |trace: &mut TraceBuilder| {
                 unregistered(trace);
                 trace.elect(Some(0), 0, &[0, 1, 2]);
             };
-            assert_eq!(last_leader_loses(back, true).result, CheckResult::Violated);
+            assert_eq!(last_leader_loses(back, true).outcome(), Outcome::Violated);
         }
 
         #[test]
         fn elr_5_a_replica_cleared_from_the_elr_is_not_a_copy() {
             for (name, wanted) in
-                [("min.insync.replicas", CheckResult::Harm), ("retention.ms", CheckResult::Violated)]
+                [("min.insync.replicas", Outcome::Harm), ("retention.ms", Outcome::Violated)]
             {
                 let forgets = |trace: &mut TraceBuilder| {
                     trace.register_partition(|state| (state.isr, state.elr) = (nodes(&[0]), nodes(&[1])));
@@ -632,13 +632,13 @@ mod tests {
                         .at_same_time()
                         .register_partition(|state| state.elr = vec![]);
                 };
-                assert_eq!(last_leader_loses(forgets, true).result, wanted, "{name}");
+                assert_eq!(last_leader_loses(forgets, true).outcome(), wanted, "{name}");
             }
         }
 
         #[test]
         fn a_second_replica_protects_what_it_has_fetched() {
-            for (isr, wanted) in [(&[0][..], CheckResult::Harm), (&[0, 1], CheckResult::Violated)] {
+            for (isr, wanted) in [(&[0][..], Outcome::Harm), (&[0, 1], Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.feature("eligible.leader.replicas.version", 1);
                 trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0]), nodes(&[0])));
@@ -653,9 +653,9 @@ mod tests {
         #[test]
         fn with_eligible_leader_replicas_fewer_lossy_crashes_than_min_isr_lose_nothing() {
             let (own, other) = ((0, CrashMode::Power), (1, CrashMode::Power));
-            assert_eq!(losing(0, &[own]).result, CheckResult::Harm);
-            assert_eq!(losing(1, &[own]).result, CheckResult::Violated);
-            assert_eq!(losing(1, &[other, own]).result, CheckResult::Harm);
+            assert_eq!(losing(0, &[own]).outcome(), Outcome::Harm);
+            assert_eq!(losing(1, &[own]).outcome(), Outcome::Violated);
+            assert_eq!(losing(1, &[other, own]).outcome(), Outcome::Harm);
         }
 
         #[test]

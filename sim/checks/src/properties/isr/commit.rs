@@ -249,7 +249,6 @@ mod tests {
     use broker::trace::LeaderView;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod superset {
@@ -275,7 +274,7 @@ mod tests {
             proposed(&mut trace, &[0, 1], &[0, 1, 2]);
             trace.elect(Some(0), 0, &[0, 1, 2]);
             moved(&mut trace, &[0, 1], &[0, 1, 2]);
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
@@ -292,11 +291,11 @@ mod tests {
         fn p_4_a_member_that_the_leader_did_not_propose_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]).elect(Some(0), 0, &[0, 1, 2]);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
             moved(&mut trace, &[0, 1], &[0, 1, 2]);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated, "no ISR change was proposed");
+            assert_eq!(trace.outcome(NAME), Outcome::Violated, "no ISR change was proposed");
         }
 
         #[test]
@@ -307,8 +306,8 @@ mod tests {
                 trace.register_partition(|state| state.elr = nodes(&[2]));
                 trace.outcome(NAME)
             };
-            assert_eq!(with_elr(&[0, 1]), CheckResult::Violated);
-            assert_eq!(with_elr(&[0]), CheckResult::Vacuous, "nothing can be committed");
+            assert_eq!(with_elr(&[0, 1]), Outcome::Violated);
+            assert_eq!(with_elr(&[0]), Outcome::Vacuous, "nothing can be committed");
         }
     }
 
@@ -324,7 +323,7 @@ mod tests {
         fn a_high_watermark_that_all_members_reached_is_accepted() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            assert_eq!(trace.outcome("high-watermark-on-quorum"), CheckResult::Held);
+            assert_eq!(trace.outcome("high-watermark-on-quorum"), Outcome::Held);
         }
 
         #[test]
@@ -332,7 +331,7 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
             let result = trace.verdict("high-watermark-on-quorum");
-            assert_eq!(result.result, CheckResult::Violated);
+            assert_eq!(result.outcome(), Outcome::Violated);
             assert!(result.violations[0].summary.contains("[2]"));
         }
 
@@ -341,7 +340,7 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0, 1]).elect(Some(0), 0, &[0, 1, 2]).write(0, &[1], batch(0, 2, 0, 1));
             trace.high_watermark(0, 0, 2, 2, view(&[0, 1], &[0, 1]));
-            assert_eq!(trace.outcome("high-watermark-on-quorum"), CheckResult::Violated);
+            assert_eq!(trace.outcome("high-watermark-on-quorum"), Outcome::Violated);
         }
 
         #[test]
@@ -349,14 +348,14 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1));
             trace.high_watermark(0, 0, 2, 2, view(&[0], &[0]));
-            assert_eq!(trace.outcome("high-watermark-on-quorum"), CheckResult::Violated);
+            assert_eq!(trace.outcome("high-watermark-on-quorum"), Outcome::Violated);
         }
 
         #[test]
         fn a_stale_leader_is_skipped() {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(1), 1, &[1, 2]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            assert_eq!(trace.outcome("high-watermark-on-quorum"), CheckResult::Vacuous);
+            assert_eq!(trace.outcome("high-watermark-on-quorum"), Outcome::Vacuous);
         }
     }
 }

@@ -161,7 +161,7 @@ mod tests {
     use plan::trace::CrashMode;
 
     use super::*;
-    use crate::CheckResult::{Held, Vacuous, Violated};
+    use crate::fixture::Outcome::{Held, Vacuous, Violated};
     use crate::fixture::*;
 
     const FENCED: MetadataEvent = MetadataEvent::BrokerFenced { broker: NodeId(1) };

@@ -267,7 +267,7 @@ mod tests {
     use broker::trace::ConfigResource;
 
     use super::*;
-    use crate::CheckResult::{self, Held, Violated};
+    use crate::fixture::Outcome::{self, Held, Violated};
     use crate::fixture::*;
 
     /// Runs a trace that changes the partition and commits `record` in the same batch.
@@ -275,7 +275,7 @@ mod tests {
         mut trace: TraceBuilder,
         change: impl FnOnce(&mut PartitionSnapshot),
         record: MetadataEvent,
-    ) -> CheckResult {
+    ) -> Outcome {
         trace.wait(10).register_partition(change).at_same_time().commit_metadata(record);
         run_quorum(&mut trace, 0..1);
         trace.outcome("candidates-kept")

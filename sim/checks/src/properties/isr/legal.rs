@@ -263,12 +263,11 @@ mod tests {
     use broker::trace::{ConfigResource, MetadataEvent};
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     #[test]
     fn a_leader_is_removed_without_a_successor_only_if_no_other_member_can_lead() {
-        for (isr, expected) in [(0, CheckResult::Held), (1, CheckResult::Violated)] {
+        for (isr, expected) in [(0, Outcome::Held), (1, Outcome::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.elect(None, 1, &[isr]);
             assert_eq!(trace.outcome("isr-legal"), expected, "ISR [{isr}]");
@@ -277,9 +276,7 @@ mod tests {
 
     #[test]
     fn leader_candidates_are_cleared_only_when_min_isr_changes() {
-        for (name, wanted) in
-            [("min.insync.replicas", CheckResult::Harm), ("retention.ms", CheckResult::Violated)]
-        {
+        for (name, wanted) in [("min.insync.replicas", Outcome::Harm), ("retention.ms", Outcome::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.register_partition(|state| {
                 (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
@@ -298,7 +295,7 @@ mod tests {
 
     #[test]
     fn leader_candidates_are_also_cleared_when_the_elr_feature_is_disabled() {
-        for (level, wanted) in [(0, CheckResult::Harm), (1, CheckResult::Violated)] {
+        for (level, wanted) in [(0, Outcome::Harm), (1, Outcome::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.feature("eligible.leader.replicas.version", 1).register_partition(|state| {
                 (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
@@ -315,7 +312,7 @@ mod tests {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0, 1]).elect(Some(1), 1, &[1]).elect(Some(1), 1, &[1, 2]);
         trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(2) }).elect(None, 2, &[1]);
-        assert_eq!(trace.outcome("isr-legal"), CheckResult::Held);
+        assert_eq!(trace.outcome("isr-legal"), Outcome::Held);
     }
 
     #[test]
@@ -325,7 +322,7 @@ mod tests {
             .elect(Some(0), 0, &[0])
             .commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(0) })
             .elect(None, 1, &[0]);
-        assert_eq!(trace.outcome("isr-legal"), CheckResult::Held);
+        assert_eq!(trace.outcome("isr-legal"), Outcome::Held);
     }
 
     #[test]
@@ -340,11 +337,11 @@ mod tests {
         ] {
             let mut trace = TraceBuilder::started(config());
             trace.change(Election::Clean, leader, epoch, isr);
-            assert_eq!(trace.outcome("isr-legal"), CheckResult::Violated, "{leader:?} {epoch} {isr:?}");
+            assert_eq!(trace.outcome("isr-legal"), Outcome::Violated, "{leader:?} {epoch} {isr:?}");
         }
     }
 
-    fn with_elr(isr: &[i32], elr: &[i32], last_known: &[i32]) -> CheckResult {
+    fn with_elr(isr: &[i32], elr: &[i32], last_known: &[i32]) -> Outcome {
         let mut trace = TraceBuilder::started(config());
         let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect::<Vec<_>>();
         trace.register_partition(|state| {
@@ -358,20 +355,20 @@ mod tests {
     fn elr_1_an_isr_that_is_too_small_or_empty_has_eligible_replicas_beside_it() {
         for (isr, elr, last_known) in [(&[0][..], &[1, 2][..], &[][..]), (&[], &[1], &[0]), (&[], &[], &[0])]
         {
-            assert_eq!(with_elr(isr, elr, last_known), CheckResult::Held, "{isr:?} {elr:?} {last_known:?}");
+            assert_eq!(with_elr(isr, elr, last_known), Outcome::Held, "{isr:?} {elr:?} {last_known:?}");
         }
     }
 
     #[test]
     fn elr_2_illegal_eligible_replicas_are_rejected() {
         for (isr, elr) in [(&[0][..], &[7][..]), (&[0], &[0]), (&[0, 1], &[2]), (&[], &[])] {
-            assert_eq!(with_elr(isr, elr, &[]), CheckResult::Violated, "{isr:?} {elr:?}");
+            assert_eq!(with_elr(isr, elr, &[]), Outcome::Violated, "{isr:?} {elr:?}");
         }
     }
 
     /// Runs a trace in which a reassignment replaces broker 0, the leader, with broker 2. `proposal` is the
     /// ISR that broker 0 proposed, and `change` edits the record.
-    fn reassigned(proposal: &[i32], change: impl FnOnce(&mut PartitionSnapshot)) -> CheckResult {
+    fn reassigned(proposal: &[i32], change: impl FnOnce(&mut PartitionSnapshot)) -> Outcome {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0, 1]).register_partition(|state| {
             (state.adding, state.removing) = (nodes(&[2]), nodes(&[0]));
@@ -389,12 +386,12 @@ mod tests {
 
     #[test]
     fn ctl_7_the_replica_that_ends_a_reassignment_may_lead_at_once() {
-        assert_eq!(reassigned(&[0, 1, 2], |_| ()), CheckResult::Held);
+        assert_eq!(reassigned(&[0, 1, 2], |_| ()), Outcome::Held);
     }
 
     #[test]
     fn ctl_7_an_existing_replica_that_caught_up_last_may_lead_at_once() {
-        for (proposal, expected) in [(&[0, 1, 2][..], CheckResult::Held), (&[0, 1], CheckResult::Violated)] {
+        for (proposal, expected) in [(&[0, 1, 2][..], Outcome::Held), (&[0, 1], Outcome::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0, 1]).register_partition(|state| state.removing = nodes(&[0]));
             let (from, to) = (nodes(&[0, 1]), nodes(proposal));
@@ -411,16 +408,16 @@ mod tests {
     fn ctl_7_a_replica_that_is_still_being_added_or_was_not_proposed_may_not_lead() {
         assert_eq!(
             reassigned(&[0, 1], |_| ()),
-            CheckResult::Violated,
+            Outcome::Violated,
             "the leader did not propose it for the ISR"
         );
         let goes_on = |state: &mut PartitionSnapshot| state.removing = nodes(&[1]);
-        assert_eq!(reassigned(&[0, 1, 2], goes_on), CheckResult::Violated);
+        assert_eq!(reassigned(&[0, 1, 2], goes_on), Outcome::Violated);
     }
 
     /// Runs a trace in which broker 1 is eligible and broker 2 is the last known leader. One record leaves
     /// only `stays` eligible and elects broker 2.
-    fn last_leader(away: Option<MetadataEvent>, stays: &[i32]) -> CheckResult {
+    fn last_leader(away: Option<MetadataEvent>, stays: &[i32]) -> Outcome {
         let mut trace = TraceBuilder::started(config());
         trace.register_partition(|state| {
             (state.isr, state.elr, state.last_known_elr) = (vec![], nodes(&[1]), nodes(&[2]));
@@ -440,29 +437,29 @@ mod tests {
     fn elr_4_the_last_leader_follows_the_lost_eligible_replica_in_one_record() {
         let broker = NodeId(1);
         for away in [MetadataEvent::BrokerFenced { broker }, MetadataEvent::BrokerShuttingDown { broker }] {
-            assert_eq!(last_leader(Some(away.clone()), &[]), CheckResult::Held);
-            assert_eq!(last_leader(Some(away), &[1]), CheckResult::Violated, "it has what was acknowledged");
+            assert_eq!(last_leader(Some(away.clone()), &[]), Outcome::Held);
+            assert_eq!(last_leader(Some(away), &[1]), Outcome::Violated, "it has what was acknowledged");
         }
-        assert_eq!(last_leader(None, &[]), CheckResult::Violated, "broker 1 is running and has every record");
+        assert_eq!(last_leader(None, &[]), Outcome::Violated, "broker 1 is running and has every record");
     }
 
     #[test]
     fn p_10_a_fenced_member_and_a_forbidden_unclean_election_are_rejected() {
         let mut trace = TraceBuilder::started(config());
         trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(2) }).elect(Some(0), 0, &[0, 2]);
-        assert_eq!(trace.outcome("isr-legal"), CheckResult::Violated);
+        assert_eq!(trace.outcome("isr-legal"), Outcome::Violated);
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0]).elect(Some(1), 1, &[1]);
-        assert_eq!(trace.outcome("isr-legal"), CheckResult::Violated);
+        assert_eq!(trace.outcome("isr-legal"), Outcome::Violated);
     }
 
     #[test]
     fn the_controller_uses_a_min_insync_replicas_that_the_plan_or_an_operator_has_set() {
         for (min_isr, is_requested, expected) in [
-            (2, false, CheckResult::Held),
-            (1, false, CheckResult::Violated),
-            (1, true, CheckResult::Held),
-            (3, true, CheckResult::Violated),
+            (2, false, Outcome::Held),
+            (1, false, Outcome::Violated),
+            (1, true, Outcome::Held),
+            (3, true, Outcome::Violated),
         ] {
             let topic = scenarios::model::AlterTarget::Topic("orders".to_owned());
             let mut trace = TraceBuilder::started(config().with_change(topic, "min.insync.replicas", "1"));
@@ -476,7 +473,7 @@ mod tests {
 
     #[test]
     fn a_value_that_is_committed_after_the_response_must_be_the_requested_one() {
-        for (min_isr, expected) in [(1, CheckResult::Held), (3, CheckResult::Violated)] {
+        for (min_isr, expected) in [(1, Outcome::Held), (3, Outcome::Violated)] {
             let (topic, name) =
                 (scenarios::model::AlterTarget::Topic("orders".to_owned()), "min.insync.replicas");
             let mut trace = TraceBuilder::started(config().with_change(topic, name, "1"));

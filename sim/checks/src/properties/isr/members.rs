@@ -298,7 +298,6 @@ mod tests {
     use state::CheckerConfig;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod shrinks {
@@ -316,7 +315,7 @@ mod tests {
 
         #[test]
         fn rep_7_a_stalled_member_that_stays_in_the_isr_is_rejected() {
-            for (ms, leader_end) in [(16_000, CheckResult::Held), (18_000, CheckResult::Violated)] {
+            for (ms, leader_end) in [(16_000, Outcome::Held), (18_000, Outcome::Violated)] {
                 let mut trace = stuck();
                 trace.wait(ms).append(2, AppendRole::Follower, batch(1, 1, 0, 2));
                 assert_eq!(trace.outcome(NAME), leader_end, "{ms}");
@@ -325,7 +324,7 @@ mod tests {
 
         #[test]
         fn a_leader_does_not_know_what_a_crashed_member_lost_until_it_fetches() {
-            for (is_written, leader_end) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
+            for (is_written, leader_end) in [(false, Outcome::Held), (true, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[1, 2], batch(0, 1, 0, 1)).write(0, &[1, 2], batch(1, 1, 0, 2));
                 trace.crash(2, CrashMode::Power).open(2, 1, &[batch(0, 1, 0, 1)]);
@@ -344,16 +343,14 @@ mod tests {
         fn a_stale_leader_need_not_shrink_the_isr() {
             let mut trace = stuck();
             trace.elect(Some(1), 1, &[1, 2]).wait(60_000).elect(Some(2), 2, &[2]);
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         /// The leader continues in its old epoch, and its followers get nothing from it. Found by the random
         /// plan any-640024259.
         #[test]
         fn a_leader_unaware_of_its_next_epoch_need_not_shrink_the_isr() {
-            for (knows_new_epoch, leader_end) in
-                [(false, CheckResult::Vacuous), (true, CheckResult::Violated)]
-            {
+            for (knows_new_epoch, leader_end) in [(false, Outcome::Vacuous), (true, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.elect(Some(0), 1, &[0, 1, 2]);
                 if knows_new_epoch {
@@ -379,7 +376,7 @@ mod tests {
                 let mut trace = stuck();
                 trace.wait(12_000).event(Some(HostId(0).0), exemption);
                 trace.wait(60_000).append(2, AppendRole::Follower, batch(1, 1, 0, 2));
-                assert_eq!(trace.outcome(NAME), CheckResult::Held);
+                assert_eq!(trace.outcome(NAME), Outcome::Held);
             }
         }
     }
@@ -399,12 +396,12 @@ mod tests {
         fn a_member_that_leaves_once_is_accepted() {
             let mut trace = TraceBuilder::started(config());
             flap(trace.wait(60_000), 1);
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
         fn a_fault_free_period_without_isr_shrinks_counts_at_the_end_of_the_run() {
-            for (ms, expected) in [(60_000, CheckResult::Held), (1_000, CheckResult::Vacuous)] {
+            for (ms, expected) in [(60_000, Outcome::Held), (1_000, Outcome::Vacuous)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.wait(ms).world(0, WorldEvent::Stopped { kind: StopKind::End });
                 assert_eq!(trace.outcome(NAME), expected, "{ms}");
@@ -420,7 +417,7 @@ mod tests {
 
         #[test]
         fn only_the_broker_in_controlled_shutdown_may_leave_again() {
-            for (broker, expected) in [(2, CheckResult::Held), (1, CheckResult::Violated)] {
+            for (broker, expected) in [(2, Outcome::Held), (1, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 flap(trace.wait(60_000), 1);
                 trace.commit_metadata(broker::trace::MetadataEvent::BrokerShuttingDown {
@@ -435,7 +432,7 @@ mod tests {
         fn a_network_slower_than_the_timeouts_is_not_checked() {
             let mut trace = TraceBuilder::started(CheckerConfig { has_steady_network: false, ..config() });
             flap(trace.wait(60_000), 5);
-            assert_eq!(trace.outcome(NAME), CheckResult::NotApplicable);
+            assert_eq!(trace.outcome(NAME), Outcome::NotApplicable);
         }
 
         #[test]
@@ -451,7 +448,7 @@ mod tests {
             };
             trace.event(None, EventData::World(fired));
             flap(trace.wait(60_000), 5);
-            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
+            assert_eq!(trace.outcome(NAME), Outcome::Vacuous);
         }
 
         #[test]
@@ -459,7 +456,7 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.wait(60_000).crash(2, CrashMode::Process);
             flap(trace.wait(60_000), 5);
-            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
+            assert_eq!(trace.outcome(NAME), Outcome::Vacuous);
         }
     }
 }

@@ -75,7 +75,7 @@ impl Check for HighWatermarkAdvances {
 
 #[cfg(test)]
 mod tests {
-    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::Outcome::{Held, Violated};
     use crate::fixture::*;
 
     #[test]

@@ -158,7 +158,6 @@ mod tests {
     use plan::trace::CrashMode;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     fn bounded(bound: &str, ms: u64) -> CheckerConfig {
@@ -175,7 +174,7 @@ mod tests {
 
     #[test]
     fn a_short_time_without_a_leader_is_accepted_and_a_long_one_rejected() {
-        for (ms, expected) in [(8_000, CheckResult::Held), (11_000, CheckResult::Violated)] {
+        for (ms, expected) in [(8_000, Outcome::Held), (11_000, Outcome::Violated)] {
             let outcome = failover(bounded("max_leaderless", 10_000), ms).outcome(NAME);
             assert_eq!(outcome, expected, "{ms} ms");
         }
@@ -196,7 +195,7 @@ mod tests {
 
     #[test]
     fn an_isr_below_min_isr_counts_as_unavailable() {
-        for (isr, expected) in [(&[0, 1][..], CheckResult::Held), (&[0][..], CheckResult::Violated)] {
+        for (isr, expected) in [(&[0, 1][..], Outcome::Held), (&[0][..], Outcome::Violated)] {
             let mut trace = TraceBuilder::started(bounded("max_unavailable", 5_000));
             trace.elect(Some(0), 0, isr).wait(6_000).elect(Some(0), 0, &[0, 1, 2]);
             assert_eq!(trace.outcome(NAME), expected, "{isr:?}");
@@ -205,7 +204,7 @@ mod tests {
 
     #[test]
     fn an_outage_without_a_bound_is_not_checked() {
-        assert_eq!(failover(config(), 60_000).outcome(NAME), CheckResult::NotApplicable);
-        assert_eq!(failover(bounded("max_unavailable", 90_000), 60_000).outcome(NAME), CheckResult::Held);
+        assert_eq!(failover(config(), 60_000).outcome(NAME), Outcome::NotApplicable);
+        assert_eq!(failover(bounded("max_unavailable", 90_000), 60_000).outcome(NAME), Outcome::Held);
     }
 }

@@ -263,7 +263,6 @@ mod tests {
     use plan::trace::CrashMode;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod epochs {
@@ -283,7 +282,7 @@ mod tests {
             trace.elect(Some(1), 1, &[0, 1]).lead(1, 1, 0).isr_committed(1, 1, &[0, 1]);
             trace.crash(1, CrashMode::Process).open(1, 1, &[]).register(1);
             follows(&mut trace, 0);
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
@@ -291,7 +290,7 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             follows(&mut trace, 3);
             follows(&mut trace, 2);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
@@ -301,7 +300,7 @@ mod tests {
                 state.partition_epoch -= 1;
                 state.leader_epoch += 1;
             });
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
@@ -312,7 +311,7 @@ mod tests {
                 .commit_metadata(again(50))
                 .commit_metadata(MetadataEvent::BrokerUnregistered { broker: NodeId(1) })
                 .commit_metadata(again(50));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
     }
 
@@ -343,16 +342,16 @@ mod tests {
             let mut trace = without_candidates(&[0]);
             trace.register_partition(|state| state.leader_epoch += 1);
             elected(&mut trace);
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
         fn p_16_a_missing_or_wrong_last_known_leader_is_rejected() {
-            assert_eq!(without_candidates(&[]).outcome(NAME), CheckResult::Violated);
-            assert_eq!(without_candidates(&[1]).outcome(NAME), CheckResult::Violated);
+            assert_eq!(without_candidates(&[]).outcome(NAME), Outcome::Violated);
+            assert_eq!(without_candidates(&[1]).outcome(NAME), Outcome::Violated);
             let mut trace = without_candidates(&[0]);
             trace.register_partition(|state| state.last_known_elr.clear());
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
@@ -360,14 +359,14 @@ mod tests {
             let mut trace = without_candidates(&[0]);
             trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(0) });
             elected(&mut trace);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
         fn without_the_elr_feature_nothing_is_checked() {
             let mut trace = TraceBuilder::started(config());
             trace.elect(None, 1, &[0]);
-            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
+            assert_eq!(trace.outcome(NAME), Outcome::Vacuous);
         }
     }
 
@@ -379,7 +378,7 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 2);
             trace.write(1, &[0, 2], batch(2, 2, 1, 2));
-            assert_eq!(trace.outcome("one-leader-per-epoch"), CheckResult::Held);
+            assert_eq!(trace.outcome("one-leader-per-epoch"), Outcome::Held);
         }
 
         #[test]
@@ -397,7 +396,7 @@ mod tests {
         fn p_1_a_leader_that_was_not_elected_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.lead(2, 0, 0);
-            assert_eq!(trace.outcome("one-leader-per-epoch"), CheckResult::Violated);
+            assert_eq!(trace.outcome("one-leader-per-epoch"), Outcome::Violated);
         }
     }
 }

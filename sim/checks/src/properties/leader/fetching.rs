@@ -202,7 +202,6 @@ impl Check for FetchSessionEquivalence {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod fetcher_state {
@@ -227,7 +226,7 @@ mod tests {
                 &[],
                 batch(2, 2, 1, 1),
             );
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
@@ -235,7 +234,7 @@ mod tests {
             for target in [1, 2] {
                 let mut trace = TraceBuilder::started(config());
                 trace.node(1, follows(0, 0)).node(1, fetches(0, Some(target)));
-                assert_eq!(trace.outcome(NAME), CheckResult::Violated, "{target}");
+                assert_eq!(trace.outcome(NAME), Outcome::Violated, "{target}");
             }
         }
 
@@ -244,17 +243,17 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.node(1, fetches(0, Some(0))).elect(Some(1), 1, &[0, 1]).lead(1, 1, 0);
             trace.write(1, &[], batch(0, 2, 1, 1));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
         fn r16_an_append_from_an_older_epoch_or_without_a_fetcher_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.node(1, fetches(0, Some(0))).node(1, follows(1, 2)).write(0, &[1], batch(0, 2, 0, 1));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
             let mut trace = TraceBuilder::started(config());
             trace.node(1, fetches(0, None)).write(0, &[1], batch(0, 2, 0, 1));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
     }
 
@@ -270,7 +269,7 @@ mod tests {
         }
 
         /// Runs a trace in which broker 1 fetches from broker 0.
-        fn outcome(follower_view: &[i64], epoch: i32, leader_view: &[i64]) -> CheckResult {
+        fn outcome(follower_view: &[i64], epoch: i32, leader_view: &[i64]) -> Outcome {
             let mut trace = TraceBuilder::started(config());
             trace
                 .node(1, report_session(false, 4, follower_view))
@@ -280,14 +279,14 @@ mod tests {
 
         #[test]
         fn both_ends_that_agree_are_accepted() {
-            assert_eq!(outcome(&[5], 4, &[5]), CheckResult::Held);
-            assert_eq!(outcome(&[5], 3, &[4]), CheckResult::Vacuous, "an earlier fetch");
+            assert_eq!(outcome(&[5], 4, &[5]), Outcome::Held);
+            assert_eq!(outcome(&[5], 3, &[4]), Outcome::Vacuous, "an earlier fetch");
         }
 
         #[test]
         fn p_18_a_partition_more_or_less_or_at_another_offset_is_rejected() {
             for leader_view in [&[][..], &[4], &[5, 6]] {
-                assert_eq!(outcome(&[5], 4, leader_view), CheckResult::Violated, "{leader_view:?}");
+                assert_eq!(outcome(&[5], 4, leader_view), Outcome::Violated, "{leader_view:?}");
             }
         }
     }

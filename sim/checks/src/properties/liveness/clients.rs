@@ -375,38 +375,37 @@ mod tests {
     use broker::time::Duration;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
     use crate::properties::group::fixture::group_config;
 
     mod groups_converge {
         use super::*;
 
-        fn outcome(assigned: Vec<broker::ids::TopicPartition>) -> CheckResult {
+        fn outcome(assigned: Vec<broker::ids::TopicPartition>) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             trace.owns(1, assigned);
-            trace.verdict_after(60_000, "groups-converge").result
+            trace.verdict_after(60_000, "groups-converge").outcome()
         }
 
         #[test]
         fn a_partition_with_a_reader_is_accepted() {
-            assert_eq!(outcome(vec![partition()]), CheckResult::Held);
+            assert_eq!(outcome(vec![partition()]), Outcome::Held);
         }
 
         #[test]
         fn l_g1_a_partition_without_a_reader_is_rejected() {
-            assert_eq!(outcome(Vec::new()), CheckResult::Violated);
+            assert_eq!(outcome(Vec::new()), Outcome::Violated);
         }
 
         #[test]
         fn a_member_that_starts_at_the_log_end_has_nothing_to_commit_until_it_reads() {
-            for (reads_on, wanted) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
+            for (reads_on, wanted) in [(false, Outcome::Held), (true, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.owns(1, vec![partition()]).poll(0, values(0..3)).positioned(3);
                 if reads_on {
                     trace.poll(3, values(3..4));
                 }
-                assert_eq!(trace.verdict_after(60_000, "groups-converge").result, wanted);
+                assert_eq!(trace.verdict_after(60_000, "groups-converge").outcome(), wanted);
             }
         }
 
@@ -418,12 +417,12 @@ mod tests {
                 .owns(1, vec![partition()])
                 .poll(0, values(0..3))
                 .client(CONSUMER, HistoryEvent::CommitFailed { error });
-            assert_eq!(trace.verdict_after(60_000, "groups-converge").result, CheckResult::Violated);
+            assert_eq!(trace.verdict_after(60_000, "groups-converge").outcome(), Outcome::Violated);
         }
 
         #[test]
         fn a_second_owner_is_accepted_only_during_a_poll_that_exceeds_its_interval() {
-            use CheckResult::{Held, Violated};
+            use Outcome::{Held, Violated};
             for (age_ms, is_done, wanted) in [
                 (59_000, false, Violated),
                 (61_000, false, Held),
@@ -460,42 +459,42 @@ mod tests {
                 let settle = trace.end();
                 trace.wait(age_ms).send(values(3..4));
                 let end = EndOfRun { at: trace.at(), ..settle };
-                assert_eq!(trace.verdict_at(&end, "groups-converge").result, wanted, "{age_ms} {is_done}");
+                assert_eq!(trace.verdict_at(&end, "groups-converge").outcome(), wanted, "{age_ms} {is_done}");
             }
         }
 
         #[test]
         fn a_member_that_has_given_up_its_position_has_nothing_to_commit() {
-            for (fetched, wanted) in [(None, CheckResult::Held), (Some(1), CheckResult::Violated)] {
+            for (fetched, wanted) in [(None, Outcome::Held), (Some(1), Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.owns(1, vec![partition()]).poll(0, values(0..3)).offset_fetched(Instant::ZERO, fetched);
-                assert_eq!(trace.verdict_after(60_000, "groups-converge").result, wanted, "{fetched:?}");
+                assert_eq!(trace.verdict_after(60_000, "groups-converge").outcome(), wanted, "{fetched:?}");
             }
         }
 
         #[test]
         fn a_new_owner_has_nothing_to_commit_until_it_reads() {
-            for (is_taken_over, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+            for (is_taken_over, wanted) in [(true, Outcome::Held), (false, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.owns(1, vec![partition()]).poll(0, values(0..3));
                 if is_taken_over {
                     trace.owns(2, Vec::new());
                 }
                 trace.owns(3, vec![partition()]);
-                assert_eq!(trace.verdict_after(60_000, "groups-converge").result, wanted);
+                assert_eq!(trace.verdict_after(60_000, "groups-converge").outcome(), wanted);
             }
         }
 
         #[test]
         fn a_commit_gets_a_grace_period_after_the_offsets_log_was_unwritable() {
-            for (age_ms, wanted) in [(5_000, CheckResult::Held), (30_000, CheckResult::Violated)] {
+            for (age_ms, wanted) in [(5_000, Outcome::Held), (30_000, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).owns(1, vec![partition()]).poll(0, values(0..3));
                 trace.elect_coordinator(None, 1);
                 let settle = trace.end();
                 trace.wait(60_000).elect_coordinator(Some(0), 2).wait(age_ms);
                 let end = EndOfRun { at: trace.at(), ..settle };
-                assert_eq!(trace.verdict_at(&end, "groups-converge").result, wanted, "{age_ms}");
+                assert_eq!(trace.verdict_at(&end, "groups-converge").outcome(), wanted, "{age_ms}");
             }
         }
 
@@ -503,12 +502,12 @@ mod tests {
         /// any-810005247.
         #[test]
         fn a_group_gets_a_grace_period_after_its_offsets_log_is_created() {
-            for (age_ms, wanted) in [(5_000, CheckResult::Held), (30_000, CheckResult::Violated)] {
+            for (age_ms, wanted) in [(5_000, Outcome::Held), (30_000, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 let settle = trace.owns(1, Vec::new()).end();
                 trace.wait(60_000).coordinate(0).wait(age_ms);
                 let end = EndOfRun { at: trace.at(), ..settle };
-                assert_eq!(trace.verdict_at(&end, "groups-converge").result, wanted, "{age_ms}");
+                assert_eq!(trace.verdict_at(&end, "groups-converge").outcome(), wanted, "{age_ms}");
             }
         }
 
@@ -516,23 +515,23 @@ mod tests {
         /// any-640026907.
         #[test]
         fn a_commit_gets_a_grace_period_after_replication_stalled() {
-            for (age_ms, wanted) in [(5_000, CheckResult::Held), (30_000, CheckResult::Violated)] {
+            for (age_ms, wanted) in [(5_000, Outcome::Held), (30_000, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).owns(1, vec![partition()]).poll(0, values(0..3));
                 let settle = trace.end();
                 trace.persist_group(60_000).wait(age_ms);
                 let end = EndOfRun { at: trace.at(), ..settle };
-                assert_eq!(trace.verdict_at(&end, "groups-converge").result, wanted, "{age_ms}");
+                assert_eq!(trace.verdict_at(&end, "groups-converge").outcome(), wanted, "{age_ms}");
             }
         }
 
         #[test]
         fn a_new_partition_gets_a_grace_period_to_be_assigned() {
             for (age_ms, notices_s, wanted) in [
-                (5_000, 0, CheckResult::Held),
-                (30_000, 0, CheckResult::Violated),
-                (30_000, 300, CheckResult::Held),
-                (330_000, 300, CheckResult::Violated),
+                (5_000, 0, Outcome::Held),
+                (30_000, 0, Outcome::Violated),
+                (30_000, 300, Outcome::Held),
+                (330_000, 300, Outcome::Violated),
             ] {
                 let mut config = group_config();
                 let spec = config.groups.values_mut().next().expect("the fixture has a group");
@@ -543,61 +542,63 @@ mod tests {
                 let settle = trace.end();
                 trace.wait(60_000).elect(Some(0), 0, &[0, 1, 2]).owns(1, Vec::new()).wait(age_ms);
                 let end = EndOfRun { at: trace.at(), ..settle };
-                assert_eq!(trace.verdict_at(&end, "groups-converge").result, wanted, "{age_ms} {notices_s}");
+                assert_eq!(
+                    trace.verdict_at(&end, "groups-converge").outcome(),
+                    wanted,
+                    "{age_ms} {notices_s}"
+                );
             }
         }
 
         #[test]
         fn an_accepted_commit_gets_a_grace_period_for_its_response() {
-            for (offset, age_ms, wanted) in [
-                (3, 5_000, CheckResult::Held),
-                (3, 30_000, CheckResult::Violated),
-                (2, 5_000, CheckResult::Violated),
-            ] {
+            for (offset, age_ms, wanted) in
+                [(3, 5_000, Outcome::Held), (3, 30_000, Outcome::Violated), (2, 5_000, Outcome::Violated)]
+            {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.owns(1, vec![partition()]).poll(0, values(0..3));
                 let settle = trace.end();
                 trace.wait(60_000).accepted("a", 1, offset).wait(age_ms);
                 let end = EndOfRun { at: trace.at(), ..settle };
-                assert_eq!(trace.verdict_at(&end, "groups-converge").result, wanted, "{offset} {age_ms}");
+                assert_eq!(trace.verdict_at(&end, "groups-converge").outcome(), wanted, "{offset} {age_ms}");
             }
         }
 
         #[test]
         fn l_g1_consumed_offsets_must_be_committed_by_the_end() {
-            for (committed, wanted) in [(3, CheckResult::Held), (2, CheckResult::Violated)] {
+            for (committed, wanted) in [(3, Outcome::Held), (2, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.owns(1, vec![partition()]).poll(0, values(0..3)).commit_acked(committed);
-                assert_eq!(trace.verdict_after(60_000, "groups-converge").result, wanted);
+                assert_eq!(trace.verdict_after(60_000, "groups-converge").outcome(), wanted);
             }
             let mut trace = TraceBuilder::started(group_config());
             let now = trace.owns(1, vec![partition()]).poll(0, values(0..3)).at();
             trace.offset_fetched(now, Some(3));
-            let result = trace.verdict_after(60_000, "groups-converge").result;
-            assert_eq!(result, CheckResult::Held, "the response to the commit was lost");
+            let result = trace.verdict_after(60_000, "groups-converge").outcome();
+            assert_eq!(result, Outcome::Held, "the response to the commit was lost");
         }
     }
 
     mod writes_resolve {
         use super::*;
 
-        fn outcome(acked: u64) -> CheckResult {
+        fn outcome(acked: u64) -> Outcome {
             let mut trace = TraceBuilder::started(config());
             for value in values(1..4) {
                 trace.client(PRODUCER, HistoryEvent::Sent { partition: partition(), values: value.into() });
             }
             trace.ack(0, values(1..acked + 1));
-            trace.verdict_after(60_000, "writes-resolve").result
+            trace.verdict_after(60_000, "writes-resolve").outcome()
         }
 
         #[test]
         fn records_with_a_known_outcome_are_accepted() {
-            assert_eq!(outcome(3), CheckResult::Held);
+            assert_eq!(outcome(3), Outcome::Held);
         }
 
         #[test]
         fn l_p4_a_record_without_an_outcome_is_rejected() {
-            assert_eq!(outcome(2), CheckResult::Violated);
+            assert_eq!(outcome(2), Outcome::Violated);
         }
     }
 }

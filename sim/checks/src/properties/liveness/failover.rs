@@ -549,7 +549,7 @@ mod tests {
     use plan::trace::CrashMode;
 
     use super::*;
-    use crate::CheckResult::{self, Held, Vacuous, Violated};
+    use crate::fixture::Outcome::{self, Held, Vacuous, Violated};
     use crate::fixture::*;
     use crate::properties::group::fixture::{GROUP, group_config};
 
@@ -586,7 +586,7 @@ mod tests {
 
     /// Runs a trace in which the member with the only partition crashes, and the other member is assigned it
     /// `seconds` later.
-    fn reassigned_after(seconds: Offset, meanwhile: impl FnOnce(&mut TraceBuilder)) -> CheckResult {
+    fn reassigned_after(seconds: Offset, meanwhile: impl FnOnce(&mut TraceBuilder)) -> Outcome {
         let mut trace = TraceBuilder::started(group_config().with_group(|group| {
             group.members.insert(0, HostId(PRODUCER));
             (group.feature, group.session_timeout.1) = (None, Duration::from_secs(10));

@@ -172,7 +172,6 @@ mod tests {
     use plan::history::Value;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     fn settled_trace() -> TraceBuilder {
@@ -194,7 +193,7 @@ mod tests {
         let findings = trace.finish().findings;
         for check in ["liveness", "isr-full", "replicas-converge", "writes-resolve"] {
             let finding = findings.iter().find(|finding| finding.check == check).unwrap();
-            assert_eq!(finding.result, CheckResult::Held, "{finding:?}");
+            assert_eq!(finding.outcome(), Outcome::Held, "{finding:?}");
         }
     }
 
@@ -285,9 +284,9 @@ mod tests {
     fn a_run_without_a_settle_phase_is_not_checked() {
         let trace = settled_trace();
         let end = EndOfRun { settle_started: None, ..trace.end() };
-        assert_eq!(trace.verdict_at(&end, "liveness").result, CheckResult::Vacuous);
+        assert_eq!(trace.verdict_at(&end, "liveness").outcome(), Outcome::Vacuous);
         let trace = settled_trace();
         let end = EndOfRun { settled: false, ..trace.end() };
-        assert_eq!(trace.verdict_at(&end, "liveness").result, CheckResult::Violated);
+        assert_eq!(trace.verdict_at(&end, "liveness").outcome(), Outcome::Violated);
     }
 }

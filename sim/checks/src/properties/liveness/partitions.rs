@@ -351,7 +351,6 @@ mod tests {
     use plan::trace::CrashMode;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod isr_proposals {
@@ -370,17 +369,17 @@ mod tests {
         fn proposals_that_are_resolved_or_superseded_are_accepted() {
             let mut trace = proposed();
             trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
-            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+            assert_eq!(trace.verdict_after(60_000, NAME).outcome(), Outcome::Held);
             let mut trace = proposed();
             trace.elect(Some(1), 1, &[0, 1, 2]);
-            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+            assert_eq!(trace.verdict_after(60_000, NAME).outcome(), Outcome::Held);
         }
 
         #[test]
         fn l_p2_a_proposal_that_stays_open_until_the_run_stops_its_leader_is_rejected() {
             let mut trace = proposed();
             trace.world(0, WorldEvent::Stopped { kind: StopKind::End });
-            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Violated);
+            assert_eq!(trace.verdict_after(60_000, NAME).outcome(), Outcome::Violated);
         }
 
         #[test]
@@ -392,7 +391,7 @@ mod tests {
                     settle_started,
                     ..trace.wait(60_000).elect(Some(0), 0, &[0, 1]).wait(ms).end()
                 };
-                trace.verdict_at(&end, NAME).result == CheckResult::Violated
+                trace.verdict_at(&end, NAME).outcome() == Outcome::Violated
             };
             assert_eq!([0, 60_000].map(is_violated), [false, true]);
         }
@@ -401,7 +400,7 @@ mod tests {
         fn a_proposal_with_an_ineligible_member_may_have_been_refused() {
             let mut trace = proposed();
             trace.commit_metadata(broker::trace::MetadataEvent::BrokerFenced { broker: NodeId(1) });
-            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+            assert_eq!(trace.verdict_after(60_000, NAME).outcome(), Outcome::Held);
         }
     }
 
@@ -410,7 +409,7 @@ mod tests {
 
         const NAME: &str = "replicas-converge";
 
-        fn outcome(third: u32, is_committed: bool) -> CheckResult {
+        fn outcome(third: u32, is_committed: bool) -> Outcome {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1], batch(0, 2, 0, 1));
             if third > 0 {
@@ -419,12 +418,12 @@ mod tests {
             if is_committed {
                 trace.commit(0, 0, 0, 2);
             }
-            trace.verdict_after(60_000, NAME).result
+            trace.verdict_after(60_000, NAME).outcome()
         }
 
         #[test]
         fn equal_logs_are_accepted() {
-            assert_eq!(outcome(1, true), CheckResult::Held);
+            assert_eq!(outcome(1, true), Outcome::Held);
         }
 
         /// The next leader inherits the high watermark and never reports it. Found by
@@ -435,7 +434,7 @@ mod tests {
             trace.change(Election::Unclean, Some(0), 1, &[0]).lead(0, 1, 0);
             trace.write(0, &[1, 2], batch(0, 2, 1, 1)).elect(Some(1), 2, &[1, 2]);
             trace.commit(0, 1, 0, 2).high_watermark(1, 0, 2, 2, None).lead(1, 2, 2);
-            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+            assert_eq!(trace.verdict_after(60_000, NAME).outcome(), Outcome::Held);
         }
 
         /// The broker led before, and its high watermark is at its log end offset. Found by the random plan
@@ -448,14 +447,14 @@ mod tests {
             trace.write(0, &[1], batch(2, 2, 0, 2)).commit(0, 0, 2, 4);
             trace.crash(0, CrashMode::Process).crash(1, CrashMode::Process);
             trace.change(Election::Unclean, Some(2), 1, &[2]).lead(2, 1, 3);
-            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+            assert_eq!(trace.verdict_after(60_000, NAME).outcome(), Outcome::Held);
         }
 
         #[test]
         fn l_p5_a_shorter_divergent_or_uncommitted_log_is_rejected() {
-            assert_eq!(outcome(0, true), CheckResult::Violated);
-            assert_eq!(outcome(9, true), CheckResult::Violated);
-            assert_eq!(outcome(1, false), CheckResult::Violated);
+            assert_eq!(outcome(0, true), Outcome::Violated);
+            assert_eq!(outcome(9, true), Outcome::Violated);
+            assert_eq!(outcome(1, false), Outcome::Violated);
         }
     }
 
@@ -474,25 +473,25 @@ mod tests {
             trace.wait(10).commit_metadata(MetadataEvent::ConfigChanged { resource, name, value: None });
             trace.at_same_time().register_partition(|state| state.elr = vec![]);
             let result = trace.verdict_after(60_000, NAME);
-            assert_eq!((result.result, result.permitted[0].records), (CheckResult::Harm, 2));
+            assert_eq!((result.outcome(), result.permitted[0].records), (Outcome::Harm, 2));
         }
 
         #[test]
         fn a_full_isr_and_one_without_a_dead_member_are_accepted() {
-            assert_eq!(TraceBuilder::started(config()).verdict_after(60_000, NAME).result, CheckResult::Held);
+            assert_eq!(TraceBuilder::started(config()).verdict_after(60_000, NAME).outcome(), Outcome::Held);
             let mut trace = TraceBuilder::started(config());
             trace.crash(2, CrashMode::Process).elect(Some(0), 0, &[0, 1]);
-            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
+            assert_eq!(trace.verdict_after(60_000, NAME).outcome(), Outcome::Held);
         }
 
         #[test]
         fn l_p7_a_replica_outside_or_no_leader_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0, 1]);
-            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Violated);
+            assert_eq!(trace.verdict_after(60_000, NAME).outcome(), Outcome::Violated);
             let mut trace = TraceBuilder::started(config());
             trace.elect(None, 1, &[0]);
-            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Violated);
+            assert_eq!(trace.verdict_after(60_000, NAME).outcome(), Outcome::Violated);
         }
     }
 
@@ -511,13 +510,13 @@ mod tests {
         fn a_reassignment_that_ends_is_accepted() {
             let mut trace = moving();
             trace.register_partition(|state| (state.adding, state.removing) = (vec![], vec![]));
-            assert_eq!(trace.verdict_after(60_000, NAME).result, CheckResult::Held);
-            assert_eq!(TraceBuilder::started(config()).outcome(NAME), CheckResult::Vacuous);
+            assert_eq!(trace.verdict_after(60_000, NAME).outcome(), Outcome::Held);
+            assert_eq!(TraceBuilder::started(config()).outcome(NAME), Outcome::Vacuous);
         }
 
         #[test]
         fn l_p6_a_reassignment_that_never_completes_is_rejected() {
-            assert_eq!(moving().verdict_after(60_000, NAME).result, CheckResult::Violated);
+            assert_eq!(moving().verdict_after(60_000, NAME).outcome(), Outcome::Violated);
         }
     }
 
@@ -528,15 +527,15 @@ mod tests {
 
         #[test]
         fn brokers_that_serve_are_accepted() {
-            assert_eq!(TraceBuilder::started(config()).outcome(NAME), CheckResult::Held);
+            assert_eq!(TraceBuilder::started(config()).outcome(NAME), Outcome::Held);
         }
 
         #[test]
         fn l_p1_a_broker_that_stays_fenced_is_rejected_after_a_while() {
-            for (ms, expected) in [(60_000, CheckResult::Violated), (5_000, CheckResult::Held)] {
+            for (ms, expected) in [(60_000, Outcome::Violated), (5_000, Outcome::Held)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(1) });
-                assert_eq!(trace.verdict_after(ms, NAME).result, expected, "{ms} ms");
+                assert_eq!(trace.verdict_after(ms, NAME).outcome(), expected, "{ms} ms");
             }
         }
     }

@@ -57,12 +57,12 @@ mod tests {
     use reports::model::ProcessExit;
     use scenarios::model::FaultType;
 
-    use crate::CheckResult;
+    use crate::fixture::Outcome;
     use crate::fixture::{TraceBuilder, config};
 
     #[test]
     fn a_crash_loop_is_a_violation_if_the_broker_had_time_to_start() {
-        for (ms, expected) in [(5_000, CheckResult::Harm), (60_000, CheckResult::Violated)] {
+        for (ms, expected) in [(5_000, Outcome::Harm), (60_000, Outcome::Violated)] {
             let (mut trace, host) = (TraceBuilder::started(config()), HostId(2));
             trace.node(0, Observation::ControllerActive { epoch: 1, active: true });
             for n in 1..=3 {
@@ -73,7 +73,7 @@ mod tests {
             let failure = plan::trace::HostFailure::CrashLoop { error: ProcessExit::PROBE.to_owned() };
             trace.world(2, WorldEvent::OutOfService { host, failure: Some(failure) });
             let end = state::EndOfRun { settle_started: None, ..trace.end() };
-            assert_eq!(trace.verdict_at(&end, "liveness").result, expected, "{ms} ms");
+            assert_eq!(trace.verdict_at(&end, "liveness").outcome(), expected, "{ms} ms");
         }
     }
 }

@@ -265,7 +265,6 @@ mod tests {
     use state::CheckerConfig;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod quorum_leader {
@@ -273,7 +272,7 @@ mod tests {
 
         use super::*;
 
-        fn outcome(quorum_states: &[(i32, QuorumRole, Option<i32>)]) -> CheckResult {
+        fn outcome(quorum_states: &[(i32, QuorumRole, Option<i32>)]) -> Outcome {
             let mut trace = TraceBuilder::with(quorum());
             for (host, (epoch, role, leader)) in quorum_states.iter().enumerate() {
                 trace.world(host as u32, WorldEvent::Started { incarnation: 0 });
@@ -284,19 +283,19 @@ mod tests {
                     trace.node(host as u32, Observation::ControllerActive { epoch, active: true });
                 }
             }
-            trace.verdict_after(60_000, "quorum-leader-elected").result
+            trace.verdict_after(60_000, "quorum-leader-elected").outcome()
         }
 
         #[test]
         fn a_leader_that_is_not_the_active_controller_is_a_violation() {
             let follows = (9, QuorumRole::Follower, Some(0));
-            assert_eq!(outcome(&[(9, QuorumRole::Leader, Some(0)), follows, follows]), CheckResult::Violated);
+            assert_eq!(outcome(&[(9, QuorumRole::Leader, Some(0)), follows, follows]), Outcome::Violated);
         }
 
         #[test]
         fn a_leader_that_all_voters_follow_is_accepted() {
             let follows = (2, QuorumRole::Follower, Some(0));
-            assert_eq!(outcome(&[(2, QuorumRole::Leader, Some(0)), follows, follows]), CheckResult::Held);
+            assert_eq!(outcome(&[(2, QuorumRole::Leader, Some(0)), follows, follows]), Outcome::Held);
         }
 
         #[test]
@@ -304,9 +303,9 @@ mod tests {
             let too_short =
                 Misconfiguration::with_suggestion("controller.quorum.request.timeout.ms=2000", "another");
             for (blocking_setting, was_led, wanted) in [
-                (Some(too_short.clone()), false, CheckResult::Harm),
-                (Some(too_short), true, CheckResult::Violated),
-                (None, false, CheckResult::Violated),
+                (Some(too_short.clone()), false, Outcome::Harm),
+                (Some(too_short), true, Outcome::Violated),
+                (None, false, Outcome::Violated),
             ] {
                 let mut trace = TraceBuilder::with(CheckerConfig {
                     quorum_blocking_setting: blocking_setting,
@@ -320,7 +319,7 @@ mod tests {
                 }
                 let role = QuorumRole::Unattached;
                 trace.node(0, Observation::QuorumRoleChanged { epoch: 2, role, leader: None });
-                let result = trace.verdict_after(60_000, "quorum-leader-elected").result;
+                let result = trace.verdict_after(60_000, "quorum-leader-elected").outcome();
                 assert_eq!(result, wanted, "{was_led}");
             }
         }
@@ -328,14 +327,11 @@ mod tests {
         #[test]
         fn l_q1_a_quorum_without_a_leader_or_with_a_detached_voter_is_rejected() {
             let unattached = (2, QuorumRole::Unattached, None);
-            assert_eq!(outcome(&[unattached, unattached, unattached]), CheckResult::Violated);
+            assert_eq!(outcome(&[unattached, unattached, unattached]), Outcome::Violated);
             let follows = (2, QuorumRole::Follower, Some(0));
-            assert_eq!(
-                outcome(&[(2, QuorumRole::Leader, Some(0)), follows, unattached]),
-                CheckResult::Violated
-            );
+            assert_eq!(outcome(&[(2, QuorumRole::Leader, Some(0)), follows, unattached]), Outcome::Violated);
             let stale = (1, QuorumRole::Leader, Some(2));
-            assert_eq!(outcome(&[(2, QuorumRole::Leader, Some(0)), follows, stale]), CheckResult::Violated);
+            assert_eq!(outcome(&[(2, QuorumRole::Leader, Some(0)), follows, stale]), Outcome::Violated);
         }
     }
 
@@ -344,7 +340,7 @@ mod tests {
 
         /// Runs a trace in which nodes 0 and 1 are voters and one offset is committed. Node 2 is then added
         /// at `offset`, and the nodes in `caught_up` learn of it.
-        fn outcome(offset: Offset, caught_up: &[u32]) -> CheckResult {
+        fn outcome(offset: Offset, caught_up: &[u32]) -> Outcome {
             let mut trace = committed_quorum();
             for host in 0..3 {
                 trace.world(host, WorldEvent::Started { incarnation: 0 });
@@ -353,19 +349,19 @@ mod tests {
             for host in caught_up {
                 trace.node(*host, Observation::VotersChanged { offset, voters: nodes(&[0, 1, 2]) });
             }
-            trace.verdict_after(60_000, "voter-changes-complete").result
+            trace.verdict_after(60_000, "voter-changes-complete").outcome()
         }
 
         #[test]
         fn a_committed_change_known_to_all_nodes_is_accepted() {
-            assert_eq!(outcome(0, &[0, 1, 2]), CheckResult::Held);
-            assert_eq!(outcome(0, &[]), CheckResult::Vacuous);
+            assert_eq!(outcome(0, &[0, 1, 2]), Outcome::Held);
+            assert_eq!(outcome(0, &[]), Outcome::Vacuous);
         }
 
         #[test]
         fn l_q3_a_change_that_is_stuck_or_unknown_to_a_node_is_rejected() {
-            assert_eq!(outcome(1, &[0, 1, 2]), CheckResult::Violated);
-            assert_eq!(outcome(0, &[0, 1]), CheckResult::Violated);
+            assert_eq!(outcome(1, &[0, 1, 2]), Outcome::Violated);
+            assert_eq!(outcome(0, &[0, 1]), Outcome::Violated);
         }
     }
 
@@ -376,7 +372,7 @@ mod tests {
 
         /// Runs a trace in which node 0 commits, and of the other running nodes only those in `caught_up`
         /// learn of it.
-        fn outcome(caught_up: &[u32]) -> CheckResult {
+        fn outcome(caught_up: &[u32]) -> Outcome {
             let mut trace = committed_quorum();
             for host in 0..3 {
                 trace.world(host, WorldEvent::Started { incarnation: 0 });
@@ -384,17 +380,17 @@ mod tests {
             for host in caught_up {
                 trace.quorum_high_watermark(*host, 0, 1, None);
             }
-            trace.verdict_after(60_000, NAME).result
+            trace.verdict_after(60_000, NAME).outcome()
         }
 
         #[test]
         fn nodes_that_have_caught_up_are_accepted() {
-            assert_eq!(outcome(&[1, 2]), CheckResult::Held);
+            assert_eq!(outcome(&[1, 2]), Outcome::Held);
         }
 
         #[test]
         fn l_p3_a_node_that_stays_behind_is_rejected() {
-            assert_eq!(outcome(&[1]), CheckResult::Violated);
+            assert_eq!(outcome(&[1]), Outcome::Violated);
         }
     }
 
@@ -403,7 +399,7 @@ mod tests {
 
         /// Runs a trace in which node 0 leads, has committed everything, and then appends more if
         /// `writes_more`.
-        fn outcome(writes_more: bool) -> CheckResult {
+        fn outcome(writes_more: bool) -> Outcome {
             let mut trace = committed_quorum();
             trace.world(0, WorldEvent::Started { incarnation: 0 });
             let leader = Some(NodeId(0));
@@ -411,17 +407,17 @@ mod tests {
             if writes_more {
                 trace.quorum_append(0, AppendRole::Leader(1), batch(1, 1, 1, 2));
             }
-            trace.verdict_after(60_000, "quorum-progress").result
+            trace.verdict_after(60_000, "quorum-progress").outcome()
         }
 
         #[test]
         fn a_log_that_is_committed_is_accepted() {
-            assert_eq!(outcome(false), CheckResult::Held);
+            assert_eq!(outcome(false), Outcome::Held);
         }
 
         #[test]
         fn l_q2_a_record_that_is_never_committed_is_rejected() {
-            assert_eq!(outcome(true), CheckResult::Violated);
+            assert_eq!(outcome(true), Outcome::Violated);
         }
     }
 
@@ -443,14 +439,14 @@ mod tests {
             let mut trace = prospective();
             let leader = Some(NodeId(0));
             trace.node(1, Observation::QuorumRoleChanged { epoch: 2, role: QuorumRole::Follower, leader });
-            assert_eq!(trace.verdict_after(60_000, "prospective-leaves").result, CheckResult::Held);
+            assert_eq!(trace.verdict_after(60_000, "prospective-leaves").outcome(), Outcome::Held);
         }
 
         #[test]
         fn l_q4_a_node_stuck_in_prospective_is_rejected() {
             assert_eq!(
-                prospective().verdict_after(60_000, "prospective-leaves").result,
-                CheckResult::Violated
+                prospective().verdict_after(60_000, "prospective-leaves").outcome(),
+                Outcome::Violated
             );
         }
     }

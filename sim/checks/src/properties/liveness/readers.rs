@@ -401,11 +401,11 @@ mod tests {
     use broker::trace::Observation;
     use plan::trace::{CrashMode, WorldEvent};
 
-    use crate::CheckResult::{self, Held, Violated};
+    use crate::fixture::Outcome::{self, Held, Violated};
     use crate::fixture::*;
 
     /// Returns the result if ten records wait for the consumer for some seconds between these events.
-    fn result(before: fn(&mut TraceBuilder), seconds: i64, after: fn(&mut TraceBuilder)) -> CheckResult {
+    fn result(before: fn(&mut TraceBuilder), seconds: i64, after: fn(&mut TraceBuilder)) -> Outcome {
         let mut config = config().with_records_deletion(None);
         config.consumers[0].is_read_committed = true;
         let mut trace = TraceBuilder::started(config);

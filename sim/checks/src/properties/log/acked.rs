@@ -206,7 +206,6 @@ mod tests {
     use plan::trace::CrashMode;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod acked_durable {
@@ -229,7 +228,7 @@ mod tests {
             let mut trace = acked();
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 4);
             let result = trace.verdict(NAME);
-            assert_eq!((result.result, result.examined), (CheckResult::Held, 4));
+            assert_eq!((result.outcome(), result.examined), (Outcome::Held, 4));
         }
 
         #[test]
@@ -237,7 +236,7 @@ mod tests {
             let mut trace = acked();
             trace.truncate(1, 4, 2).crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 2);
             let result = trace.verdict(NAME);
-            assert_eq!((result.result, result.count), (CheckResult::Violated, 2));
+            assert_eq!((result.outcome(), result.count), (Outcome::Violated, 2));
             assert_eq!(result.violations[0].offsets, Some((2, 3)));
             let steps = &result.violations[0].steps;
             assert!(steps.iter().any(|step| step.description.contains("are acknowledged")), "{steps:?}");
@@ -248,7 +247,7 @@ mod tests {
             let mut trace = acked();
             trace.truncate(1, 4, 2).append(1, broker::trace::AppendRole::Leader(1), batch(2, 2, 1, 9));
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 4);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
@@ -277,7 +276,7 @@ mod tests {
                 }
                 trace.crash(0, CrashMode::Process);
                 let case = format!("{acks:?}, committed: {is_committed}, truncated: {is_truncated}");
-                assert_eq!(trace.outcome(NAME) == CheckResult::Violated, is_violated, "{case}");
+                assert_eq!(trace.outcome(NAME) == Outcome::Violated, is_violated, "{case}");
             }
         }
 
@@ -287,16 +286,16 @@ mod tests {
             trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
             trace.write(1, &[], batch(0, 2, 1, 2)).ack_as(Acks::Leader, 0, values(3..5));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
         fn a_read_confirms_only_the_record_that_was_acknowledged_with_acks_1() {
             for (acks, read, expected) in [
-                (Acks::Leader, 1..3, CheckResult::Held),
-                (Acks::Leader, 3..5, CheckResult::Violated),
-                (Acks::Leader, 0..0, CheckResult::Violated),
-                (Acks::All, 1..3, CheckResult::Violated),
+                (Acks::Leader, 1..3, Outcome::Held),
+                (Acks::Leader, 3..5, Outcome::Violated),
+                (Acks::Leader, 0..0, Outcome::Violated),
+                (Acks::All, 1..3, Outcome::Violated),
             ] {
                 let not_idempotent = Some(state::NotIdempotent::Disabled);
                 let config = config().with_producer(|producer| {
@@ -324,7 +323,7 @@ mod tests {
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
             trace.write(1, &[2], batch(0, 2, 1, 2)).ack_as(Acks::Leader, 0, values(3..5));
             let result = trace.verdict(NAME);
-            assert_eq!(result.result, CheckResult::Harm);
+            assert_eq!(result.outcome(), Outcome::Harm);
             assert_eq!(result.permitted.iter().map(|loss| loss.records).sum::<u64>(), 2);
         }
 
@@ -335,7 +334,7 @@ mod tests {
                 trace.crash(0, CrashMode::Power).elect(Some(0), 0, isr).open(0, 1, &[]);
                 trace
             };
-            assert_eq!(came_back(&[0, 1, 2]).outcome(NAME), CheckResult::Held);
+            assert_eq!(came_back(&[0, 1, 2]).outcome(NAME), Outcome::Held);
             let mut trace = came_back(&[0, 1, 2]);
             trace.truncate(1, 4, 2);
             assert_eq!(trace.verdict(NAME).count, 2, "the next leader must have it");
@@ -369,7 +368,7 @@ mod tests {
                 trace.register_partition(|state| state.elr = vec![broker::ids::NodeId(1)]);
                 trace
             };
-            assert_eq!(offline().outcome(NAME), CheckResult::Held);
+            assert_eq!(offline().outcome(NAME), Outcome::Held);
             let mut trace = offline();
             trace.truncate(1, 4, 2);
             assert_eq!(trace.verdict(NAME).count, 2, "the next leader must have it");
@@ -381,7 +380,7 @@ mod tests {
             trace.crash(0, CrashMode::Power).elect(None, 1, &[]).open(0, 1, &[]).truncate(1, 4, 2);
             trace.register_partition(|state| state.elr = nodes(&[0, 1]));
             let result = trace.verdict(NAME);
-            assert_eq!((result.result, result.count), (CheckResult::Violated, 2));
+            assert_eq!((result.outcome(), result.count), (Outcome::Violated, 2));
         }
 
         #[test]
@@ -389,7 +388,7 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).elect(Some(1), 1, &[1, 2]).commit(0, 0, 0, 2);
             trace.ack(0, values(1..3)).truncate(1, 2, 0).lead(1, 1, 0);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
@@ -400,9 +399,9 @@ mod tests {
             trace.write(0, &[], batch(0, 2, 0, 1)).ack_as(Acks::Leader, 0, values(1..3));
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
             let result = trace.verdict(NAME);
-            assert_eq!((result.result, result.permitted[0].records), (CheckResult::Harm, 2));
+            assert_eq!((result.outcome(), result.permitted[0].records), (Outcome::Harm, 2));
             config.producers[0].acks = Acks::None;
-            assert_eq!(TraceBuilder::started(config).outcome(NAME), CheckResult::NotApplicable);
+            assert_eq!(TraceBuilder::started(config).outcome(NAME), Outcome::NotApplicable);
         }
 
         #[test]
@@ -413,12 +412,12 @@ mod tests {
             trace.append(0, broker::trace::AppendRole::Leader(0), batch(0, 3, 0, 1));
             trace.commit(0, 0, 0, 3).ack(0, values(1..4));
             trace.write(1, &[2], batch(0, 3, 1, 2)).commit(1, 1, 0, 3).wait(1_000).advance_start(1, 0, 3);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
         fn an_unclean_election_permits_the_loss_only_where_the_topic_enables_it() {
-            for (unclean, expected) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
+            for (unclean, expected) in [(true, Outcome::Harm), (false, Outcome::Violated)] {
                 let config = config().with_setting("unclean.leader.election.enable", &unclean.to_string());
                 let mut trace = TraceBuilder::started(config);
                 trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
@@ -432,7 +431,7 @@ mod tests {
     mod acked_committed {
         use super::*;
 
-        fn acked(acks: Acks, committed: i64) -> CheckResult {
+        fn acked(acks: Acks, committed: i64) -> Outcome {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 3, 0, 1)).commit(0, 0, 0, committed);
             trace.ack_as(acks, 0, values(0..3));
@@ -441,13 +440,13 @@ mod tests {
 
         #[test]
         fn rep_10_an_acknowledgement_above_the_high_watermark_is_rejected() {
-            assert_eq!(acked(Acks::All, 3), CheckResult::Held);
-            assert_eq!(acked(Acks::All, 2), CheckResult::Violated);
+            assert_eq!(acked(Acks::All, 3), Outcome::Held);
+            assert_eq!(acked(Acks::All, 2), Outcome::Violated);
         }
 
         #[test]
         fn acks_1_may_be_acknowledged_before_the_commit() {
-            assert_eq!(acked(Acks::Leader, 2), CheckResult::Vacuous);
+            assert_eq!(acked(Acks::Leader, 2), Outcome::Vacuous);
         }
     }
 }

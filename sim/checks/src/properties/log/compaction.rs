@@ -313,7 +313,7 @@ mod tests {
     use state::CheckerConfig;
 
     use super::*;
-    use crate::CheckResult::{self, Held, Violated};
+    use crate::fixture::Outcome::{self, Held, UnknownHarm, Violated};
     use crate::fixture::{ConfigEdits, TraceBuilder, batch, config, log, values};
 
     const VALUE: (RecordKind, Option<ProducerId>) = (Value { key: 1 }, None);
@@ -364,7 +364,7 @@ mod tests {
     #[test]
     fn only_records_that_no_consumer_needs_may_be_removed() {
         let end = |is_commit| (Marker { is_commit }, Some(9));
-        let cases: [(&[_], &[usize], CheckResult); 9] = [
+        let cases: [(&[_], &[usize], Outcome); 9] = [
             (&[VALUE, VALUE, OTHER], &[1, 2], Held),
             (&[VALUE, VALUE, OTHER], &[0, 2], Violated),
             (&[VALUE, VALUE, OTHER, OTHER], &[1, 3], Violated),
@@ -406,7 +406,7 @@ mod tests {
         assert_eq!(outcome(99, &[]), Violated);
         assert_eq!(outcome(100, &[0, 1, 2]), Held);
         assert_eq!(outcome(100, &[2]), Held);
-        assert_eq!(outcome(100, &[0, 2]), CheckResult::Harm);
+        assert_eq!(outcome(100, &[0, 2]), Outcome::Harm);
     }
 
     #[test]
@@ -420,7 +420,7 @@ mod tests {
         assert_eq!(copied(batch(1, 1, 0, 8), "log-matching"), Held);
         assert_eq!(copied(batch(2, 1, 0, 8), "log-bounds"), Violated);
         assert_eq!(copied(batch(1, 1, 0, 9), "log-matching"), Violated);
-        for (kept, result) in [(&[0, 2][..], Held), (&[0, 1, 2], Violated)] {
+        for (kept, result) in [(&[0, 2][..], Held), (&[0, 1, 2], UnknownHarm)] {
             let mut trace = clean(written(), 0, &[OTHER, VALUE, VALUE], kept);
             trace.poll(0, values(0..1)).poll(2, values(2..3));
             assert_eq!(trace.outcome("reads-monotonic"), result);

@@ -160,12 +160,12 @@ mod tests {
     use plan::trace::CrashMode;
 
     use super::{Acks, Observation};
-    use crate::CheckResult;
+    use crate::fixture::Outcome;
     use crate::fixture::{ConfigEdits, TraceBuilder, batch, config, log, values};
 
     #[test]
     fn fewer_than_flush_messages_records_are_unsynced_even_after_a_fault() {
-        for (count, expected) in [(4, CheckResult::Held), (5, CheckResult::Violated)] {
+        for (count, expected) in [(4, Outcome::Held), (5, Outcome::Violated)] {
             let mut trace = TraceBuilder::started(config().with_setting("flush.messages", "5"));
             trace.crash(2, CrashMode::Process).write(0, &[1], batch(0, count, 0, 1)).commit(0, 0, 0, count);
             assert_eq!(trace.outcome("flushed-before-ack"), expected, "{count} records");
@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn an_acks_1_response_needs_the_leaders_sync() {
-        for (synced_host, expected) in [(0, CheckResult::Held), (1, CheckResult::Violated)] {
+        for (synced_host, expected) in [(0, Outcome::Held), (1, Outcome::Violated)] {
             let mut trace = TraceBuilder::started(config().with_setting("flush.messages", "1"));
             trace.send(values(0..2)).write(0, &[1], batch(0, 2, 0, 1));
             trace.node(synced_host, Observation::Flushed { log: log(), up_to: 2 });

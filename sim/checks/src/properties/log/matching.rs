@@ -217,7 +217,6 @@ mod tests {
     use broker::trace::{AppendRole, Observation};
     use plan::trace::{CrashMode, WorldEvent};
 
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod log_matching {
@@ -232,7 +231,7 @@ mod tests {
                 .commit(0, 0, 0, 4);
             trace.high_watermark(1, 0, 4, 4, None);
             let result = trace.verdict("log-matching");
-            assert_eq!(result.result, CheckResult::Held);
+            assert_eq!(result.outcome(), Outcome::Held);
             assert!(result.evaluations >= 5, "{}", result.evaluations);
         }
 
@@ -258,12 +257,12 @@ mod tests {
                 AppendRole::Follower,
                 batch(2, 2, 0, 2),
             );
-            assert_eq!(trace.outcome("log-matching"), CheckResult::Violated);
+            assert_eq!(trace.outcome("log-matching"), Outcome::Violated);
         }
 
         #[test]
         fn kip_107_records_below_the_log_start_offset_may_differ() {
-            for (log_start, expected) in [(0, CheckResult::Violated), (2, CheckResult::Held)] {
+            for (log_start, expected) in [(0, Outcome::Violated), (2, Outcome::Held)] {
                 let mut trace = TraceBuilder::started(config());
                 // Broker 2 led epoch 0, alone with its batch.
                 trace.write(2, &[], batch(0, 2, 0, 9)).elect(Some(0), 1, &[0, 1]);
@@ -285,7 +284,7 @@ mod tests {
 
         #[test]
         fn kip_107_a_follower_may_learn_the_high_watermark_before_the_log_start_offset() {
-            for (log_start, expected) in [(1, CheckResult::Violated), (2, CheckResult::Held)] {
+            for (log_start, expected) in [(1, Outcome::Violated), (2, Outcome::Held)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(2, &[], batch(0, 2, 0, 9)).elect(Some(0), 1, &[0, 1]);
                 trace.write(0, &[1], batch(0, 2, 1, 1)).commit(0, 1, 0, 2);
@@ -321,7 +320,7 @@ mod tests {
 
         /// Runs a trace in which broker 1 leads epoch 1 from offset `start`, after four offsets were
         /// committed, and reports the high watermark `to`.
-        fn outcome(start: i64, to: i64) -> CheckResult {
+        fn outcome(start: i64, to: i64) -> Outcome {
             let mut trace = TraceBuilder::started(config());
             trace
                 .write(0, &[1, 2], batch(0, 2, 0, 1))
@@ -333,13 +332,13 @@ mod tests {
 
         #[test]
         fn an_old_high_watermark_below_the_start_of_the_epoch_is_accepted() {
-            assert_eq!(outcome(4, 2), CheckResult::Held);
-            assert_eq!(outcome(4, 4), CheckResult::Held);
+            assert_eq!(outcome(4, 2), Outcome::Held);
+            assert_eq!(outcome(4, 4), Outcome::Held);
         }
 
         #[test]
         fn p_7_a_caught_up_high_watermark_below_the_committed_offset_is_rejected() {
-            assert_eq!(outcome(2, 2), CheckResult::Violated);
+            assert_eq!(outcome(2, 2), Outcome::Violated);
         }
 
         #[test]
@@ -347,7 +346,7 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).write(0, &[1, 2], batch(2, 2, 0, 2));
             trace.commit(0, 0, 0, 4).commit(0, 0, 4, 2);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
     }
 
@@ -358,12 +357,12 @@ mod tests {
         fn a_high_watermark_within_the_log_is_accepted() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            assert_eq!(trace.outcome("log-bounds"), CheckResult::Held);
+            assert_eq!(trace.outcome("log-bounds"), Outcome::Held);
         }
 
         #[test]
         fn d_7_a_start_above_the_high_watermark_is_rejected() {
-            for (to, outcome) in [(1, CheckResult::Held), (2, CheckResult::Violated)] {
+            for (to, outcome) in [(1, Outcome::Held), (2, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[], batch(0, 2, 0, 1)).high_watermark(0, 0, 1, 2, None);
                 trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to });
@@ -375,11 +374,11 @@ mod tests {
         fn p_8_a_high_watermark_above_the_end_a_gap_and_an_older_epoch_are_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.high_watermark(0, 0, 3, 2, None);
-            assert_eq!(trace.outcome("log-bounds"), CheckResult::Violated);
+            assert_eq!(trace.outcome("log-bounds"), Outcome::Violated);
             for second in [batch(3, 1, 0, 2), batch(1, 2, 0, 2), batch(2, 1, -1, 2)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], second);
-                assert_eq!(trace.outcome("log-bounds"), CheckResult::Violated, "{second:?}");
+                assert_eq!(trace.outcome("log-bounds"), Outcome::Violated, "{second:?}");
             }
         }
     }

@@ -254,17 +254,17 @@ impl Check for RecoveryFindsDamage {
 mod tests {
     mod damage {
         use super::super::*;
-        use crate::CheckResult;
+        use crate::fixture::Outcome;
         use crate::fixture::*;
 
         #[test]
         fn recovery_removes_a_corrupt_batch() {
             let batches = [batch(0, 1, 0, 1), batch(1, 1, 0, 2)];
             for (kept, is_in_open_segment, result) in [
-                (1, true, CheckResult::Held),
-                (1, false, CheckResult::Held),
-                (2, false, CheckResult::Harm),
-                (2, true, CheckResult::Violated),
+                (1, true, Outcome::Held),
+                (1, false, Outcome::Held),
+                (2, false, Outcome::Harm),
+                (2, true, Outcome::Violated),
             ] {
                 let mut trace = TraceBuilder::started(config());
                 trace
@@ -276,7 +276,7 @@ mod tests {
     }
 
     mod retention {
-        use crate::CheckResult::{Held, Violated};
+        use crate::fixture::Outcome::{Held, Violated};
         use crate::fixture::*;
 
         #[test]
@@ -322,13 +322,13 @@ mod tests {
     use scenarios::model::AlterTarget;
     use state::CheckerConfig;
 
-    use crate::CheckResult;
+    use crate::fixture::Outcome;
     use crate::fixture::*;
 
     mod recovery {
         use super::*;
 
-        fn outcome(mode: CrashMode, left: &[BatchSummary]) -> CheckResult {
+        fn outcome(mode: CrashMode, left: &[BatchSummary]) -> Outcome {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[], batch(0, 2, 0, 1)).node(0, Observation::Flushed { log: log(), up_to: 2 });
             trace.write(0, &[], batch(2, 2, 0, 2)).crash(0, mode).open(0, 1, left);
@@ -338,28 +338,28 @@ mod tests {
         #[test]
         fn d_1_a_prefix_with_everything_synced_is_accepted() {
             let all = [batch(0, 2, 0, 1), batch(2, 2, 0, 2)];
-            assert_eq!(outcome(CrashMode::Process, &all), CheckResult::Held);
-            assert_eq!(outcome(CrashMode::Power, &all), CheckResult::Held);
-            assert_eq!(outcome(CrashMode::Power, &all[..1]), CheckResult::Held);
-            assert_eq!(outcome(CrashMode::Wipe, &[]), CheckResult::Held, "a new disk is empty");
+            assert_eq!(outcome(CrashMode::Process, &all), Outcome::Held);
+            assert_eq!(outcome(CrashMode::Power, &all), Outcome::Held);
+            assert_eq!(outcome(CrashMode::Power, &all[..1]), Outcome::Held);
+            assert_eq!(outcome(CrashMode::Wipe, &[]), Outcome::Held, "a new disk is empty");
         }
 
         #[test]
         fn d_1_anything_else_is_rejected() {
             let all = [batch(0, 2, 0, 1), batch(2, 2, 0, 9)];
-            assert_eq!(outcome(CrashMode::Process, &all), CheckResult::Violated, "other content");
+            assert_eq!(outcome(CrashMode::Process, &all), Outcome::Violated, "other content");
             assert_eq!(
                 outcome(CrashMode::Process, &all[..1]),
-                CheckResult::Violated,
+                Outcome::Violated,
                 "a process crash loses nothing"
             );
-            assert_eq!(outcome(CrashMode::Power, &[]), CheckResult::Violated, "synced");
+            assert_eq!(outcome(CrashMode::Power, &[]), Outcome::Violated, "synced");
         }
 
         #[test]
         fn a_metadata_log_may_recover_empty_if_a_snapshot_covers_it() {
             let log = LogId::metadata;
-            for (end, wanted) in [(5, CheckResult::Held), (4, CheckResult::Violated)] {
+            for (end, wanted) in [(5, Outcome::Held), (4, Outcome::Violated)] {
                 let mut trace = TraceBuilder::with(quorum());
                 trace.quorum_append(0, AppendRole::Follower, batch(0, 5, 1, 1)).quorum_flush(0, 5);
                 trace.crash(0, CrashMode::Power).world(0, WorldEvent::Started { incarnation: 1 });
@@ -385,7 +385,7 @@ mod tests {
             // A restart in between syncs nothing. Found by museum/swarm-replication, seed 17029.
             trace.crash(0, CrashMode::Process).open(0, 1, &[batch(0, 2, 0, 1)]);
             trace.crash(0, CrashMode::Power).open(0, 2, &[batch(0, 2, 0, 1), batch(2, 2, 0, 2)]);
-            assert_eq!(trace.outcome("recovery-is-prefix"), CheckResult::Held);
+            assert_eq!(trace.outcome("recovery-is-prefix"), Outcome::Held);
         }
     }
 
@@ -407,30 +407,28 @@ mod tests {
 
         #[test]
         fn ret_2_only_requested_records_may_be_deleted() {
-            for (requested, to, expected) in [
-                (Some(3), 3, CheckResult::Held),
-                (Some(3), 4, CheckResult::Violated),
-                (None, 4, CheckResult::Held),
-            ] {
+            for (requested, to, expected) in
+                [(Some(3), 3, Outcome::Held), (Some(3), 4, Outcome::Violated), (None, 4, Outcome::Held)]
+            {
                 let mut trace = written(config(), requested);
                 trace.fire_admin_fault(DELETE_RECORDS);
                 trace.advance_start(0, 0, to);
                 trace.advance_start(1, 0, to);
                 let result = trace.verdict(NAME);
-                assert_eq!((result.result, result.evaluations), (expected, 1), "{requested:?} {to}");
+                assert_eq!((result.outcome(), result.evaluations), (expected, 1), "{requested:?} {to}");
             }
             let mut trace = written(config(), None);
             trace.advance_start(0, 0, 2);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated, "no deletion was requested");
+            assert_eq!(trace.outcome(NAME), Outcome::Violated, "no deletion was requested");
         }
 
         #[test]
         fn ret_1_retention_deletes_what_is_too_old_or_too_large() {
             for (name, value, expected) in [
-                ("retention.bytes", "100", CheckResult::Held),
-                ("retention.ms", "10", CheckResult::Held),
-                ("retention.ms", "604800000", CheckResult::Violated),
-                ("retention.ms", "-1", CheckResult::Violated),
+                ("retention.bytes", "100", Outcome::Held),
+                ("retention.ms", "10", Outcome::Held),
+                ("retention.ms", "604800000", Outcome::Violated),
+                ("retention.ms", "-1", Outcome::Violated),
             ] {
                 let mut trace = written(config().with_setting(name, value), None);
                 trace.advance_start(2, 0, 2);
@@ -441,9 +439,9 @@ mod tests {
         #[test]
         fn a_retention_setting_counts_once_an_operator_has_requested_it() {
             for (topic, is_requested, expected) in [
-                ("orders", true, CheckResult::Held),
-                ("other", true, CheckResult::Violated),
-                ("orders", false, CheckResult::Violated),
+                ("orders", true, Outcome::Held),
+                ("other", true, Outcome::Violated),
+                ("orders", false, Outcome::Violated),
             ] {
                 let config =
                     config().with_change(AlterTarget::Topic(topic.to_owned()), "retention.bytes", "100");
@@ -462,7 +460,7 @@ mod tests {
 
         #[test]
         fn d_7_uncommitted_records_may_never_be_deleted() {
-            for (to, expected) in [(4, CheckResult::Held), (6, CheckResult::Violated)] {
+            for (to, expected) in [(4, Outcome::Held), (6, Outcome::Violated)] {
                 let mut trace = written(config().with_setting("retention.bytes", "0"), None);
                 trace.fire_admin_fault(DELETE_RECORDS);
                 trace.advance_start(0, 0, to);
@@ -472,7 +470,7 @@ mod tests {
 
         #[test]
         fn external_clients_may_delete_only_committed_records() {
-            for (to, expected) in [(4, CheckResult::Held), (6, CheckResult::Violated)] {
+            for (to, expected) in [(4, Outcome::Held), (6, Outcome::Violated)] {
                 let mut trace =
                     TraceBuilder::started(CheckerConfig { has_external_clients: true, ..config() });
                 for base in [0, 2, 4] {
@@ -486,7 +484,7 @@ mod tests {
 
         #[test]
         fn a_follower_that_jumps_further_than_its_leader_did_is_rejected() {
-            for (to, expected) in [(2, CheckResult::Held), (4, CheckResult::Violated)] {
+            for (to, expected) in [(2, Outcome::Held), (4, Outcome::Violated)] {
                 let mut trace = written(config(), Some(2));
                 trace.fire_admin_fault(DELETE_RECORDS);
                 trace.advance_start(0, 0, 2);
@@ -500,7 +498,7 @@ mod tests {
 
         #[test]
         fn a_log_that_recovers_without_its_first_records_is_rejected() {
-            for (log_start, expected) in [(2, CheckResult::Held), (4, CheckResult::Violated)] {
+            for (log_start, expected) in [(2, Outcome::Held), (4, Outcome::Violated)] {
                 let mut trace = written(config(), Some(2));
                 trace.fire_admin_fault(DELETE_RECORDS);
                 trace.advance_start(0, 0, 2);

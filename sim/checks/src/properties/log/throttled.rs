@@ -317,7 +317,7 @@ mod tests {
     use scenarios::model::AlterTarget;
 
     use super::MetadataEvent;
-    use crate::CheckResult;
+    use crate::fixture::Outcome;
     use crate::fixture::{CONFIGURE, ConfigEdits, TraceBuilder, config};
 
     #[test]
@@ -334,7 +334,7 @@ mod tests {
             let (resource, name, value) = (ConfigResource::Brokers, name.to_owned(), Some(rate.to_owned()));
             trace.commit_metadata(MetadataEvent::ConfigChanged { resource, name, value });
             let result = trace.outcome("replication-throttled");
-            assert_eq!(result != CheckResult::Violated, is_legal, "{rate} {is_requested}");
+            assert_eq!(result != Outcome::Violated, is_legal, "{rate} {is_requested}");
         }
     }
 }

@@ -91,7 +91,7 @@ impl Check for TruncationLegal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::Outcome::{Held, Violated};
     use crate::fixture::*;
 
     #[test]

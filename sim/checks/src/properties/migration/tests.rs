@@ -13,7 +13,7 @@ use plan::trace::{CrashMode, EventData, MigrationStep, WorldEvent};
 use plan::{HostKind, NodeMode};
 use scenarios::model::FaultType;
 
-use crate::CheckResult::{Harm, Held, Violated};
+use crate::fixture::Outcome::{Harm, Held, Violated};
 use crate::fixture::*;
 
 /// The host of the only ZooKeeper server, and that of the only KRaft controller.
@@ -202,7 +202,7 @@ impl Run {
 type Steps = fn(&mut Run) -> &mut Run;
 
 /// Asserts the result of a check after each sequence of steps.
-fn assert_outcomes(start: fn() -> Run, check: &str, cases: &[(Steps, crate::CheckResult)]) {
+fn assert_outcomes(start: fn() -> Run, check: &str, cases: &[(Steps, crate::fixture::Outcome)]) {
     for (number, (steps, expected)) in cases.iter().enumerate() {
         let mut run = start();
         steps(&mut run);

@@ -7,7 +7,7 @@ use plan::history::{MirrorEvent, PositionReason};
 use state::sites::RecordDigest;
 
 use super::fixture::{Trace, log, source};
-use crate::CheckResult::{Harm, Held, Violated};
+use crate::fixture::Outcome::{Harm, Held, UnknownHarm, Violated};
 use crate::fixture::batch;
 
 #[test]
@@ -29,10 +29,10 @@ fn a_task_may_be_fenced_only_after_its_transaction_has_timed_out() {
         trace
             .mirror(MirrorEvent::TaskStopped { task: 0, error: Some("PRODUCER_FENCED".to_owned()) })
             .finding("mirror-copies-all")
-            .result
+            .outcome()
     };
     assert_eq!(result(60), Harm);
-    assert_eq!(result(50), Violated);
+    assert_eq!(result(50), UnknownHarm);
 }
 
 /// A transaction has the offsets 10 and 11 and a marker. A new leader lacks the marker, or only a later record.
@@ -64,16 +64,16 @@ fn an_aborted_record_may_be_copied_only_if_its_marker_was_lost() {
                 },
             )
             .finding("mirror-copies-once")
-            .result
+            .outcome()
     };
-    assert_eq!([result(12), result(13)], [Harm, Violated]);
+    assert_eq!([result(12), result(13)], [Harm, UnknownHarm]);
 }
 
 #[test]
 fn copies_are_in_the_order_of_the_reads() {
-    let result = |trace: &mut Trace| trace.finding("mirror-copies-once").result;
+    let result = |trace: &mut Trace| trace.finding("mirror-copies-once").outcome();
     assert_eq!(result(Trace::new().read(0..4).write(0..2).write(2..4)), Held);
-    assert_eq!(result(Trace::new().read(0..4).write(2..4).write(0..2)), Violated);
+    assert_eq!(result(Trace::new().read(0..4).write(2..4).write(0..2)), UnknownHarm);
     assert_eq!(result(Trace::new().read(0..4).write(0..5)), Violated);
 }
 
@@ -85,9 +85,9 @@ fn a_retry_explains_only_the_duplicates_of_its_batch() {
             upstream: (2, 3),
             error: ErrorCode::NetworkException.into(),
         };
-        Trace::new().copy(0..4).mirror(retry).write(again).finding("mirror-copies-once").result
+        Trace::new().copy(0..4).mirror(retry).write(again).finding("mirror-copies-once").outcome()
     };
-    assert_eq!([result(2..4), result(1..4)], [Harm, Violated]);
+    assert_eq!([result(2..4), result(1..4)], [Harm, UnknownHarm]);
 }
 
 #[test]
@@ -99,9 +99,9 @@ fn a_retry_is_overtaken_only_with_several_requests_in_flight() {
             error: ErrorCode::NotEnoughReplicas.into(),
         };
         let mut trace = Trace::with(&format!("producer.max.in.flight.requests.per.connection = {requests}"));
-        trace.read(0..4).mirror(retry).write(2..4).write(0..2).finding("mirror-copies-once").result
+        trace.read(0..4).mirror(retry).write(2..4).write(0..2).finding("mirror-copies-once").outcome()
     };
-    assert_eq!([result(5, (0, 1)), result(5, (0, 0)), result(1, (0, 1))], [Harm, Violated, Violated]);
+    assert_eq!([result(5, (0, 1)), result(5, (0, 0)), result(1, (0, 1))], [Harm, UnknownHarm, UnknownHarm]);
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn an_override_explains_only_the_records_that_it_can_lose() {
             .read(read..10)
             .write(written..10)
             .finding("mirror-copies-all")
-            .result
+            .outcome()
     };
     for (configs, inside, outside) in [
         ("consumer.auto.offset.reset = 'latest'", (4, 4), (5, 5)),
@@ -123,7 +123,7 @@ fn an_override_explains_only_the_records_that_it_can_lose() {
         assert_eq!(result(configs, inside.0, inside.1), Harm, "{configs}");
         assert_eq!(
             [result(configs, outside.0, outside.1), result("", inside.0, inside.1)],
-            [Violated; 2],
+            [UnknownHarm; 2],
             "{configs}"
         );
     }
@@ -138,7 +138,7 @@ fn a_deletion_does_not_explain_late_copies_by_the_same_node() {
         .copy(2..10)
         .write(0..2)
         .finding("mirror-copies-once");
-    assert_eq!(finding.result, Violated);
+    assert_eq!(finding.outcome(), UnknownHarm);
 }
 
 #[test]
@@ -146,8 +146,8 @@ fn the_loss_of_the_copies_does_not_explain_a_dropped_record() {
     let losses: [fn(&mut Trace) -> &mut Trace; 2] =
         [Trace::delete_copy, |trace| trace.lose_source().lose_target()];
     for lose in losses {
-        let result = |rest| lose(Trace::new().copy(0..3).copy(rest)).finding("mirror-copies-all").result;
-        assert_eq!([result(3..10), result(4..10)], [Harm, Violated]);
+        let result = |rest| lose(Trace::new().copy(0..3).copy(rest)).finding("mirror-copies-all").outcome();
+        assert_eq!([result(3..10), result(4..10)], [Harm, UnknownHarm]);
     }
 }
 
@@ -158,14 +158,14 @@ fn a_stalled_write_explains_only_the_records_that_are_lost_behind_it() {
     };
     let is_named = |seconds| finding(0, seconds).permitted[0].reason.contains("the target did not accept");
     assert_eq!([is_named(1), is_named(10)], [false, true]);
-    assert_eq!([0, 1].map(|first| finding(first, 10).result), [Harm, Violated]);
+    assert_eq!([0, 1].map(|first| finding(first, 10).outcome()), [Harm, UnknownHarm]);
 }
 
 #[test]
 fn a_sync_names_a_record_and_its_copy() {
     let result = |downstream| {
         let sync = MirrorEvent::SyncSent { partition: source(), upstream: 5, downstream };
-        Trace::new().copy(3..10).mirror(sync).finding("mirror-offset-syncs").result
+        Trace::new().copy(3..10).mirror(sync).finding("mirror-offset-syncs").outcome()
     };
     assert_eq!([result(2), result(5)], [Held, Violated]);
 }
@@ -176,9 +176,9 @@ const SMALL_REQUESTS: &str = "producer.max.request.size = 100";
 fn a_task_may_fail_only_at_a_limit_of_the_plan() {
     let result = |config| {
         let stop = MirrorEvent::TaskStopped { task: 0, error: Some("MESSAGE_TOO_LARGE".to_owned()) };
-        Trace::with(config).copy(0..6).mirror(stop).finding("mirror-copies-all").result
+        Trace::with(config).copy(0..6).mirror(stop).finding("mirror-copies-all").outcome()
     };
-    assert_eq!([SMALL_REQUESTS, "producer.retries = 3", ""].map(result), [Harm, Harm, Violated]);
+    assert_eq!([SMALL_REQUESTS, "producer.retries = 3", ""].map(result), [Harm, Harm, UnknownHarm]);
 }
 
 #[test]
@@ -187,24 +187,34 @@ fn a_rejection_explains_only_the_order_of_its_batch() {
         let failed =
             MirrorEvent::BatchFailed { partition: source(), upstream, error: "MESSAGE_TOO_LARGE".to_owned() };
         let mut trace = Trace::with(config);
-        trace.read(0..4).mirror(failed).write(2..4).restart().copy(0..2).finding("mirror-copies-once").result
+        trace
+            .read(0..4)
+            .mirror(failed)
+            .write(2..4)
+            .restart()
+            .copy(0..2)
+            .finding("mirror-copies-once")
+            .outcome()
     };
     assert_eq!(result((0, 1), SMALL_REQUESTS), Harm);
-    assert_eq!([result((0, 0), SMALL_REQUESTS), result((0, 1), "")], [Violated; 2]);
+    assert_eq!([result((0, 0), SMALL_REQUESTS), result((0, 1), "")], [UnknownHarm; 2]);
 }
 
 #[test]
 fn a_later_deletion_does_not_explain_a_skip() {
-    let result = |trace: &mut Trace| trace.finding("mirror-copies-all").result;
+    let result = |trace: &mut Trace| trace.finding("mirror-copies-all").outcome();
     assert_eq!(result(Trace::new().delete_below(4).copy(4..10)), Harm);
-    assert_eq!(result(Trace::new().copy(4..10).delete_below(4)), Violated);
+    assert_eq!(result(Trace::new().copy(4..10).delete_below(4)), UnknownHarm);
 }
 
 #[test]
 fn a_position_is_stored_after_its_acknowledgement_and_within_the_interval() {
-    assert_eq!(Trace::new().read(0..10).store(9).write(0..10).finding("mirror-copies-all").result, Violated);
+    assert_eq!(
+        Trace::new().read(0..10).store(9).write(0..10).finding("mirror-copies-all").outcome(),
+        Violated
+    );
     let result =
-        |position| Trace::new().copy(0..10).store(position).wait(100).finding("mirror-copies-once").result;
+        |position| Trace::new().copy(0..10).store(position).wait(100).finding("mirror-copies-once").outcome();
     assert_eq!([9, 8].map(result), [Held, Violated]);
 }
 
@@ -216,7 +226,7 @@ fn a_checkpoint_follows_from_a_sync_and_keeps_up_with_the_group() {
             .sync(4, 4)
             .checkpoint(upstream, downstream)
             .finding("mirror-translation")
-            .result
+            .outcome()
     };
     assert_eq!([result(4, 4), result(8, 5)], [Held; 2]);
     assert_eq!([result(4, 5), result(8, 8), result(3, 4)], [Violated; 3]);
@@ -235,7 +245,7 @@ fn each_checkpoint_is_committed_and_no_offset_is_lowered() {
         trace.wait(seconds).finding("mirror-translation")
     };
     assert_eq!(
-        [[4, 5], [5, 4], [4, 6]].map(|commits| finding(&commits, 0).result),
+        [[4, 5], [5, 4], [4, 6]].map(|commits| finding(&commits, 0).outcome()),
         [Held, Violated, Violated]
     );
     let has_stopped =
@@ -252,7 +262,7 @@ fn a_copy_follows_the_configs_that_are_not_excluded() {
             .configure(1, name, copied)
             .wait(700)
             .finding("mirror-topic-configs")
-            .result
+            .outcome()
     };
     assert_eq!(result("retention.ms", "2"), Held);
     assert_eq!([result("retention.ms", "3"), result("min.insync.replicas", "2")], [Violated; 2]);
@@ -266,8 +276,8 @@ fn a_copy_has_the_content_of_its_original() {
         trace.digests = Some([original, RecordDigest { timestamp, hashes, ..original }]);
         trace.configure(1, "message.timestamp.type", timestamp_type).copy(0..10).finding("mirror-copies-once")
     };
-    assert_eq!(finding(5, [1, 2, 3], "CreateTime").result, Held);
-    assert_eq!(finding(6, [1, 2, 3], "LogAppendTime").result, Held);
+    assert_eq!(finding(5, [1, 2, 3], "CreateTime").outcome(), Held);
+    assert_eq!(finding(6, [1, 2, 3], "LogAppendTime").outcome(), Held);
     for (part, timestamp, hashes) in [
         ("key", 5, [0, 2, 3]),
         ("value", 5, [1, 0, 3]),
@@ -294,7 +304,7 @@ fn heartbeats_begin_and_do_not_stop() {
         }
         trace.finding("mirror-copies-all")
     };
-    assert_eq!(finding(90).result, Held);
+    assert_eq!(finding(90).outcome(), Held);
     for count in [0, 60] {
         assert!(finding(count).violations[0].summary.contains("wrote nothing to heartbeats"));
     }
@@ -303,7 +313,13 @@ fn heartbeats_begin_and_do_not_stop() {
 #[test]
 fn a_sync_that_is_not_due_waits_for_an_offset_flush() {
     let result = |config| {
-        Trace::with(config).copy(0..3).sync(0, 0).sync(1, 1).sync(2, 2).finding("mirror-offset-syncs").result
+        Trace::with(config)
+            .copy(0..3)
+            .sync(0, 0)
+            .sync(1, 1)
+            .sync(2, 2)
+            .finding("mirror-offset-syncs")
+            .outcome()
     };
     assert_eq!(["offset.lag.max = 0", "offset.lag.max = 100"].map(result), [Held, Violated]);
 }
@@ -316,6 +332,6 @@ fn a_task_must_stop_when_another_node_takes_its_partition() {
         if stops {
             trace.mirror(MirrorEvent::TaskStopped { task: 0, error: None });
         }
-        assert_eq!(trace.start_elsewhere().wait(600).finding("mirror-copies-once").result, expected);
+        assert_eq!(trace.start_elsewhere().wait(600).finding("mirror-copies-once").outcome(), expected);
     }
 }

@@ -397,7 +397,6 @@ mod tests {
     use broker::trace::BatchSummary;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod fold {
@@ -412,8 +411,8 @@ mod tests {
                 ..batch(0, 2, 0, crc)
             };
             for (reason, expected) in [
-                (TruncationReason::OutOfRange, CheckResult::Vacuous),
-                (TruncationReason::DivergingEpoch, CheckResult::Violated),
+                (TruncationReason::OutOfRange, Outcome::Vacuous),
+                (TruncationReason::DivergingEpoch, Outcome::Violated),
             ] {
                 let mut trace = TraceBuilder::started(config());
                 trace
@@ -434,7 +433,7 @@ mod tests {
 
         /// Appends two batches of producer 9 and one of producer 4, truncates to `truncate`, and reports
         /// `states`.
-        fn outcome(truncation: Offset, states: &[ProducerSummary]) -> CheckResult {
+        fn outcome(truncation: Offset, states: &[ProducerSummary]) -> Outcome {
             let mut trace = TraceBuilder::started(config());
             for batch in [produced(0, 9, 0), produced(2, 4, i32::MAX), produced(4, 9, 2)] {
                 trace.write(0, &[], batch);
@@ -447,15 +446,15 @@ mod tests {
 
         #[test]
         fn a_fold_is_accepted_and_sequences_wrap() {
-            assert_eq!(outcome(6, &[state(4, 0, 3), state(9, 3, 5)]), CheckResult::Held);
-            assert_eq!(outcome(4, &[state(4, 0, 3), state(9, 1, 1)]), CheckResult::Held);
+            assert_eq!(outcome(6, &[state(4, 0, 3), state(9, 3, 5)]), Outcome::Held);
+            assert_eq!(outcome(4, &[state(4, 0, 3), state(9, 1, 1)]), Outcome::Held);
         }
 
         #[test]
         fn d_3_state_that_survives_truncation_or_is_missing_is_rejected() {
-            assert_eq!(outcome(4, &[state(4, 0, 3), state(9, 3, 5)]), CheckResult::Violated);
-            assert_eq!(outcome(6, &[state(9, 3, 5)]), CheckResult::Violated);
-            assert_eq!(outcome(6, &[state(4, 0, 3), state(7, 0, 2), state(9, 3, 5)]), CheckResult::Violated);
+            assert_eq!(outcome(4, &[state(4, 0, 3), state(9, 3, 5)]), Outcome::Violated);
+            assert_eq!(outcome(6, &[state(9, 3, 5)]), Outcome::Violated);
+            assert_eq!(outcome(6, &[state(4, 0, 3), state(7, 0, 2), state(9, 3, 5)]), Outcome::Violated);
         }
 
         #[test]
@@ -468,7 +467,7 @@ mod tests {
                 trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 4 });
                 let states = states.to_vec();
                 trace.node(0, Observation::ProducerStates { log: log(), log_end: 6, states });
-                assert_eq!(trace.outcome("producer-state-is-fold"), CheckResult::Held);
+                assert_eq!(trace.outcome("producer-state-is-fold"), Outcome::Held);
             }
         }
     }
@@ -500,12 +499,12 @@ mod tests {
                 .ack(0, values(1..3))
                 .write(0, &[], produced(2, 5))
                 .ack(2, values(3..5));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
         fn restarted_producer_keeps_its_id_only_with_a_transactional_id() {
-            for (id, wanted) in [(Some("copy"), CheckResult::Held), (None, CheckResult::Violated)] {
+            for (id, wanted) in [(Some("copy"), Outcome::Held), (None, Outcome::Violated)] {
                 let mut config = config();
                 config.producers[0].transactional_id = id.map(str::to_owned);
                 let mut trace = TraceBuilder::started(config);
@@ -520,7 +519,7 @@ mod tests {
             for first in [0, 500, 1_999] {
                 let mut trace = started();
                 trace.commit_metadata(allocated(2, first));
-                assert_eq!(trace.outcome(NAME), CheckResult::Violated, "{first}");
+                assert_eq!(trace.outcome(NAME), Outcome::Violated, "{first}");
             }
         }
 
@@ -528,18 +527,18 @@ mod tests {
         fn d_6_unallocated_or_shared_producer_id_is_rejected() {
             let mut trace = started();
             trace.write(0, &[], produced(0, 2_000));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
             let mut trace = started();
             trace.write(0, &[], produced(0, 5)).ack(0, values(1..3)).write(0, &[], produced(2, 5));
             trace.ack(2, vec![Value::new(7, 1), Value::new(7, 2)]);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
     }
 
     mod retry_offset {
         use super::*;
 
-        fn outcome(batch: BatchSummary, reported: i64) -> CheckResult {
+        fn outcome(batch: BatchSummary, reported: i64) -> Outcome {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch).commit(0, 0, 0, 2).ack(reported, values(1..3));
             trace.outcome("retry-same-offset")
@@ -549,16 +548,16 @@ mod tests {
         fn acknowledgement_with_the_batch_offset_is_accepted() {
             let batch =
                 BatchSummary { producer_id: 9, producer_epoch: 0, base_sequence: 0, ..batch(0, 2, 0, 1) };
-            assert_eq!(outcome(batch, 0), CheckResult::Held);
+            assert_eq!(outcome(batch, 0), Outcome::Held);
         }
 
         #[test]
         fn d_5_wrong_offset_size_or_producer_is_rejected() {
             let own =
                 BatchSummary { producer_id: 9, producer_epoch: 0, base_sequence: 0, ..batch(0, 2, 0, 1) };
-            assert_eq!(outcome(own, 1), CheckResult::Violated);
-            assert_eq!(outcome(BatchSummary { last_offset: 2, ..own }, 0), CheckResult::Violated);
-            assert_eq!(outcome(BatchSummary { producer_id: -1, ..own }, 0), CheckResult::Violated);
+            assert_eq!(outcome(own, 1), Outcome::Violated);
+            assert_eq!(outcome(BatchSummary { last_offset: 2, ..own }, 0), Outcome::Violated);
+            assert_eq!(outcome(BatchSummary { producer_id: -1, ..own }, 0), Outcome::Violated);
         }
     }
 }

@@ -233,7 +233,7 @@ impl Check for RetriesLegal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::Outcome::{Held, Violated};
     use crate::fixture::*;
 
     #[test]

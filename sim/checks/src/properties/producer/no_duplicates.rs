@@ -322,7 +322,6 @@ mod tests {
     use state::NotIdempotent;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     const NAME: &str = "no-duplicates";
@@ -332,7 +331,7 @@ mod tests {
         BatchSummary { producer_id: 9, producer_epoch: epoch, base_sequence, ..batch(base, 2, 0, 1) }
     }
 
-    fn outcome(batches: &[BatchSummary]) -> CheckResult {
+    fn outcome(batches: &[BatchSummary]) -> Outcome {
         let mut trace = TraceBuilder::started(config());
         for batch in batches {
             trace.write(0, &[1], *batch);
@@ -343,8 +342,8 @@ mod tests {
     #[test]
     fn sequences_that_follow_each_other_are_accepted() {
         let wrapped = [produced(0, 0, i32::MAX - 1), produced(2, 0, 0)];
-        assert_eq!(outcome(&wrapped), CheckResult::Held);
-        assert_eq!(outcome(&[produced(0, 0, 0), produced(2, 0, 2), produced(4, 1, 0)]), CheckResult::Held);
+        assert_eq!(outcome(&wrapped), Outcome::Held);
+        assert_eq!(outcome(&[produced(0, 0, 0), produced(2, 0, 2), produced(4, 1, 0)]), Outcome::Held);
     }
 
     #[test]
@@ -353,21 +352,21 @@ mod tests {
         for (value, is_violated) in [(external, false), (values(0..1)[0], true)] {
             let mut trace = TraceBuilder::started(CheckerConfig { has_external_clients: true, ..config() });
             trace.poll(0, vec![value, value]);
-            assert_eq!(trace.outcome(NAME) == CheckResult::Violated, is_violated, "{value:?}");
+            assert_eq!(trace.outcome(NAME) == Outcome::UnknownHarm, is_violated, "{value:?}");
         }
     }
 
     #[test]
     fn the_offsets_of_a_transaction_have_no_sequences() {
-        assert_eq!(outcome(&[produced(0, 0, 0), produced(2, 0, -1), produced(4, 0, 2)]), CheckResult::Held);
+        assert_eq!(outcome(&[produced(0, 0, 0), produced(2, 0, -1), produced(4, 0, 2)]), Outcome::Held);
     }
 
     #[test]
     fn d_4_repeated_sequence_gap_and_stale_epoch_are_rejected() {
         for second in [produced(2, 0, 0), produced(2, 0, 5), produced(2, 1, 3)] {
-            assert_eq!(outcome(&[produced(0, 0, 0), second]), CheckResult::Violated, "{second:?}");
+            assert_eq!(outcome(&[produced(0, 0, 0), second]), Outcome::Violated, "{second:?}");
         }
-        assert_eq!(outcome(&[produced(0, 1, 0), produced(2, 0, 2)]), CheckResult::Violated);
+        assert_eq!(outcome(&[produced(0, 1, 0), produced(2, 0, 2)]), Outcome::Violated);
     }
 
     /// Another batch expired after being rejected. Only the batches in flight behind it get new sequence
@@ -375,9 +374,9 @@ mod tests {
     #[test]
     fn records_resent_with_new_sequences_may_be_duplicated() {
         for (error, handed_over, wanted) in [
-            (ErrorCode::RequestTimedOut.into(), 1..3, CheckResult::Harm),
-            (ErrorCode::RequestTimedOut.into(), 1..2, CheckResult::Violated),
-            (ClientError::Timeout, 1..3, CheckResult::Violated),
+            (ErrorCode::RequestTimedOut.into(), 1..3, Outcome::Harm),
+            (ErrorCode::RequestTimedOut.into(), 1..2, Outcome::UnknownHarm),
+            (ClientError::Timeout, 1..3, Outcome::UnknownHarm),
         ] {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0]).send(values(handed_over)).wait(120_000).fail(error, values(1..2));
@@ -391,7 +390,7 @@ mod tests {
     #[test]
     fn record_deleted_before_its_acknowledgement_may_be_written_again() {
         for (acked, start, wanted) in
-            [(1..2, 2, CheckResult::Harm), (1..3, 2, CheckResult::Violated), (1..2, 1, CheckResult::Violated)]
+            [(1..2, 2, Outcome::Harm), (1..3, 2, Outcome::UnknownHarm), (1..2, 1, Outcome::UnknownHarm)]
         {
             let mut trace = TraceBuilder::started(config().with_setting("retention.ms", "1"));
             trace.write(0, &[1, 2], batch(0, 4, 0, 1)).send(values(1..5)).ack(0, values(acked));
@@ -406,7 +405,7 @@ mod tests {
     /// safe-820022063.
     #[test]
     fn producer_redirected_to_a_deleted_topic_may_write_duplicates() {
-        for (found, wanted) in [(log().topic_id, CheckResult::Harm), (NEW, CheckResult::Violated)] {
+        for (found, wanted) in [(log().topic_id, Outcome::Harm), (NEW, Outcome::UnknownHarm)] {
             let mut trace = TraceBuilder::started(config());
             trace.delete_topic().create("orders", NEW, 4).send(values(1..3));
             let (topic, topic_id) = ("orders".to_owned(), found);
@@ -421,7 +420,7 @@ mod tests {
     #[test]
     fn only_a_stale_leader_causes_duplicates_and_only_of_in_flight_records() {
         for (by, original, wanted) in
-            [(1, 2..3, CheckResult::Harm), (0, 2..3, CheckResult::Violated), (1, 1..2, CheckResult::Violated)]
+            [(1, 2..3, Outcome::Harm), (0, 2..3, Outcome::UnknownHarm), (1, 1..2, Outcome::UnknownHarm)]
         {
             let mut trace = TraceBuilder::started(config());
             trace.send(values(1..3)).ack(0, values(1..2)).poll(0, values(1..3));
@@ -435,7 +434,7 @@ mod tests {
     #[test]
     fn batch_leaves_the_duplicate_cache_only_after_five_others_and_an_election() {
         for (batches, last_epoch, wanted) in
-            [(6, 1, CheckResult::Harm), (5, 1, CheckResult::Violated), (6, 0, CheckResult::Violated)]
+            [(6, 1, Outcome::Harm), (5, 1, Outcome::UnknownHarm), (6, 0, Outcome::UnknownHarm)]
         {
             let mut trace = TraceBuilder::started(config());
             trace.send(values(1..7));
@@ -459,10 +458,10 @@ mod tests {
     #[test]
     fn a_loss_does_not_explain_later_duplicates_or_reordering() {
         for (check, original, wanted) in [
-            (NAME, 2..3, CheckResult::Violated),
-            (NAME, 4..5, CheckResult::Held),
-            ("producer-order", 1..2, CheckResult::Violated),
-            ("producer-order", 4..5, CheckResult::Held),
+            (NAME, 2..3, Outcome::UnknownHarm),
+            (NAME, 4..5, Outcome::Held),
+            ("producer-order", 1..2, Outcome::UnknownHarm),
+            ("producer-order", 4..5, Outcome::Held),
         ] {
             let unclean = config().with_unclean_elections();
             let mut trace = TraceBuilder::started(unclean);
@@ -481,13 +480,13 @@ mod tests {
         let mut trace = TraceBuilder::started(config());
         trace.write(0, &[], produced(0, 0, 0)).write(0, &[], produced(2, 0, 2)).truncate(0, 4, 2);
         trace.write(0, &[], produced(2, 0, 2));
-        assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        assert_eq!(trace.outcome(NAME), Outcome::Held);
     }
 
     #[test]
     fn application_resend_is_a_permitted_duplicate() {
         // Record 1 expires, and so does its resend, record 7. Record 8 is the last resend.
-        for (held, wanted) in [(vec![1, 8], CheckResult::Harm), (vec![2, 8], CheckResult::Held)] {
+        for (held, wanted) in [(vec![1, 8], Outcome::Harm), (vec![2, 8], Outcome::Held)] {
             let mut trace = TraceBuilder::started(config().with_producer(|producer| producer.resends = true));
             for (failed, value) in [(1, 7), (7, 8)] {
                 let (failed, value) = (values(failed..8)[0], values(value..9)[0]);
@@ -502,7 +501,7 @@ mod tests {
     fn d_5_a_record_at_two_offsets_is_rejected_for_idempotent_producers() {
         let mut trace = TraceBuilder::new();
         trace.poll(0, values(1..3)).poll(2, values(2..3));
-        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        assert_eq!(trace.outcome(NAME), Outcome::UnknownHarm);
     }
 
     #[test]
@@ -517,7 +516,7 @@ mod tests {
         );
         let result = trace.verdict(NAME);
         let duplicated = &result.permitted[0];
-        assert_eq!((result.result, duplicated.anomaly), (CheckResult::Harm, Harm::Duplicated));
+        assert_eq!((result.outcome(), duplicated.anomaly), (Outcome::Harm, Harm::Duplicated));
         assert_eq!(
             (duplicated.records, duplicated.offsets, duplicated.reason.as_str()),
             (2, (3, 4), "acks=1 disables idempotence")
@@ -528,9 +527,9 @@ mod tests {
             None,
             values(3..4),
         );
-        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        assert_eq!(trace.outcome(NAME), Outcome::UnknownHarm);
         let mut trace = TraceBuilder::started(loose);
         trace.add_final_records(0, None, values(1..4));
-        assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        assert_eq!(trace.outcome(NAME), Outcome::Held);
     }
 }

@@ -405,7 +405,6 @@ mod tests {
     use reports::model::Anomaly as Harm;
     use state::{CheckerConfig, NotIdempotent};
 
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod key_order {
@@ -435,7 +434,7 @@ mod tests {
 
         #[test]
         fn a_key_in_two_partitions_is_a_violation_unless_partitions_were_added() {
-            for (partition, expected) in [(0, CheckResult::Held), (1, CheckResult::Violated)] {
+            for (partition, expected) in [(0, Outcome::Held), (1, Outcome::UnknownHarm)] {
                 let mut trace = TraceBuilder::keyed(config());
                 trace.add_partition().add_final_records(0, Some(7), values(1..3)).add_final_records(
                     partition,
@@ -448,9 +447,9 @@ mod tests {
 
         #[test]
         fn a_request_of_mirror_maker_explains_only_later_records_of_its_topic() {
-            use CheckResult::{Harm, Violated};
+            use Outcome::{Harm, UnknownHarm};
             for (copy, first_moved, expected) in
-                [("orders", 3, Harm), ("orders", 2, Violated), ("a.orders", 3, Violated)]
+                [("orders", 3, Harm), ("orders", 2, UnknownHarm), ("a.orders", 3, UnknownHarm)]
             {
                 let request = MirrorEvent::PartitionsRequested { copy: copy.into(), count: 2 };
                 let mut trace = TraceBuilder::keyed(config());
@@ -468,7 +467,7 @@ mod tests {
             trace.send(values(1..3)).grow();
             let key = (0..).find(|key| KeyHash::Fnv1a.of(format!("k{key}").as_bytes()).is_multiple_of(2));
             trace.add_final_records(0, key, values(1..3)).add_final_records(1, key, values(3..4));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::UnknownHarm);
         }
 
         #[test]
@@ -477,7 +476,7 @@ mod tests {
             trace.poll(0, values(1..2)).poll(0, values(3..4)).poll(1, values(2..3));
             let result = trace.verdict(NAME);
             let early = &result.permitted[0];
-            assert_eq!((result.result, early.anomaly), (CheckResult::Harm, Harm::Reordered));
+            assert_eq!((result.outcome(), early.anomaly), (Outcome::Harm, Harm::Reordered));
             assert_eq!((early.records, early.partition_label()), (1, "orders".to_owned()));
             let reason = "partitions were added to orders, and key k7 moved; host 5 got 1 record too early";
             assert_eq!(early.reason, reason);
@@ -499,14 +498,14 @@ mod tests {
                 consumer.is_verifier = true;
             }
             let result = growing_with(config, 1).verdict(NAME);
-            assert_eq!((result.result, result.explained, result.permitted.len()), (CheckResult::Harm, 1, 0));
+            assert_eq!((result.outcome(), result.explained, result.permitted.len()), (Outcome::Harm, 1, 0));
         }
 
         #[test]
         fn within_one_partition_other_checks_look_at_the_order() {
             let mut trace = growing(0);
             trace.poll(0, values(3..4)).poll(0, values(1..3));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
     }
 
@@ -515,7 +514,7 @@ mod tests {
 
         #[test]
         fn with_one_request_in_flight_a_retry_explains_no_reordering() {
-            for (in_order, expected) in [(false, CheckResult::Harm), (true, CheckResult::Violated)] {
+            for (in_order, expected) in [(false, Outcome::Harm), (true, Outcome::UnknownHarm)] {
                 let config = config().with_producer(|producer| {
                     (producer.not_idempotent, producer.retries_in_order) =
                         (Some(NotIdempotent::Disabled), in_order)
@@ -532,17 +531,17 @@ mod tests {
         fn late_acknowledgements_with_ordered_offsets_are_accepted() {
             let mut trace = TraceBuilder::new();
             trace.ack(2, values(3..5)).ack(0, values(1..3)).poll(0, values(1..5));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
         fn h_5_a_later_record_below_an_earlier_one_is_rejected() {
             let mut trace = TraceBuilder::new();
             trace.ack(0, values(3..5)).ack(2, values(1..3));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::UnknownHarm);
             let mut trace = TraceBuilder::new();
             trace.poll(0, values(3..5)).poll(2, values(1..3));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::UnknownHarm);
         }
 
         #[test]
@@ -558,12 +557,12 @@ mod tests {
                 trace.verdict(NAME)
             };
             let overtaken = outcome(&[3..5, 1..3, 5..6]);
-            assert_eq!((overtaken.result, overtaken.permitted[0].records), (CheckResult::Harm, 2));
-            assert_eq!(outcome(&[1..3, 4..5, 3..4]).result, CheckResult::Violated);
+            assert_eq!((overtaken.outcome(), overtaken.permitted[0].records), (Outcome::Harm, 2));
+            assert_eq!(outcome(&[1..3, 4..5, 3..4]).outcome(), Outcome::UnknownHarm);
             // A retry of the later record cannot put it before the earlier one.
-            assert_eq!(outcome(&[1..3, 0..1]).result, CheckResult::Violated);
+            assert_eq!(outcome(&[1..3, 0..1]).outcome(), Outcome::UnknownHarm);
             // A second copy does not change where the first one stands.
-            assert_eq!(outcome(&[1..3, 1..2, 3..5]).result, CheckResult::Held);
+            assert_eq!(outcome(&[1..3, 1..2, 3..5]).outcome(), Outcome::Held);
         }
     }
 }

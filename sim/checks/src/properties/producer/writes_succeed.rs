@@ -154,7 +154,6 @@ mod tests {
     use state::CheckerConfig;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
     use crate::properties::group::fixture::{GROUP, group_config};
 
@@ -169,12 +168,12 @@ mod tests {
     fn what_is_acknowledged_is_accepted() {
         let mut trace = TraceBuilder::new();
         trace.ack(0, values(1..3));
-        assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        assert_eq!(trace.outcome(NAME), Outcome::Held);
     }
 
     #[test]
     fn a_send_may_fail_only_after_all_its_retries() {
-        for (retries, expected) in [(1, CheckResult::Violated), (2, CheckResult::Harm)] {
+        for (retries, expected) in [(1, Outcome::UnknownHarm), (2, Outcome::Harm)] {
             let mut trace =
                 TraceBuilder::started(config().with_producer(|producer| producer.limits.retries = 2));
             trace.send(values(0..4)).retry(values(2..4));
@@ -189,13 +188,13 @@ mod tests {
     #[test]
     fn a_delivery_timeout_explains_nothing_while_the_partition_is_available() {
         type Meanwhile = fn(&mut TraceBuilder);
-        let cases: [(Meanwhile, CheckResult); 4] = [
-            (|_| (), CheckResult::Violated),
-            (|trace| _ = trace.elect(Some(0), 0, &[0]), CheckResult::Harm),
-            (|trace| _ = trace.wait(30_000).fire_admin_fault(CONFIGURE), CheckResult::Harm),
+        let cases: [(Meanwhile, Outcome); 4] = [
+            (|_| (), Outcome::UnknownHarm),
+            (|trace| _ = trace.elect(Some(0), 0, &[0]), Outcome::Harm),
+            (|trace| _ = trace.wait(30_000).fire_admin_fault(CONFIGURE), Outcome::Harm),
             (
                 |trace| _ = trace.wait(30_000).write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1),
-                CheckResult::Harm,
+                Outcome::Harm,
             ),
         ];
         for (number, (meanwhile, expected)) in cases.into_iter().enumerate() {
@@ -216,16 +215,16 @@ mod tests {
             PRODUCER,
             HistoryEvent::Acked { partition, acks, is_idempotent: false, base_offset: None, values },
         );
-        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        assert_eq!(trace.outcome(NAME), Outcome::Violated);
     }
 
     #[test]
     fn a_producer_refuses_a_record_only_for_its_size_or_a_full_buffer() {
         for (error, bytes, in_flight, expected) in [
-            (ClientError::RecordTooLarge, Some((1 << 20) + 1), 0, CheckResult::Harm),
-            (ClientError::RecordTooLarge, Some(1 << 20), 0, CheckResult::Violated),
-            (ClientError::BufferExhausted, None, 2_048, CheckResult::Harm),
-            (ClientError::BufferExhausted, None, 2_047, CheckResult::Violated),
+            (ClientError::RecordTooLarge, Some((1 << 20) + 1), 0, Outcome::Harm),
+            (ClientError::RecordTooLarge, Some(1 << 20), 0, Outcome::UnknownHarm),
+            (ClientError::BufferExhausted, None, 2_048, Outcome::Harm),
+            (ClientError::BufferExhausted, None, 2_047, Outcome::UnknownHarm),
         ] {
             let mut trace = TraceBuilder::started(config());
             let (topic, value) = ("orders".into(), Value::new(PRODUCER_NUMBER, 9_999));
@@ -247,7 +246,7 @@ mod tests {
         trace.fail(ClientError::Timeout, values(3..5)).fail(ClientError::Timeout, values(5..7));
         trace.fail(ErrorCode::InvalidRecord.into(), values(7..9));
         let result = trace.verdict(NAME);
-        assert_eq!((result.result, result.examined), (CheckResult::Harm, 8));
+        assert_eq!((result.outcome(), result.examined), (Outcome::Harm, 8));
         let listed: Vec<_> =
             result.permitted.iter().map(|loss| (loss.records, loss.reason.as_str())).collect();
         let (late, keyless) = (
@@ -274,7 +273,7 @@ mod tests {
             let failed =
                 HistoryEvent::Failed { partition: partition(), is_definite: true, error, setting, values };
             trace.client(PRODUCER, failed);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated, "{error}");
+            assert_eq!(trace.outcome(NAME), Outcome::UnknownHarm, "{error}");
         }
     }
 
@@ -321,7 +320,7 @@ mod tests {
             base_offset: None,
             values: values(number..number + 1),
         };
-        for (ms, expected) in [(50, CheckResult::Harm), (500, CheckResult::Violated)] {
+        for (ms, expected) in [(50, Outcome::Harm), (500, Outcome::UnknownHarm)] {
             let mut trace =
                 TraceBuilder::started(config().with_producer(|producer| producer.acks = Acks::None));
             trace.wait(1_000).elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 0);
@@ -353,16 +352,14 @@ mod tests {
         config.producers[0].transactional_id = Some("copy".to_owned());
         let mut trace = TraceBuilder::with(config);
         trace.fail(ClientError::TransactionAborted, values(3..5));
-        assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
+        assert_eq!(trace.outcome(NAME), Outcome::Vacuous);
     }
 
     #[test]
     fn kip_345_only_a_new_coordinator_may_fence_a_member_and_only_one_that_was_not_persisted() {
-        for (is_written, is_new, expected) in [
-            (false, true, CheckResult::Harm),
-            (true, true, CheckResult::Violated),
-            (false, false, CheckResult::Violated),
-        ] {
+        for (is_written, is_new, expected) in
+            [(false, true, Outcome::Harm), (true, true, Outcome::Violated), (false, false, Outcome::Violated)]
+        {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).owns(1, vec![partition()]);
             if is_new {
@@ -380,11 +377,11 @@ mod tests {
         let crash = StopKind::Crash(scenarios::model::CrashMode::Process);
         let leave = StopKind::Halt { reason: ExitReason::ControlledShutdown };
         for (kind, down_ms, epoch, expected) in [
-            (crash.clone(), 2_000, None, CheckResult::Violated),
-            (crash.clone(), 2_000, Some(-2), CheckResult::Violated),
-            (crash.clone(), 2_000, Some(1), CheckResult::Harm),
-            (crash, 50_000, Some(1), CheckResult::Violated),
-            (leave, 2_000, Some(1), CheckResult::Violated),
+            (crash.clone(), 2_000, None, Outcome::Violated),
+            (crash.clone(), 2_000, Some(-2), Outcome::Violated),
+            (crash.clone(), 2_000, Some(1), Outcome::Harm),
+            (crash, 50_000, Some(1), Outcome::Violated),
+            (leave, 2_000, Some(1), Outcome::Violated),
         ] {
             let mut config = group_config();
             let group = config.groups.get_mut(GROUP).unwrap();
@@ -416,10 +413,10 @@ mod tests {
     #[test]
     fn an_injected_error_explains_only_that_error_of_that_batch() {
         for (host, batch, error, expected) in [
-            (PRODUCER, 0, ErrorCode::InvalidTopicException.into(), CheckResult::Harm),
-            (PRODUCER, 0, ErrorCode::UnknownServerError.into(), CheckResult::Violated),
-            (PRODUCER, 1, ErrorCode::InvalidTopicException.into(), CheckResult::Violated),
-            (CONSUMER, 0, ErrorCode::InvalidTopicException.into(), CheckResult::Violated),
+            (PRODUCER, 0, ErrorCode::InvalidTopicException.into(), Outcome::Harm),
+            (PRODUCER, 0, ErrorCode::UnknownServerError.into(), Outcome::UnknownHarm),
+            (PRODUCER, 1, ErrorCode::InvalidTopicException.into(), Outcome::UnknownHarm),
+            (CONSUMER, 0, ErrorCode::InvalidTopicException.into(), Outcome::UnknownHarm),
         ] {
             let (fault, api, broker) = ("f".to_owned(), broker::wire::ApiKey::Produce, plan::HostId(0));
             let injected = WorldEvent::ErrorInjected {
@@ -441,7 +438,7 @@ mod tests {
 
     #[test]
     fn an_injected_error_explains_only_an_immediate_exit() {
-        for (ms, expected) in [(0, CheckResult::Harm), (1_000, CheckResult::Violated)] {
+        for (ms, expected) in [(0, Outcome::Harm), (1_000, Outcome::Violated)] {
             let (api, broker) = (broker::wire::ApiKey::JoinGroup, plan::HostId(0));
             let (fault, error) = ("f".to_owned(), ErrorCode::InvalidGroupId.into());
             let kind = StopKind::Halt { reason: ExitReason::client(error) };
@@ -458,10 +455,10 @@ mod tests {
     #[test]
     fn an_exit_is_explained_only_if_its_error_was_legitimate() {
         for (largest_record, reason, expected) in [
-            (100, ExitReason::ControlledShutdown, CheckResult::Held),
-            (2 << 20, ExitReason::client(ErrorCode::MessageTooLarge), CheckResult::Harm),
-            (100, ExitReason::client(ErrorCode::MessageTooLarge), CheckResult::Violated),
-            (2 << 20, ExitReason::client(ErrorCode::InvalidTxnState), CheckResult::Violated),
+            (100, ExitReason::ControlledShutdown, Outcome::Held),
+            (2 << 20, ExitReason::client(ErrorCode::MessageTooLarge), Outcome::Harm),
+            (100, ExitReason::client(ErrorCode::MessageTooLarge), Outcome::Violated),
+            (2 << 20, ExitReason::client(ErrorCode::InvalidTxnState), Outcome::Violated),
         ] {
             let mut trace = TraceBuilder::started(
                 transform_config()

@@ -175,7 +175,6 @@ mod tests {
     use broker::trace::{AppendRole, BatchSummary, LeaderView, TruncationReason};
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod matching {
@@ -222,7 +221,7 @@ mod tests {
             for check in [NAME, "quorum-commit-on-majority"] {
                 let mut trace = replicated();
                 trace.node(0, high_watermark(1, Some(1))).node(1, high_watermark(1, None));
-                assert_eq!(trace.outcome(check), CheckResult::Held, "{check}");
+                assert_eq!(trace.outcome(check), Outcome::Held, "{check}");
             }
         }
 
@@ -230,7 +229,7 @@ mod tests {
         fn q_5_other_content_in_the_same_epoch_is_rejected() {
             let mut trace = replicated();
             trace.node(2, append(AppendRole::Follower, batch(0, 1, 1, 9)));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
@@ -240,7 +239,7 @@ mod tests {
             trace
                 .node(1, append(AppendRole::Follower, batch(0, 1, 1, 1)))
                 .node(0, high_watermark(1, Some(1)));
-            assert_eq!(trace.outcome("quorum-commit-on-majority"), CheckResult::Violated);
+            assert_eq!(trace.outcome("quorum-commit-on-majority"), Outcome::Violated);
         }
 
         #[test]
@@ -272,7 +271,7 @@ mod tests {
             trace.node(0, high_watermark(1, Some(1))).node(1, high_watermark(1, None));
             let reason = TruncationReason::DivergingEpoch;
             trace.node(1, Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason });
-            assert_eq!(trace.outcome("no-truncation-below-commit"), CheckResult::Violated);
+            assert_eq!(trace.outcome("no-truncation-below-commit"), Outcome::Violated);
         }
     }
 
@@ -283,7 +282,7 @@ mod tests {
 
         #[test]
         fn a_majority_on_disk_is_accepted() {
-            assert_eq!(committed_quorum().outcome(NAME), CheckResult::Held);
+            assert_eq!(committed_quorum().outcome(NAME), Outcome::Held);
         }
 
         #[test]
@@ -303,7 +302,7 @@ mod tests {
             let voters = vec![NodeId(1), NodeId(2)];
             let view = LeaderView { leader_epoch: 1, isr: voters.clone(), maximal_isr: voters, min_isr: 2 };
             trace.quorum_high_watermark(0, 0, 1, Some(view));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
     }
 
@@ -311,7 +310,7 @@ mod tests {
         use super::*;
 
         /// Node 1 has two batches, knows that the first is committed, and truncates to `to`.
-        fn outcome(to: Offset, reason: TruncationReason) -> CheckResult {
+        fn outcome(to: Offset, reason: TruncationReason) -> Outcome {
             let mut trace = committed_quorum();
             trace.quorum_high_watermark(1, 0, 1, None).quorum_append(
                 1,
@@ -324,14 +323,14 @@ mod tests {
 
         #[test]
         fn truncation_above_the_high_watermark_is_accepted() {
-            assert_eq!(outcome(1, TruncationReason::DivergingEpoch), CheckResult::Held);
-            assert_eq!(outcome(5, TruncationReason::Snapshot), CheckResult::Held);
+            assert_eq!(outcome(1, TruncationReason::DivergingEpoch), Outcome::Held);
+            assert_eq!(outcome(5, TruncationReason::Snapshot), Outcome::Held);
         }
 
         #[test]
         fn q_9_truncation_of_a_committed_batch_is_rejected() {
-            assert_eq!(outcome(0, TruncationReason::DivergingEpoch), CheckResult::Violated);
-            assert_eq!(outcome(0, TruncationReason::Snapshot), CheckResult::Violated);
+            assert_eq!(outcome(0, TruncationReason::DivergingEpoch), Outcome::Violated);
+            assert_eq!(outcome(0, TruncationReason::Snapshot), Outcome::Violated);
         }
     }
 
@@ -339,7 +338,7 @@ mod tests {
         use super::*;
 
         /// Node 0 leads epoch 2 after epoch 1; it commits to `to`.
-        fn outcome(to: i64) -> CheckResult {
+        fn outcome(to: i64) -> Outcome {
             let mut trace = TraceBuilder::with(quorum());
             trace.quorum_append(0, AppendRole::Leader(1), batch(0, 1, 1, 1));
             trace.quorum_append(0, AppendRole::Leader(2), batch(1, 1, 2, 2)).quorum_commit(0, 2, to);
@@ -348,12 +347,12 @@ mod tests {
 
         #[test]
         fn a_commit_of_an_own_record_is_accepted() {
-            assert_eq!(outcome(2), CheckResult::Held);
+            assert_eq!(outcome(2), Outcome::Held);
         }
 
         #[test]
         fn q_10_a_commit_of_an_earlier_epoch_alone_is_rejected() {
-            assert_eq!(outcome(1), CheckResult::Violated);
+            assert_eq!(outcome(1), Outcome::Violated);
         }
     }
 }

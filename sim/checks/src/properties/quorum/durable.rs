@@ -205,7 +205,6 @@ mod tests {
     use state::CheckerConfig;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     mod durable {
@@ -236,7 +235,7 @@ mod tests {
             reopened(0, &mut trace, &[batch(0, 1, 1, 1)]);
             reopened(2, &mut trace, &[]);
             trace.node(0, leads(2, 0));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
@@ -250,7 +249,7 @@ mod tests {
                 trace.crash(host, CrashMode::Power);
             }
             reopened(1, &mut trace, &[]);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
@@ -260,7 +259,7 @@ mod tests {
             assert_eq!(trace.verdict(NAME).count, 1);
             let mut trace = committed_quorum();
             trace.node(1, leads(2, 1));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
@@ -302,33 +301,33 @@ mod tests {
             let mut trace = two_batches();
             trace.quorum_high_watermark(1, 0, 2, None).world(1, WorldEvent::Started { incarnation: 1 });
             trace.quorum_high_watermark(1, 0, 1, None);
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
         fn q_8_decreasing_high_watermark_or_applied_offset_is_rejected() {
             let mut trace = two_batches();
             trace.quorum_high_watermark(1, 0, 2, None).quorum_high_watermark(1, 2, 1, None);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
             let mut trace = two_batches();
             for offset in [512, 256] {
                 trace.node(1, Observation::MetadataApplied { offset, digest: 0 });
             }
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
         fn q_8_a_later_leader_that_exposes_less_is_rejected() {
             let mut trace = two_batches();
             trace.quorum_commit(1, 2, 1);
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
     }
 
     mod synced_promise {
         use super::*;
 
-        fn outcome(config: CheckerConfig, is_synced: bool) -> CheckResult {
+        fn outcome(config: CheckerConfig, is_synced: bool) -> Outcome {
             let mut trace = TraceBuilder::with(config);
             trace.quorum_append(1, AppendRole::Follower, batch(0, 1, 1, 1));
             if is_synced {
@@ -340,17 +339,17 @@ mod tests {
 
         #[test]
         fn a_voter_that_synced_is_accepted() {
-            assert_eq!(outcome(quorum(), true), CheckResult::Held);
+            assert_eq!(outcome(quorum(), true), Outcome::Held);
         }
 
         #[test]
         fn k04_a_voter_that_did_not_sync_is_rejected() {
-            assert_eq!(outcome(quorum(), false), CheckResult::Violated);
+            assert_eq!(outcome(quorum(), false), Outcome::Violated);
         }
 
         #[test]
         fn observer_need_not_sync_before_fetching() {
-            assert_eq!(outcome(config(), false), CheckResult::Vacuous);
+            assert_eq!(outcome(config(), false), Outcome::Vacuous);
         }
     }
 }

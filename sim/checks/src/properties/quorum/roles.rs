@@ -333,7 +333,6 @@ mod tests {
     use state::CheckerConfig;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
     use QuorumRole::{Candidate, Follower, Leader, Prospective, Resigned, Unattached};
 
@@ -371,7 +370,7 @@ mod tests {
         fn a_candidate_that_a_majority_would_elect_is_accepted() {
             let mut trace = prospective();
             trace.node(2, grant_pre_vote(3, 1)).node(1, role(4, QuorumRole::Candidate));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
@@ -382,37 +381,37 @@ mod tests {
                 .node(2, grant_pre_vote(3, 1))
                 .node(0, grant_pre_vote(2, 1))
                 .node(1, role(4, QuorumRole::Candidate));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
         fn q_18_candidate_without_current_pre_votes_is_rejected() {
             let mut trace = prospective();
             trace.node(1, role(4, QuorumRole::Candidate));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
             let mut trace = prospective();
             trace
                 .node(2, grant_pre_vote(3, 1))
                 .node(1, role(3, QuorumRole::Follower))
                 .node(1, role(3, QuorumRole::Prospective));
             trace.node(1, role(4, QuorumRole::Candidate));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
         fn q_18_candidate_in_a_quorum_without_pre_vote_is_rejected() {
             let mut trace = booted(&[0, 1, 2]);
             trace.node(1, role(3, QuorumRole::Follower)).node(1, role(4, QuorumRole::Candidate));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
         fn kip_853_only_current_voters_count() {
             for (voters, now, expected) in [
-                (&[0, 1, 2, 3][..], None, CheckResult::Violated),
-                (&[0, 1, 2, 3], Some(&[0, 1, 2][..]), CheckResult::Held),
-                (&[0, 1, 2], Some(&[0, 1, 2, 3]), CheckResult::Violated),
-                (&[0, 1, 2], Some(&[0, 2, 3]), CheckResult::Violated),
+                (&[0, 1, 2, 3][..], None, Outcome::Violated),
+                (&[0, 1, 2, 3], Some(&[0, 1, 2][..]), Outcome::Held),
+                (&[0, 1, 2], Some(&[0, 1, 2, 3]), Outcome::Violated),
+                (&[0, 1, 2], Some(&[0, 2, 3]), Outcome::Violated),
             ] {
                 let mut trace = booted(voters);
                 if let Some(now) = now {
@@ -428,28 +427,24 @@ mod tests {
         fn q_18_a_leader_that_would_vote_for_another_is_rejected() {
             let mut trace = prospective();
             trace.node(0, grant_pre_vote(3, 1));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
         fn a_candidacy_taken_up_again_at_boot_is_accepted() {
             let mut trace = prospective();
             trace.node(2, grant_pre_vote(3, 1)).node(0, role(4, QuorumRole::Candidate));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated, "it was the leader");
+            assert_eq!(trace.outcome(NAME), Outcome::Violated, "it was the leader");
             let mut trace = TraceBuilder::with(quorum());
             trace.node(1, grant_pre_vote(3, 2)).node(0, role(4, QuorumRole::Candidate));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
     }
 
     mod roles {
         use super::*;
 
-        fn outcome(
-            config: CheckerConfig,
-            host: u32,
-            roles: &[(i32, QuorumRole, Option<i32>)],
-        ) -> CheckResult {
+        fn outcome(config: CheckerConfig, host: u32, roles: &[(i32, QuorumRole, Option<i32>)]) -> Outcome {
             let mut trace = TraceBuilder::with(config);
             for (epoch, role, leader) in roles {
                 let (epoch, role, leader) = (*epoch, *role, leader.map(NodeId));
@@ -474,7 +469,7 @@ mod tests {
                 (3, Follower, Some(2)),
                 (5, Follower, Some(0)),
             ];
-            assert_eq!(outcome(quorum(), 1, &transitions), CheckResult::Held);
+            assert_eq!(outcome(quorum(), 1, &transitions), Outcome::Held);
         }
 
         #[test]
@@ -489,14 +484,14 @@ mod tests {
                 &[(1, Candidate, None), (1, Leader, Some(2))],
                 &[(1, Follower, Some(2)), (0, Unattached, None)],
             ] {
-                assert_eq!(outcome(quorum(), 1, transitions), CheckResult::Violated, "{transitions:?}");
+                assert_eq!(outcome(quorum(), 1, transitions), Outcome::Violated, "{transitions:?}");
             }
         }
 
         #[test]
         fn q_12_a_broker_that_becomes_a_candidate_is_rejected() {
-            assert_eq!(outcome(config(), 1, &[(1, Follower, Some(3000))]), CheckResult::Held);
-            assert_eq!(outcome(config(), 1, &[(1, Prospective, None)]), CheckResult::Violated);
+            assert_eq!(outcome(config(), 1, &[(1, Follower, Some(3000))]), Outcome::Held);
+            assert_eq!(outcome(config(), 1, &[(1, Prospective, None)]), Outcome::Violated);
         }
     }
 
@@ -521,7 +516,7 @@ mod tests {
 
         #[test]
         fn k05_a_short_overlap_is_accepted_and_a_long_one_rejected() {
-            for (ms, expected) in [(5_000, CheckResult::Held), (7_000, CheckResult::Violated)] {
+            for (ms, expected) in [(5_000, Outcome::Held), (7_000, Outcome::Violated)] {
                 let mut trace = overlap(ms);
                 trace.node(0, active(1, false));
                 assert_eq!(trace.outcome(NAME), expected, "{ms} ms");
@@ -543,7 +538,7 @@ mod tests {
             ] {
                 let mut trace = overlap(1_000);
                 trace.world(0, data).wait(60_000).node(1, active(2, false));
-                assert_eq!(trace.outcome(NAME), CheckResult::Held);
+                assert_eq!(trace.outcome(NAME), Outcome::Held);
             }
         }
     }

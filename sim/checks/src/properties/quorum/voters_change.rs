@@ -90,7 +90,6 @@ mod tests {
     use broker::trace::QuorumRole;
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     const NAME: &str = "voters-one-at-a-time";
@@ -112,14 +111,14 @@ mod tests {
     fn one_change_that_waits_for_the_one_before_is_accepted() {
         let mut trace = leading(1);
         trace.node(0, voters(1, &[0, 1, 2, 3]));
-        assert_eq!(trace.outcome(NAME), CheckResult::Held);
+        assert_eq!(trace.outcome(NAME), Outcome::Held);
     }
 
     #[test]
     fn q_16_two_voters_at_once_are_rejected() {
         let mut trace = leading(1);
         trace.node(0, voters(1, &[0, 1, 3]));
-        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        assert_eq!(trace.outcome(NAME), Outcome::Violated);
     }
 
     #[test]
@@ -133,6 +132,6 @@ mod tests {
     fn k09_a_change_before_anything_of_the_epoch_is_committed_is_rejected() {
         let mut trace = leading(2);
         trace.node(0, voters(1, &[0, 1, 2, 3]));
-        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        assert_eq!(trace.outcome(NAME), Outcome::Violated);
     }
 }

@@ -176,7 +176,6 @@ mod tests {
     use plan::trace::{CrashMode, WorldEvent};
 
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     fn persisted(epoch: LeaderEpoch, vote: i32) -> Observation {
@@ -205,19 +204,19 @@ mod tests {
                 .node(1, granted(1, 0))
                 .node(0, leads(1, 0))
                 .node(1, persisted(2, 1));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
         fn q_1_two_leaders_of_one_epoch_are_rejected() {
             let mut trace = TraceBuilder::new();
             trace.node(0, leads(1, 0)).node(1, leads(1, 1));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
         fn only_an_epoch_in_which_a_voter_forgot_its_vote_may_have_a_second_leader() {
-            for (voted_in, wanted) in [(1, CheckResult::Held), (0, CheckResult::Violated)] {
+            for (voted_in, wanted) in [(1, Outcome::Held), (0, Outcome::Violated)] {
                 let mut trace = TraceBuilder::new();
                 trace.node(2, persisted(voted_in, 0)).node(0, leads(1, 0)).crash(2, CrashMode::Wipe);
                 trace.node(1, leads(1, 1));
@@ -229,10 +228,10 @@ mod tests {
         fn q_2_two_votes_or_a_vote_that_is_not_durable_are_rejected() {
             let mut trace = TraceBuilder::new();
             trace.node(1, persisted(1, 0)).node(1, persisted(1, 2));
-            assert_eq!(trace.outcome("one-vote"), CheckResult::Violated);
+            assert_eq!(trace.outcome("one-vote"), Outcome::Violated);
             let mut trace = TraceBuilder::new();
             trace.node(1, granted(1, 0)).node(1, persisted(1, 0));
-            assert_eq!(trace.outcome("one-vote"), CheckResult::Violated);
+            assert_eq!(trace.outcome("one-vote"), Outcome::Violated);
         }
 
         #[test]
@@ -243,17 +242,17 @@ mod tests {
                 .crash(1, CrashMode::Wipe)
                 .node(1, persisted(2, 0))
                 .node(1, granted(2, 0));
-            assert_eq!(trace.outcome("quorum-epoch-monotone"), CheckResult::Held);
+            assert_eq!(trace.outcome("quorum-epoch-monotone"), Outcome::Held);
             let mut trace = TraceBuilder::new();
             trace.node(1, persisted(3, 0)).crash(1, CrashMode::Power).node(1, persisted(2, 0));
-            assert_eq!(trace.outcome("quorum-epoch-monotone"), CheckResult::Violated);
+            assert_eq!(trace.outcome("quorum-epoch-monotone"), Outcome::Violated);
         }
 
         #[test]
         fn q_3_a_durable_epoch_that_falls_is_rejected() {
             let mut trace = TraceBuilder::new();
             trace.node(1, persisted(3, 0)).node(1, persisted(2, 0));
-            assert_eq!(trace.outcome("quorum-epoch-monotone"), CheckResult::Violated);
+            assert_eq!(trace.outcome("quorum-epoch-monotone"), Outcome::Violated);
         }
     }
 
@@ -270,7 +269,7 @@ mod tests {
                 .world(1, WorldEvent::Started { incarnation: 1 })
                 .node(1, granted(1, 0))
                 .node(1, persisted(2, 2));
-            assert_eq!(trace.outcome(NAME), CheckResult::Held);
+            assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
@@ -278,14 +277,14 @@ mod tests {
             let mut trace = TraceBuilder::with(quorum());
             trace.node(1, persisted(1, 0)).node(1, granted(1, 0)).crash(1, CrashMode::Power);
             trace.world(1, WorldEvent::Started { incarnation: 1 }).node(1, persisted(1, 2));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
         #[test]
         fn q_2_a_vote_that_is_given_before_it_is_durable_is_rejected() {
             let mut trace = TraceBuilder::with(quorum());
             trace.node(1, granted(1, 0)).node(1, persisted(1, 0));
-            assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+            assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
     }
 
@@ -300,7 +299,7 @@ mod tests {
             Observation::QuorumRoleChanged { epoch, role, leader: None }
         }
 
-        fn outcome(events: &[Observation]) -> CheckResult {
+        fn outcome(events: &[Observation]) -> Outcome {
             let mut trace = TraceBuilder::with(quorum());
             for data in events.iter() {
                 trace.node(1, data.clone());
@@ -319,19 +318,19 @@ mod tests {
                 is(3, QuorumRole::Follower),
                 is(3, QuorumRole::Prospective),
             ];
-            assert_eq!(outcome(&events), CheckResult::Held);
+            assert_eq!(outcome(&events), Outcome::Held);
         }
 
         #[test]
         fn q_3_epochs_that_fall_are_rejected() {
-            assert_eq!(outcome(&[persisted(3), persisted(2)]), CheckResult::Violated);
+            assert_eq!(outcome(&[persisted(3), persisted(2)]), Outcome::Violated);
             let higher_epoch = [persisted(3), is(3, QuorumRole::Follower), is(2, QuorumRole::Unattached)];
-            assert_eq!(outcome(&higher_epoch), CheckResult::Violated);
+            assert_eq!(outcome(&higher_epoch), Outcome::Violated);
         }
 
         #[test]
         fn q_3_candidacy_in_an_unpersisted_epoch_is_rejected() {
-            assert_eq!(outcome(&[persisted(1), is(2, QuorumRole::Candidate)]), CheckResult::Violated);
+            assert_eq!(outcome(&[persisted(1), is(2, QuorumRole::Candidate)]), Outcome::Violated);
         }
 
         #[test]
@@ -339,7 +338,7 @@ mod tests {
             let mut trace = TraceBuilder::with(quorum());
             trace.node(1, persisted(4)).crash(1, CrashMode::Power);
             trace.world(1, WorldEvent::Started { incarnation: 1 }).node(1, is(2, QuorumRole::Unattached));
-            assert_eq!(trace.outcome("quorum-epoch-monotone"), CheckResult::Violated);
+            assert_eq!(trace.outcome("quorum-epoch-monotone"), Outcome::Violated);
         }
     }
 }

@@ -14,8 +14,9 @@ use plan::{HostId, PlannedShareGroup, PlannedShareMember, ShareWork};
 use reports::model::CauseKind;
 use scenarios::model::{Micros, Ppm};
 
+use crate::Finding;
+use crate::fixture::Outcome;
 use crate::fixture::{CONSUMER, ConfigEdits, TraceBuilder, batch, config, log, values};
-use crate::{CheckResult, Finding};
 
 const LIMIT: i16 = 2;
 pub const LOCK: Duration = Duration::from_secs(30);
@@ -197,7 +198,7 @@ impl Trace {
     #[track_caller]
     pub fn holds(&mut self, check: &str) {
         let finding = self.finding(check);
-        assert_eq!(finding.result, CheckResult::Held, "{finding:?}");
+        assert_eq!(finding.outcome(), Outcome::Held, "{finding:?}");
     }
 
     #[track_caller]
@@ -206,10 +207,18 @@ impl Trace {
         assert!(finding.violations.iter().any(|violation| violation.summary.contains(text)), "{finding:?}");
     }
 
+    /// Asserts harm with the cause `unknown`.
+    #[track_caller]
+    pub fn harms(&mut self, check: &str, text: &str) {
+        let finding = self.finding(check);
+        let (_, seen) = finding.unknown_harm();
+        assert!(seen.iter().any(|seen| seen.contains(text)), "{finding:?}");
+    }
+
     #[track_caller]
     pub fn permits(&mut self, check: &str, cause: CauseKind, count: u64) {
         let finding = self.finding(check);
-        assert_eq!((finding.result, finding.count), (CheckResult::Harm, count), "{finding:?}");
+        assert_eq!((finding.outcome(), finding.count), (Outcome::Harm, count), "{finding:?}");
         assert!(finding.causes.contains(&cause), "{finding:?}");
     }
 }

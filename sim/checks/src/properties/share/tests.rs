@@ -123,17 +123,17 @@ fn read_committed_acquires_nothing_that_is_aborted_or_not_committed() {
 #[test]
 fn an_accepted_record_must_have_been_processed() {
     Trace::new(&[]).complete(0..10).advance(10).holds(DELIVERS_ALL);
-    Trace::new(&[]).complete(0..9).advance(9).violates(DELIVERS_ALL, "delivery stopped at offset 9");
+    Trace::new(&[]).complete(0..9).advance(9).harms(DELIVERS_ALL, "delivery stopped at offset 9");
     held_by_a()
         .accept("a", 0..5)
         .complete(5..10)
         .advance(10)
-        .violates(DELIVERS_ALL, "no member processed offset 0");
+        .harms(DELIVERS_ALL, "no member processed offset 0");
 }
 
 #[test]
 fn earliest_explains_no_skip() {
-    Trace::new(&[EARLIEST]).reset(4).complete(4..10).advance(10).violates(DELIVERS_ALL, "offset 0");
+    Trace::new(&[EARLIEST]).reset(4).complete(4..10).advance(10).harms(DELIVERS_ALL, "offset 0");
 }
 
 #[test]
@@ -146,8 +146,9 @@ fn a_rejected_record_needs_its_dead_letter() {
     const CHECK: &str = "share-dead-letters";
     for check in [CHECK, DELIVERS_ALL] {
         rejected().write_letter("dlq.jobs", "1", None).dead_letter(0, None).advance(10).holds(check);
-        rejected().dead_letter(0, None).advance(10).violates(check, "offset 0");
     }
+    rejected().dead_letter(0, None).advance(10).violates(CHECK, "offset 0");
+    rejected().dead_letter(0, None).advance(10).harms(DELIVERS_ALL, "offset 0");
     rejected().write_letter("dlq.other", "1", None).violates(CHECK, "is in dlq.other/0");
     rejected().write_letter("dlq.jobs", "2", None).violates(CHECK, "has delivery count 2");
     rejected().write_letter("dlq.jobs", "1", Some(b"secret")).violates(CHECK, "has a key or a value");
@@ -157,9 +158,9 @@ fn a_rejected_record_needs_its_dead_letter() {
         .violates(CHECK, "gives a REJECT");
     let without_retries = DeadLetterDrop::Failed(WireError(ErrorCode::LeaderNotAvailable.code()));
     for untrue in [DeadLetterDrop::Truncated, without_retries] {
-        rejected().dead_letter(0, Some(untrue)).advance(10).violates(DELIVERS_ALL, "offset 0");
+        rejected().dead_letter(0, Some(untrue)).advance(10).harms(DELIVERS_ALL, "offset 0");
     }
-    rejected().advance(10).violates(DELIVERS_ALL, "offset 0");
+    rejected().advance(10).harms(DELIVERS_ALL, "offset 0");
 }
 
 #[test]

@@ -52,7 +52,7 @@ mod tests {
     use state::{GroupSpec, StreamSpec};
 
     use super::*;
-    use crate::CheckResult::{Held, Vacuous, Violated};
+    use crate::fixture::Outcome::{Held, Vacuous, Violated};
     use crate::fixture::{CONSUMER, ConfigEdits, TraceBuilder, config, partition};
 
     #[test]

@@ -215,7 +215,7 @@ mod tests {
     use state::{GroupSpec, StreamSpec};
 
     use super::*;
-    use crate::CheckResult;
+    use crate::fixture::Outcome;
     use crate::fixture::{CONSUMER, PRODUCER, TraceBuilder, config};
 
     /// Two instances, each in a generation with tasks of these partitions.
@@ -242,10 +242,10 @@ mod tests {
     #[test]
     fn zombie_may_own_a_task_only_in_an_older_generation() {
         let zombie = || trace([(1, &[0]), (2, &[0])], false);
-        assert_eq!(zombie().outcome("task-owned-once"), CheckResult::Held);
+        assert_eq!(zombie().outcome("task-owned-once"), Outcome::Held);
         let mut back = zombie();
         back.client(PRODUCER, HistoryEvent::Stream(StreamEvent::Joined { generation: 2, is_warming: false }));
-        assert_eq!(back.outcome("task-owned-once"), CheckResult::Violated);
+        assert_eq!(back.outcome("task-owned-once"), Outcome::Violated);
     }
 
     #[test]
@@ -264,8 +264,8 @@ mod tests {
             );
             trace.outcome("task-owned-once")
         };
-        assert_eq!(reuse(true, true), CheckResult::Held);
-        assert_eq!([reuse(true, false), reuse(false, true)], [CheckResult::Violated; 2]);
+        assert_eq!(reuse(true, true), Outcome::Held);
+        assert_eq!([reuse(true, false), reuse(false, true)], [Outcome::Violated; 2]);
     }
 
     #[test]
@@ -273,22 +273,22 @@ mod tests {
         let after = |tasks: &[u32], is_warming, ms| {
             let mut trace = trace([(1, tasks), (1, &[])], is_warming);
             let end = EndOfRun { settled: true, ..trace.wait(ms).end() };
-            trace.verdict_at(&end, "tasks-balanced").result
+            trace.verdict_at(&end, "tasks-balanced").outcome()
         };
-        assert_eq!(after(&[0], false, 0), CheckResult::Held);
-        assert_eq!(after(&[0, 1], false, 0), CheckResult::Violated);
-        assert_eq!(after(&[0, 1], true, 59_000), CheckResult::Vacuous);
-        assert_eq!(after(&[0, 1], true, 62_000), CheckResult::Violated);
+        assert_eq!(after(&[0], false, 0), Outcome::Held);
+        assert_eq!(after(&[0, 1], false, 0), Outcome::Violated);
+        assert_eq!(after(&[0, 1], true, 59_000), Outcome::Vacuous);
+        assert_eq!(after(&[0, 1], true, 62_000), Outcome::Violated);
     }
 
     #[test]
     fn tasks_may_be_uneven_until_the_new_owners_next_heartbeat() {
-        for (ms, wanted) in [(14_000, CheckResult::Vacuous), (16_000, CheckResult::Violated)] {
+        for (ms, wanted) in [(14_000, Outcome::Vacuous), (16_000, Outcome::Violated)] {
             let mut trace = trace([(1, &[0, 1, 2]), (1, &[])], false);
             trace
                 .client(PRODUCER, HistoryEvent::Stream(StreamEvent::Closed { task: (0, 2), is_clean: true }));
             let end = EndOfRun { settled: true, ..trace.wait(ms).end() };
-            assert_eq!(trace.verdict_at(&end, "tasks-balanced").result, wanted, "{ms}");
+            assert_eq!(trace.verdict_at(&end, "tasks-balanced").outcome(), wanted, "{ms}");
         }
     }
 }

@@ -406,7 +406,6 @@ mod tests {
     use scenarios::model::{FaultType, Operation};
     use state::CheckerConfig;
 
-    use crate::CheckResult;
     use crate::fixture::*;
 
     const NAME: &str = "exactly-once";
@@ -434,7 +433,7 @@ mod tests {
         let mut trace = copied(transform_config());
         derive(&mut trace, 9, 1);
         trace.poll_output(0, values(1..4)).poll_output(0, values(1..4));
-        assert_eq!(trace.outcome(NAME), CheckResult::Held, "copy 9 was aborted");
+        assert_eq!(trace.outcome(NAME), Outcome::Held, "copy 9 was aborted");
     }
 
     #[test]
@@ -443,18 +442,16 @@ mod tests {
         derive(&mut trace, 9, 1);
         trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
         let result = trace.verdict(NAME);
-        assert_eq!((result.result, result.violations.len()), (CheckResult::Violated, 1));
-        assert!(result.violations[0].summary.starts_with("offset 1 of orders"), "{result:?}");
-        assert_eq!(result.violations[0].offsets, Some((5, 5)));
+        let (records, seen) = result.unknown_harm();
+        assert_eq!((records, result.permitted[0].offsets), (1, (5, 5)));
+        assert!(seen[0].starts_with("offset 1 of orders"), "{result:?}");
     }
 
     #[test]
     fn a_second_copy_is_reported_although_it_was_never_delivered() {
-        for (is_committed, expected, skipped) in [
-            (Some(true), CheckResult::Violated, 0),
-            (None, CheckResult::Held, 1),
-            (Some(false), CheckResult::Held, 0),
-        ] {
+        for (is_committed, expected, skipped) in
+            [(Some(true), Outcome::UnknownHarm, 0), (None, Outcome::Held, 1), (Some(false), Outcome::Held, 0)]
+        {
             let mut trace = copied(transform_config());
             trace
                 .create("copies", NEW, 6)
@@ -470,7 +467,7 @@ mod tests {
             };
             trace.client(PRODUCER, acked).client(PRODUCER, HistoryEvent::TransactionEnded { is_committed });
             let result = trace.verdict(NAME);
-            assert_eq!((result.result, result.skipped.len()), (expected, skipped), "{is_committed:?}");
+            assert_eq!((result.outcome(), result.skipped.len()), (expected, skipped), "{is_committed:?}");
         }
     }
 
@@ -485,12 +482,12 @@ mod tests {
         let mut trace = copied(config);
         derive(&mut trace, 9, 1);
         trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
-        assert_eq!(trace.outcome(NAME), CheckResult::Violated);
+        assert_eq!(trace.outcome(NAME), Outcome::UnknownHarm);
     }
 
     #[test]
     fn a_blocked_application_may_lack_output_only_for_input_that_it_has_not_passed() {
-        for (delivered, expected) in [(1..3, CheckResult::Harm), (2..4, CheckResult::Violated)] {
+        for (delivered, expected) in [(1..3, Outcome::Harm), (2..4, Outcome::UnknownHarm)] {
             let mut config = transform_config();
             let setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
             for group in config.groups.values_mut() {
@@ -504,7 +501,7 @@ mod tests {
 
     #[test]
     fn record_that_replaces_a_lost_one_has_its_own_copy() {
-        for (offset, wanted) in [(3, CheckResult::Harm), (2, CheckResult::Violated)] {
+        for (offset, wanted) in [(3, Outcome::Harm), (2, Outcome::UnknownHarm)] {
             let mut trace = copied(transform_config().with_unclean_elections());
             // Broker 1 does not have the fourth one.
             trace.append(0, AppendRole::Leader(0), batch(3, 1, 0, 2)).commit(0, 0, 3, 4);
@@ -524,19 +521,19 @@ mod tests {
             trace.poll_output(0, values(1..3));
             let mut end = trace.end();
             (end.settled, end.is_drained) = (is_settled, is_settled);
-            trace.verdict_at(&end, NAME).result
+            trace.verdict_at(&end, NAME).outcome()
         };
-        assert_eq!(outcome(transform_config(), true), CheckResult::Violated);
-        assert_eq!(outcome(transform_config(), false), CheckResult::Held, "it may still come");
+        assert_eq!(outcome(transform_config(), true), Outcome::UnknownHarm);
+        assert_eq!(outcome(transform_config(), false), Outcome::Held, "it may still come");
         let mut late = transform_config();
         late.consumers[0].resets_to_latest = true;
-        assert_eq!(outcome(late, true), CheckResult::Held, "no consumer has read all of them");
+        assert_eq!(outcome(late, true), Outcome::Held, "no consumer has read all of them");
     }
 
     #[test]
     fn an_aborted_output_that_was_compacted_away_does_not_count() {
         use broker::trace::{Observation, RecordKind, RecordSummary};
-        for (is_aborted, expected) in [(false, CheckResult::Held), (true, CheckResult::Violated)] {
+        for (is_aborted, expected) in [(false, Outcome::Held), (true, Outcome::UnknownHarm)] {
             let mut trace = copied(transform_config());
             // The third output is at offset 3 of the input's own log, and its producer never learns the
             // outcome.
@@ -561,10 +558,10 @@ mod tests {
     #[test]
     fn t_9_in_a_deleted_topic_a_copy_must_have_been_written() {
         for (is_written, is_committed, wanted) in [
-            (true, Some(true), CheckResult::Harm),
-            (true, None, CheckResult::Harm),
-            (true, Some(false), CheckResult::Violated),
-            (false, Some(true), CheckResult::Violated),
+            (true, Some(true), Outcome::Harm),
+            (true, None, Outcome::Harm),
+            (true, Some(false), Outcome::UnknownHarm),
+            (false, Some(true), Outcome::UnknownHarm),
         ] {
             let mut config = transform_config();
             config =
@@ -594,7 +591,7 @@ mod tests {
 
     #[test]
     fn kafka_12257_records_of_a_recreated_topic_above_the_old_end_must_be_copied() {
-        for (is_copied, wanted) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
+        for (is_copied, wanted) in [(true, Outcome::Harm), (false, Outcome::UnknownHarm)] {
             let mut trace = copied(transform_config());
             trace
                 .poll_output(0, values(1..4))
@@ -628,11 +625,9 @@ mod tests {
 
     #[test]
     fn kip_848_two_members_may_copy_a_recreated_topic_until_both_know_of_it() {
-        for (is_assigned_by_broker, generation, wanted) in [
-            (true, 1, CheckResult::Harm),
-            (true, 2, CheckResult::Violated),
-            (false, 1, CheckResult::Violated),
-        ] {
+        for (is_assigned_by_broker, generation, wanted) in
+            [(true, 1, Outcome::Harm), (true, 2, Outcome::UnknownHarm), (false, 1, Outcome::UnknownHarm)]
+        {
             let mut config = transform_config();
             for group in config.groups.values_mut() {
                 group.feature = is_assigned_by_broker.then_some(broker::metadata::GROUP_VERSION);
@@ -661,14 +656,14 @@ mod tests {
             }
             trace.poll_output(3, values(8..10));
             let result = trace.verdict(NAME);
-            assert_eq!(result.result, wanted, "{is_assigned_by_broker} {generation}");
+            assert_eq!(result.outcome(), wanted, "{is_assigned_by_broker} {generation}");
             assert!(result.permitted.iter().all(|found| found.anomaly == Anomaly::Duplicated));
         }
     }
 
     #[test]
     fn the_leader_of_a_deleted_topic_may_send_an_application_back_in_the_new_one() {
-        for (back_to, wanted) in [(1, CheckResult::Harm), (2, CheckResult::Violated)] {
+        for (back_to, wanted) in [(1, Outcome::Harm), (2, Outcome::UnknownHarm)] {
             let config = transform_config();
             let mut trace = copied(config);
             let (id, kind, description) =
@@ -698,7 +693,7 @@ mod tests {
     #[test]
     fn only_a_stale_coordinator_may_return_an_offset_that_causes_reprocessing() {
         for (by, offset, wanted) in
-            [(0, 1, CheckResult::Harm), (0, 2, CheckResult::Violated), (1, 1, CheckResult::Violated)]
+            [(0, 1, Outcome::Harm), (0, 2, Outcome::UnknownHarm), (1, 1, Outcome::UnknownHarm)]
         {
             let mut trace = copied(transform_config());
             let records = (0..).zip(values(10..13)).collect();
@@ -716,7 +711,7 @@ mod tests {
 
     #[test]
     fn application_waiting_for_the_old_topics_leader_epoch_copies_nothing() {
-        for (waits, wanted) in [(true, CheckResult::Harm), (false, CheckResult::Violated)] {
+        for (waits, wanted) in [(true, Outcome::Harm), (false, Outcome::UnknownHarm)] {
             let mut trace = TraceBuilder::started(transform_config());
             trace.elect(Some(0), 1, &[0, 1, 2]).lead(0, 1, 0);
             trace.delete_topic().create("orders", NEW, 5);
@@ -739,9 +734,9 @@ mod tests {
     fn kip_1050_an_application_may_exit_when_its_output_can_never_be_written() {
         const ERROR: ErrorCode = ErrorCode::RecordListTooLarge;
         for (batch_size, reason, wanted) in [
-            (2 << 30, ExitReason::client(ERROR), (CheckResult::Harm, 2)),
-            (16_384, ExitReason::client(ERROR), (CheckResult::Violated, 0)),
-            (2 << 30, ExitReason::ControlledShutdown, (CheckResult::Violated, 0)),
+            (2 << 30, ExitReason::client(ERROR), (Outcome::Harm, 2)),
+            (16_384, ExitReason::client(ERROR), (Outcome::UnknownHarm, 0)),
+            (2 << 30, ExitReason::ControlledShutdown, (Outcome::UnknownHarm, 0)),
         ] {
             let mut trace =
                 copied(transform_config().with_producer(|producer| producer.limits.batch_size = batch_size));
@@ -750,13 +745,13 @@ mod tests {
                 .fail(ERROR.into(), values(2..4))
                 .exit(PRODUCER, reason.clone());
             let result = trace.verdict(NAME);
-            assert_eq!((result.result, result.explained), wanted, "{batch_size} {reason}");
+            assert_eq!((result.outcome(), result.explained), wanted, "{batch_size} {reason}");
         }
     }
 
     #[test]
     fn only_a_read_uncommitted_application_copies_aborted_records() {
-        for (is_read_committed, wanted) in [(true, CheckResult::Held), (false, CheckResult::Violated)] {
+        for (is_read_committed, wanted) in [(true, Outcome::Held), (false, Outcome::UnknownHarm)] {
             let mut config = transform_config();
             for group in config.groups.values_mut() {
                 group.is_read_committed = is_read_committed;
@@ -765,7 +760,7 @@ mod tests {
             trace.transaction(3, true).commit(0, 0, 3, 5).poll_output(0, values(1..4));
             let mut end = trace.end();
             end.settled = true;
-            assert_eq!(trace.verdict_at(&end, NAME).result, wanted, "{is_read_committed}");
+            assert_eq!(trace.verdict_at(&end, NAME).outcome(), wanted, "{is_read_committed}");
         }
     }
 
@@ -776,6 +771,6 @@ mod tests {
         let mut trace = copied(config);
         derive(&mut trace, 9, 1);
         trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
-        assert_eq!(trace.outcome(NAME), CheckResult::Vacuous);
+        assert_eq!(trace.outcome(NAME), Outcome::Vacuous);
     }
 }

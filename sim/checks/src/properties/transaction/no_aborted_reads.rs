@@ -147,7 +147,6 @@ impl Check for NoAbortedReads {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::CheckResult;
     use crate::fixture::*;
 
     const NAME: &str = "no-aborted-reads";
@@ -165,11 +164,11 @@ mod tests {
 
     #[test]
     fn t_4_a_record_of_an_aborted_transaction_is_rejected_whenever_it_was_read() {
-        assert_eq!(ended(Some(false), 0).outcome(NAME), CheckResult::Held);
-        assert_eq!(ended(Some(false), 1).verdict(NAME).violations.len(), 1, "before it was aborted");
+        assert_eq!(ended(Some(false), 0).outcome(NAME), Outcome::Held);
+        assert_eq!(ended(Some(false), 1).verdict(NAME).unknown_harm().0, 1, "before it was aborted");
         let mut trace = ended(Some(false), 0);
         trace.poll_output(0, values(1..3));
-        assert_eq!(trace.verdict(NAME).violations.len(), 2, "after it was aborted");
+        assert_eq!(trace.verdict(NAME).unknown_harm().0, 2, "after it was aborted");
     }
 
     #[test]
@@ -201,7 +200,7 @@ mod tests {
         for is_committed in [Some(true), None] {
             let mut trace = ended(is_committed, 1);
             trace.poll_output(1, values(2..3));
-            assert_eq!(trace.outcome(NAME), CheckResult::Vacuous, "{is_committed:?}");
+            assert_eq!(trace.outcome(NAME), Outcome::Vacuous, "{is_committed:?}");
         }
     }
 }

@@ -162,19 +162,19 @@ mod tests {
 
     use super::TransactionState::*;
     use super::*;
-    use crate::CheckResult::{self, Held, Violated};
+    use crate::fixture::Outcome::{self, Held, Violated};
     use crate::fixture::{ConfigEdits, TraceBuilder, config};
 
     /// Runs the check on these changes, each given as coordinator epoch, producer epoch, state and the
     /// milliseconds that pass before it.
-    fn outcome(changes: &[(LeaderEpoch, ProducerEpoch, TransactionState, u64)]) -> CheckResult {
+    fn outcome(changes: &[(LeaderEpoch, ProducerEpoch, TransactionState, u64)]) -> Outcome {
         outcome_with(false, changes)
     }
 
     fn outcome_with(
         keeps_producer_epoch: bool,
         changes: &[(LeaderEpoch, ProducerEpoch, TransactionState, u64)],
-    ) -> CheckResult {
+    ) -> Outcome {
         let mut config = config();
         let members = vec![config.producers[0].host];
         config.groups.insert(

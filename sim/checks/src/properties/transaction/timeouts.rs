@@ -179,7 +179,7 @@ mod tests {
     use broker::ids::{LogId, TopicId, TopicPartition};
 
     use super::*;
-    use crate::CheckResult::{Held, Violated};
+    use crate::fixture::Outcome::{Held, Violated};
     use crate::fixture::*;
 
     /// Returns a trace in which broker 0 has loaded this many records of `__transaction_state`.

@@ -8,7 +8,7 @@ use plan::trace::{CrashMode, WorldEvent};
 use scenarios::model::{AlterTarget, FaultType};
 
 use super::tests::{started, started_with};
-use crate::CheckResult::{Harm, Held, Violated};
+use crate::fixture::Outcome::{Harm, Held, Violated};
 use crate::fixture::*;
 
 impl TraceBuilder {
@@ -217,7 +217,7 @@ fn the_checks_stop_only_where_a_follower_differs_in_rewritten_offsets() {
         let violated = results
             .findings
             .iter()
-            .any(|finding| finding.check == "log-matching" && finding.result == Violated);
+            .any(|finding| finding.check == "log-matching" && finding.outcome() == Violated);
         assert_eq!((results.stopped_at.is_some(), violated), (is_rewritten, !is_rewritten));
     }
 }

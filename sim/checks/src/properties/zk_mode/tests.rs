@@ -10,7 +10,7 @@ use plan::trace::WorldEvent;
 use scenarios::model::CrashMode;
 use state::CheckerConfig;
 
-use crate::CheckResult::{self, Held, Violated};
+use crate::fixture::Outcome::{self, Held, Violated};
 use crate::fixture::*;
 
 /// The host of the only ZooKeeper server.
@@ -125,7 +125,7 @@ impl TraceBuilder {
     }
 
     /// Returns a check's result after this many seconds in which nothing changes.
-    pub(crate) fn outcome_after_idling(mut self, seconds: u64, check: &str) -> CheckResult {
+    pub(crate) fn outcome_after_idling(mut self, seconds: u64, check: &str) -> Outcome {
         for _ in 0..seconds {
             self.wait(1_000).zk_mode(0, ZkModeEvent::MetadataCached { partitions: Vec::new() });
         }

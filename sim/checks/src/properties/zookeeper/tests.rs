@@ -5,7 +5,7 @@ use broker::zookeeper::{ServerRole, SyncMode, ZooKeeperEvent, Zxid};
 use plan::HostKind;
 use plan::trace::{CrashMode, WorldEvent};
 
-use crate::CheckResult::{self, Held, Violated};
+use crate::fixture::Outcome::{self, Held, Violated};
 use crate::fixture::{TraceBuilder, config, planned_host};
 
 /// The host of server 0. The other two follow it.
@@ -34,7 +34,7 @@ fn add(trace: &mut TraceBuilder, events: &[(u32, ZooKeeperEvent)]) {
 }
 
 /// Returns the result of a check for the events `start` followed by `end`.
-fn outcome(check: &str, start: &[(u32, ZooKeeperEvent)], end: &[(u32, ZooKeeperEvent)]) -> CheckResult {
+fn outcome(check: &str, start: &[(u32, ZooKeeperEvent)], end: &[(u32, ZooKeeperEvent)]) -> Outcome {
     trace(&[start, end].concat()).outcome(check)
 }
 
@@ -105,12 +105,12 @@ fn a_leader_has_every_commit_unless_a_server_has_lost_its_disk() {
     };
     assert_eq!(check(2, CrashMode::Power), Held);
     assert_eq!(check(1, CrashMode::Power), Violated);
-    assert_eq!(check(1, CrashMode::Wipe), CheckResult::Harm);
+    assert_eq!(check(1, CrashMode::Wipe), Outcome::Harm);
 }
 
 #[test]
 fn a_lost_disk_explains_a_loss_until_its_server_has_followed_in_the_highest_epoch() {
-    for (followed, expected) in [(2, CheckResult::Harm), (3, Violated)] {
+    for (followed, expected) in [(2, Outcome::Harm), (3, Violated)] {
         let mut trace = trace(&[(1, leads(3))]);
         trace.crash(first_server(), CrashMode::Wipe);
         add(&mut trace, &[(0, role(ServerRole::Following, followed)), (0, applied(2, 0)), (1, leads(4))]);
@@ -126,7 +126,7 @@ fn an_empty_epoch_is_lost_only_if_a_client_has_seen_it() {
         add(&mut trace, &[(2, leads(2)), (2, ClientRefused { session: 7, seen, zxid: 2 << 32 })]);
         trace.outcome("zookeeper-commit-durable")
     };
-    assert_eq!(check(CrashMode::Wipe, 3 << 32), CheckResult::Harm);
+    assert_eq!(check(CrashMode::Wipe, 3 << 32), Outcome::Harm);
     assert_eq!(check(CrashMode::Wipe, (2 << 32) + 1), Held);
     assert_eq!(check(CrashMode::Power, 3 << 32), Held);
     assert_eq!(check(CrashMode::Power, 4 << 32), Violated);

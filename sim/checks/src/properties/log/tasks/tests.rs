@@ -5,7 +5,7 @@ use broker::tiered::RemoteSegment;
 use broker::tiered::TieredChange::*;
 
 use super::*;
-use crate::CheckResult::{Held, Violated};
+use crate::fixture::Outcome::{Held, Violated};
 use crate::fixture::*;
 
 const TIERED: (&str, &str) = ("remote.storage.enable", "true");
