@@ -74,11 +74,12 @@ impl ExplainedAnomalies {
         model: &Model,
         taints: &Taints,
     ) {
+        // A check of level `warn` does not reach the verdict, and the summary shows only its violations.
+        let reports_harm =
+            definition.reports_harm && model.config().plan.level(definition.name) == Level::Error;
         for anomaly in std::mem::take(&mut findings.anomalies) {
             for (count, offsets) in self.add_explained(&anomaly, event, model, taints) {
-                if definition.reports_harm
-                    && let Some(label) = Label::unknown(&anomaly, event, model)
-                {
+                if reports_harm && let Some(label) = Label::unknown(&anomaly, event, model) {
                     self.add(&anomaly, label, (count, offsets.as_ref()), event, model);
                 } else if findings.violations.len() >= Findings::MAX_VIOLATIONS {
                     findings.count += count;
