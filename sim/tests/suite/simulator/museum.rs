@@ -140,8 +140,9 @@ fn every_zookeeper_twin_fails_its_check_unless_it_is_listed() {
         let is_caught = |check: &str| is_caught_by(&outcome, check);
         let is_own = |id: &&str| file.starts_with(&format!("museum/{id}-"));
         let listed = UNCAUGHT_TWINS.iter().find(|(_, ids)| ids.iter().any(is_own)).map(|(twin, _)| *twin);
+        let is_caught_as_expected = outcome.plan.expect.check.as_deref().is_some_and(is_caught);
         let seen = match listed {
-            _ if outcome.plan.expect.check.as_deref().is_some_and(is_caught) => None,
+            _ if is_caught_as_expected => None,
             Some(Twin::CaughtBy(check)) if is_caught(check) => listed,
             _ if run(&[("defects", "[]")])
                 .is_some_and(|control| control.fingerprint == outcome.fingerprint) =>
