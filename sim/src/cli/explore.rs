@@ -191,7 +191,7 @@ struct Search {
 
 impl Search {
     fn new() -> Search {
-        let found = Findings::new("HARM");
+        let found = Findings::default();
         Search { starts: 0, spent_us: 0, states: BTreeSet::new(), nearest: None, found }
     }
 
@@ -275,7 +275,7 @@ impl Search {
             // Permitted anomalies get a file too, but are printed only in the final summary.
             let find = leaf.problem.as_ref().filter(|find| find.check != crate::soak::Problem::UNACCEPTED);
             let path = || out.join(format!("{name}.toml")).display().to_string();
-            let novelty = self.found.add(find, &leaf.permitted, path);
+            let novelty = self.found.add(leaf.verdict, find, &leaf.permitted, path);
             let reproduction = || Reproduction {
                 name: &name,
                 text: search_space.file(&name, Seed(seed), &leaf.steps),

@@ -25,10 +25,8 @@ const REASONS_SHOWN: usize = 30;
 /// The aggregated results of all runs of a search.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Findings {
-    /// The verdict to print if there are permitted anomalies but no failures.
-    permitted_word: String,
     pub runs: u64,
-    /// The number of runs with a permitted anomaly.
+    /// The number of runs with the verdict `HARM`.
     #[serde(default)]
     harmed: u64,
     /// The number of inconclusive runs. They are also in `causes`.
@@ -41,21 +39,17 @@ pub struct Findings {
 }
 
 impl Findings {
-    /// Creates empty results.
-    pub fn new(permitted_word: &str) -> Findings {
-        Findings { permitted_word: permitted_word.to_owned(), ..Findings::default() }
-    }
-
     /// Counts a run and returns whether it is the first with its failure (`find`) or with one of its
     /// permitted anomalies. `name` returns the name under which it can be reproduced.
     pub fn add(
         &mut self,
+        verdict: Verdict,
         find: Option<&Problem>,
         permitted: &[String],
         name: impl Fn() -> String,
     ) -> Novelty {
         self.runs += 1;
-        self.harmed += u64::from(!permitted.is_empty());
+        self.harmed += u64::from(verdict == Verdict::Harm);
         let mut novelty = Novelty::default();
         for reason in permitted {
             let (count, _) = self.permitted.entry(reason.clone()).or_insert_with(|| (0, name()));
@@ -94,22 +88,19 @@ impl Findings {
 impl std::fmt::Display for Findings {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let word = match self.exit() {
-            Exit::AsExpected if self.permitted.is_empty() => "PASS",
-            Exit::AsExpected => &self.permitted_word,
+            Exit::AsExpected if self.harmed > 0 => "HARM",
+            Exit::AsExpected => "PASS",
             Exit::Inconclusive => "INCONCLUSIVE",
             _ => "FAIL",
-        };
-        let allowed = match word {
-            "HARM" => {
-                format!("; {} with anomalies", self.harmed)
-            }
-            _ => String::new(),
         };
         write!(f, "{word}  {}, {} failed", counted(self.runs, "run"), self.failed_runs())?;
         if self.inconclusive > 0 {
             write!(f, ", {} inconclusive", self.inconclusive)?;
         }
-        writeln!(f, "{allowed}")?;
+        if self.harmed > 0 {
+            write!(f, "; {} with harm", self.harmed)?;
+        }
+        writeln!(f)?;
         for (cause, (count, first)) in &self.causes {
             writeln!(f, "  {count:>6}  {cause}  (first: {first})")?;
         }
@@ -249,21 +240,35 @@ mod tests {
 
     #[test]
     fn inconclusive_runs_are_neither_a_pass_nor_a_failure() {
-        let mut finds = Findings::new("PASS");
+        let mut finds = Findings::default();
         for (check, exit, line) in [
             ("inconclusive", Exit::Inconclusive, "INCONCLUSIVE  1 run, 0 failed, 1 inconclusive"),
             ("liveness", Exit::Unexpected, "FAIL  2 runs, 1 failed, 1 inconclusive"),
         ] {
-            finds.add(Some(&Problem { check: check.into(), summary: String::new() }), &[], String::new);
+            let problem = Problem { check: check.into(), summary: String::new() };
+            finds.add(Verdict::Inconclusive, Some(&problem), &[], String::new);
             assert_eq!((finds.exit(), finds.to_string().lines().next()), (exit, Some(line)));
         }
     }
 
     #[test]
+    fn accepted_harm_is_no_pass_but_an_outage_is() {
+        let mut finds = Findings::default();
+        for (verdict, reason, line) in [
+            (Verdict::Pass, "unavailable: no leader", "PASS  1 run, 0 failed"),
+            (Verdict::Harm, "lost: acks=1", "HARM  2 runs, 0 failed; 1 with harm"),
+        ] {
+            finds.add(verdict, None, &[reason.to_owned()], String::new);
+            assert_eq!((finds.exit(), finds.to_string().lines().next()), (Exit::AsExpected, Some(line)));
+        }
+    }
+
+    #[test]
     fn only_the_most_frequent_reasons_are_listed() {
-        let mut finds = Findings::new("PASS");
+        let mut finds = Findings::default();
         for number in (0..40).chain([39]) {
-            finds.add(None, &[format!("lost: reason {number:02}")], || format!("any-{number}"));
+            finds
+                .add(Verdict::Harm, None, &[format!("lost: reason {number:02}")], || format!("any-{number}"));
         }
         let text = finds.to_string();
         assert!(

@@ -101,14 +101,15 @@ impl<'a> Summary<'a> {
     /// Creates an empty summary, and the directory for its scenario files.
     fn new(out: &'a Path, screen: &'a Screen) -> Result<Summary<'a>, Failure> {
         findings::prepare(out)?;
-        Ok(Summary { found: Findings::new("PASS"), exit: Exit::AsExpected, out, screen })
+        Ok(Summary { found: Findings::default(), exit: Exit::AsExpected, out, screen })
     }
 
     /// Counts a run, and saves its scenario if its failure is new.
     fn record(&mut self, trial: Trial) -> Result<(), Failure> {
         self.exit = self.exit.and(Exit::from_code(i32::from(trial.exit_code)));
         let name = format!("{}-{}", trial.kind, trial.seed);
-        let novelty = self.found.add(trial.problem.as_ref(), &trial.permitted, || name.clone());
+        let novelty =
+            self.found.add(trial.verdict, trial.problem.as_ref(), &trial.permitted, || name.clone());
         if !novelty.has_new_failure {
             return Ok(());
         }

@@ -90,7 +90,7 @@ fn a_merged_certificate_equals_that_of_one_machine() {
 #[ignore = "a campaign"]
 fn a_merged_soak_test_equals_that_of_one_machine() {
     let (merged, _) = assert_merge_equals_one_machine(("explore --kind deployments --runs 4", ""), &[2], 0);
-    assert!(merged.out.starts_with("PASS  4 runs") && merged.out.contains("(first: "), "{merged:?}");
+    assert!(merged.out.starts_with("HARM  4 runs") && merged.out.contains("(first: "), "{merged:?}");
 }
 
 #[test]
