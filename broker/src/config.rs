@@ -25,11 +25,12 @@ use crate::io::{Address, Listener};
 use crate::metadata::{Endpoint, listener_name};
 use crate::release::{Coordination, Release};
 use crate::time::Duration;
+use crate::timing::ProcessTiming;
 
 pub use catalogue::{ConfigDef, InvalidConfig, check_configs, split_list};
 pub use cleanup::{CleanupPolicy, MILLION};
 pub use data::DataVolumes;
-pub use delays::{Delay, Delays};
+pub use delays::{Delay, Delays, MeasuredDelay};
 pub use kind::{CONTROLLERS, ConfigKind, ConfigRow, INT, LONG, LONG_OR_NONE, LONG_POSITIVE, POSITIVE};
 pub use migration::MigrationPolicy;
 pub use parse::{flag, minutes, ms, seconds};
@@ -92,6 +93,8 @@ pub struct NodeConfig {
     pub security: Option<std::sync::Arc<SecurityConfig>>,
     /// The node's simulated processing delays.
     pub delays: Delays,
+    /// The phases of its timers, and the orders that Kafka leaves open.
+    pub timing: ProcessTiming,
     /// The data sizes and read rates that determine how long log recovery and coordinator loading take. With
     /// `None`, both take no time.
     pub data: Option<DataVolumes>,

@@ -91,6 +91,7 @@ pub mod share;
 pub mod testing;
 pub mod tiered;
 pub mod time;
+pub mod timing;
 pub mod trace;
 mod transaction;
 pub mod wire;

@@ -132,6 +132,11 @@ impl<K: Ord + Clone> TimerQueue<K> {
         self.by_time.first_key_value().map(|((at, _), _)| *at)
     }
 
+    /// Returns the keys that are due at `now`, earliest first.
+    pub fn due(&self, now: Instant) -> impl Iterator<Item = &K> {
+        self.by_time.iter().take_while(move |((at, _), _)| *at <= now).map(|(_, key)| key)
+    }
+
     /// Removes and returns the earliest key that is due at `now`.
     pub fn pop_due(&mut self, now: Instant) -> Option<K> {
         let (&slot, _) = self.by_time.first_key_value()?;

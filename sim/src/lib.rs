@@ -8,7 +8,7 @@
 //! Each module may use only the modules to its left; `tests/suite/repository/architecture.rs` enforces the order.
 //!
 //! ```text
-//! console < yaml < http < language < remedies < soak < explore < report < metrics < alerts < triage < page < suite < sweep < serve < harness < remote < init < drive < confirm < ui < cli
+//! console < yaml < http < language < remedies < soak < explore < report < metrics < alerts < triage < page < suite < worst_seed < sweep < serve < harness < remote < init < drive < confirm < ui < cli
 //! ```
 //!
 //! | module | purpose |
@@ -26,6 +26,7 @@
 //! | [`triage`] | shrinks and saves failing runs |
 //! | `page` | builds the data of a run's HTML page from its trace |
 //! | `suite` | runs suites across machines and commits: shards, journal, merge |
+//! | [`worst_seed`] | runs several seeds of a scenario that names none, and selects the worst run |
 //! | `sweep` | compares configurations on the same seeds |
 //! | [`serve`] | runs a cluster in real time for external clients |
 //! | `harness` | runs a user's command against a cluster, on a clock that skips idle time |
@@ -99,4 +100,5 @@ mod suite;
 mod sweep;
 pub mod triage;
 mod ui;
+pub mod worst_seed;
 mod yaml;

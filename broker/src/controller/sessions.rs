@@ -7,6 +7,7 @@ use crate::idle::IdleTimers;
 use crate::ids::{BrokerEpoch, NodeId, Offset};
 use crate::metadata::MetadataImage;
 use crate::time::{Duration, Instant, TimerQueue};
+use crate::timing::{Periodic, ProcessTiming};
 
 #[derive(Debug, Clone, Copy)]
 struct HeartbeatState {
@@ -26,6 +27,7 @@ pub(super) struct Sessions {
     /// The schedule of checks for expired sessions: the start time and the period in microseconds. Source:
     /// `QuorumController.maybeFenceStaleBrokerPeriodNs`.
     checks: (Instant, u64),
+    timing: ProcessTiming,
     brokers: VecMap<NodeId, HeartbeatState>,
     expiry: TimerQueue<NodeId>,
 }
@@ -36,10 +38,16 @@ impl Sessions {
     /// `ClusterControlManager.activate`.
     pub(super) fn begin(config: &NodeConfig, image: &MetadataImage, now: Instant) -> Self {
         let timeout = config.broker.session_timeout;
-        let period = config.delays.session_checks.map_or(0, |count| (timeout / count).as_micros() as u64);
-        let checks = (now, period.max(1));
-        let mut sessions =
-            Sessions { timeout, checks, brokers: VecMap::new(), expiry: TimerQueue::default() };
+        let period = config.delays.session_checks.map_or(Duration::ZERO, |count| timeout / count);
+        let first = config.timing.in_startup(Periodic::BrokerSessionCheck, period, now).unwrap_or(now);
+        let checks = (first, (period.as_micros() as u64).max(1));
+        let mut sessions = Sessions {
+            timeout,
+            checks,
+            timing: config.timing,
+            brokers: VecMap::new(),
+            expiry: TimerQueue::default(),
+        };
         for broker in image.brokers.values() {
             sessions.register(broker.id, broker.broker_epoch);
             if !broker.fenced {
@@ -110,17 +118,18 @@ impl Sessions {
             .unwrap_or(Offset::MAX)
     }
 
-    /// Removes one expired session, if any, and returns its broker and broker epoch.
+    /// Removes one expired session, if any, and returns its broker and broker epoch. Of those that one check finds, it
+    /// is the first in a hash table (`BrokerHeartbeatTracker.maybeRemoveExpired`).
     pub(super) fn pop_expired(&mut self, now: Instant) -> Option<(NodeId, BrokerEpoch)> {
-        while self.next_deadline().is_some_and(|at| at <= now)
-            && let Some(broker) = self.expiry.pop_due(now)
-        {
-            if let Some(state) = self.brokers.get_mut(&broker) {
-                state.shutdown_offset = None;
-                return Some((broker, state.broker_epoch));
-            }
+        if self.next_deadline()? > now {
+            return None;
         }
-        None
+        let rank = |broker: &&NodeId| self.timing.rank((broker, self.brokers[*broker].broker_epoch));
+        let broker = *self.expiry.due(now).min_by_key(rank)?;
+        self.expiry.cancel(&broker);
+        let state = self.brokers.get_mut(&broker)?;
+        state.shutdown_offset = None;
+        Some((broker, state.broker_epoch))
     }
 
     /// Returns the time of the next periodic check that will find an expired session.

@@ -25,6 +25,7 @@ use crate::metadata::{
 };
 use crate::rpc::{Outbox, ReplyTo};
 use crate::time::{Duration, Instant, earliest};
+use crate::timing::{Periodic, ProcessTiming};
 use crate::wire::messages::{BrokerHeartbeatRequest, BrokerRegistrationRequest};
 use crate::wire::{Request, Response};
 
@@ -37,6 +38,7 @@ pub(super) struct Term {
     cluster_id: String,
     settings: BrokerConfig,
     defects: DefectSet,
+    timing: ProcessTiming,
     epoch: LeaderEpoch,
     current: MetadataImage,
     next_offset: Offset,
@@ -44,27 +46,15 @@ pub(super) struct Term {
     deferred: DeferredQueue,
     next_noop: Option<Instant>,
     next_balance: Option<Instant>,
-    next_unclean: Instant,
+    next_unclean: Option<Instant>,
     rng: ChaCha8Rng,
 }
 
 /// Returns when the next no-op record is due after `now`, or `None` if `metadata.max.idle.interval.ms` is 0.
 /// Source: KIP-835.
-fn next_noop(settings: &BrokerConfig, now: Instant) -> Option<Instant> {
+fn next_noop(settings: &BrokerConfig, timing: ProcessTiming, now: Instant) -> Option<Instant> {
     let interval = settings.metadata_max_idle_interval;
-    if interval.is_zero() { None } else { Some(now + interval) }
-}
-
-/// Returns when the next preferred leader rebalance is due after `now`, or `None` if
-/// `auto.leader.rebalance.enable` is off.
-fn next_balance(settings: &BrokerConfig, now: Instant) -> Option<Instant> {
-    let interval = settings.leader_imbalance_check_interval.max(Duration::from_secs(1));
-    if settings.auto_leader_rebalance { Some(now + interval) } else { None }
-}
-
-/// Returns when the next periodic unclean election for leaderless partitions is due after `now`.
-fn next_unclean(settings: &BrokerConfig, now: Instant) -> Instant {
-    now + settings.unclean_leader_election_interval.max(Duration::from_millis(1))
+    if interval.is_zero() { None } else { Some(timing.next(Periodic::NoOpRecord, interval, now)) }
 }
 
 impl Term {
@@ -100,20 +90,42 @@ impl Term {
         // duplicate topic id.
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(u64::from(epoch.unsigned_abs()));
-        Ok(Term {
+        let mut term = Term {
             cluster_id: config.cluster_id.clone(),
             settings: config.broker.clone(),
             defects: config.defects.clone(),
+            timing: config.timing,
             epoch,
             sessions: Sessions::begin(config, &current, now),
             current,
             next_offset: last + 1,
             deferred: DeferredQueue::new(committed.applied_offset),
-            next_noop: next_noop(&config.broker, now),
-            next_balance: next_balance(&config.broker, now),
-            next_unclean: next_unclean(&config.broker, now),
+            next_noop: next_noop(&config.broker, config.timing, now),
+            next_balance: None,
+            next_unclean: None,
             rng,
-        })
+        };
+        term.schedule_elections(now);
+        Ok(term)
+    }
+
+    /// Schedules the checks for preferred and for unclean elections, unless they are scheduled.
+    fn schedule_elections(&mut self, now: Instant) {
+        let is_periodic = self.settings.release.behaviour().has_periodic_elections;
+        let partitions = || self.current.partitions().map(|(_, _, partition)| partition);
+        if self.next_balance.is_none()
+            && self.settings.auto_leader_rebalance
+            && (is_periodic || partitions().any(|partition| partition.leader != partition.preferred()))
+        {
+            let interval = self.settings.leader_imbalance_check_interval.max(Duration::from_secs(1));
+            self.next_balance = Some(self.timing.next(Periodic::LeaderImbalanceCheck, interval, now));
+        }
+        if self.next_unclean.is_none()
+            && (is_periodic || partitions().any(|partition| partition.leader.is_none()))
+        {
+            let interval = self.settings.unclean_leader_election_interval.max(Duration::from_millis(1));
+            self.next_unclean = Some(self.timing.next(Periodic::UncleanElection, interval, now));
+        }
     }
 
     /// Returns the KRaft leader epoch in which this controller is active.
@@ -176,6 +188,7 @@ impl Term {
         }
         self.current.advance_applied(last, self.epoch);
         self.next_offset = last + 1;
+        self.schedule_elections(now);
         Ok(())
     }
 
@@ -309,25 +322,25 @@ impl Term {
             }
         }
         if self.next_noop.is_some_and(|at| at <= now) {
-            self.next_noop = next_noop(&self.settings, now);
+            self.next_noop = next_noop(&self.settings, self.timing, now);
             // A rejected write is ignored, because the resignation will follow.
             let _ = self.write(&[NoOpRecord {}.into()], now, log);
         }
-        if self.next_balance.is_some_and(|at| at <= now) {
-            self.next_balance = next_balance(&self.settings, now);
+        if self.next_balance.take_if(|at| *at <= now).is_some() {
             let records = balance_leaders(self.context());
             let _ = self.write(&records, now, log);
+            self.schedule_elections(now);
         }
-        if self.next_unclean <= now {
-            self.next_unclean = next_unclean(&self.settings, now);
+        if self.next_unclean.take_if(|at| *at <= now).is_some() {
             let records = elect_unclean_leaders(self.context());
             let _ = self.write(&records, now, log);
+            self.schedule_elections(now);
         }
     }
 
     /// Returns when the next session expiry, no-op record or periodic election is due, whichever is first.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        let elections = earliest(self.next_balance, Some(self.next_unclean));
+        let elections = earliest(self.next_balance, self.next_unclean);
         earliest(elections, earliest(self.next_noop, self.sessions.next_deadline()))
     }
 

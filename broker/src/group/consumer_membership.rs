@@ -194,10 +194,11 @@ pub(super) fn update_and_reconcile(
         .update_consumer(coordinator_partition, id, context, |group| Ok(group.check_topic_metadata(image)))?;
     let interval = group_duration_config(id, "consumer.assignment.interval.ms", image)
         .unwrap_or(groups.config.group_consumer_assignment_interval);
+    let timing = groups.timing;
     groups.update_consumer(coordinator_partition, id, context, |group| {
         // Do not delay the assignment for a classic member: it would be told to rejoin repeatedly.
         let waits = group.members.get(member).is_some_and(|known| !known.is_classic());
-        Ok(group.assign(image, &known, if waits { interval } else { Duration::ZERO }, now))
+        Ok(group.assign(image, &known, if waits { interval } else { Duration::ZERO }, timing, now))
     })?;
     let mut assignment_changed = false;
     let state_changed = groups.update_consumer(coordinator_partition, id, context, |group| {

@@ -22,6 +22,7 @@ use crate::ids::Offset;
 use crate::metadata::MetadataImage;
 use crate::rpc::ReplyTo;
 use crate::time::{Duration, Instant, TimerQueue, earliest};
+use crate::timing::ProcessTiming;
 use crate::trace::Observation;
 use crate::wire::{ErrorCode, Response};
 
@@ -58,6 +59,7 @@ pub(super) struct LoadedGroup {
 pub(super) struct Groups {
     pub config: BrokerConfig,
     pub defects: DefectSet,
+    pub timing: ProcessTiming,
     pub runtime: CoordinatorRuntime<GroupShard, PendingOperation>,
     pub classic: BTreeMap<Arc<str>, LoadedGroup>,
     pub streams: VecMap<Arc<str>, TransientState>,
@@ -72,6 +74,7 @@ impl Groups {
         Groups {
             config: config.broker.clone(),
             defects: config.defects.clone(),
+            timing: config.timing,
             runtime: CoordinatorRuntime::new(GroupShard::initial(config.defects.clone()), &config.defects),
             classic: BTreeMap::new(),
             streams: VecMap::new(),
@@ -85,7 +88,8 @@ impl Groups {
     /// that has only offsets is an empty classic group (`OffsetMetadataManager.replay`).
     pub fn load(&mut self, partition: i32, context: &mut CoordinatorContext<'_>) {
         let Ok(shard) = self.runtime.shard(partition) else { return };
-        let mut group_context = group_context(&self.config, &self.defects, &mut self.timers, context);
+        let mut group_context =
+            group_context(&self.config, &self.defects, self.timing, &mut self.timers, context);
         for (id, stored) in &shard.written.groups {
             let group = ClassicGroup::from_stored(id.clone(), stored, &mut group_context);
             self.classic.insert(id.clone(), LoadedGroup { partition, group });
@@ -101,7 +105,8 @@ impl Groups {
         self.streams.retain(|_, transient| transient.coordinator_partition != partition);
         let is_unloaded = |_: &Arc<str>, loaded: &mut LoadedGroup| loaded.partition == partition;
         let removed: Vec<_> = self.classic.extract_if(.., is_unloaded).collect();
-        let mut group_context = group_context(&self.config, &self.defects, &mut self.timers, context);
+        let mut group_context =
+            group_context(&self.config, &self.defects, self.timing, &mut self.timers, context);
         for (_, loaded) in removed {
             loaded.group.close(ErrorCode::NotCoordinator, &mut group_context);
         }
@@ -113,7 +118,7 @@ impl Groups {
         if let Some(loaded) = self.classic.remove(id) {
             loaded.group.close(
                 ErrorCode::RebalanceInProgress,
-                &mut group_context(&self.config, &self.defects, &mut self.timers, context),
+                &mut group_context(&self.config, &self.defects, self.timing, &mut self.timers, context),
             );
         }
     }
@@ -249,7 +254,8 @@ impl Groups {
         update: impl FnOnce(&mut ClassicGroup, &mut GroupContext<'_>) -> Persist,
     ) {
         let Some(loaded) = self.classic.get_mut(group) else { return };
-        let mut group_context = group_context(&self.config, &self.defects, &mut self.timers, context);
+        let mut group_context =
+            group_context(&self.config, &self.defects, self.timing, &mut self.timers, context);
         let operation = match update(&mut loaded.group, &mut group_context) {
             Persist::No => return,
             Persist::State => PendingOperation::NoResponse,
@@ -485,9 +491,10 @@ impl Groups {
 fn group_context<'a>(
     config: &BrokerConfig,
     defects: &'a DefectSet,
+    timing: ProcessTiming,
     timers: &'a mut TimerQueue<GroupTimer>,
     context: &'a mut CoordinatorContext<'_>,
 ) -> GroupContext<'a> {
     let initial_delay = config.group_initial_rebalance_delay;
-    GroupContext { now: context.now, initial_delay, timers, out: context.out, defects }
+    GroupContext { now: context.now, initial_delay, timers, out: context.out, defects, timing }
 }

@@ -18,6 +18,7 @@ use crate::ids::{LeaderEpoch, Offset};
 use crate::metadata::MetadataImage;
 use crate::rpc::{CallResult, Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
+use crate::timing::{Periodic, ProcessTiming};
 use crate::trace::Observation;
 use crate::wire::messages::TxnOffsetCommitRequest;
 use crate::wire::streams::TopicInfo;
@@ -30,17 +31,23 @@ pub struct GroupCoordinator {
     members: Members,
     topic_count: usize,
     retention_due: Instant,
+    timing: ProcessTiming,
 }
 
 impl GroupCoordinator {
     /// Creates a coordinator with no partitions loaded. `seed` seeds the member id generator.
     pub fn new(config: &NodeConfig, seed: u64, now: Instant) -> Self {
-        let retention_due = now + config.broker.offsets_retention_check_interval;
+        let retention_due = config.timing.next(
+            Periodic::OffsetsRetention,
+            config.broker.offsets_retention_check_interval,
+            now,
+        );
         GroupCoordinator {
             groups: Groups::new(config),
             members: Members::new(seed),
             topic_count: 0,
             retention_due,
+            timing: config.timing,
         }
     }
 
@@ -252,7 +259,8 @@ impl GroupCoordinator {
             self.on_member_timeout(timer, context);
         }
         if self.retention_due <= context.now {
-            self.retention_due = context.now + self.groups.config.offsets_retention_check_interval;
+            let period = self.groups.config.offsets_retention_check_interval;
+            self.retention_due = self.timing.next_on_demand(Periodic::OffsetsRetention, period, context.now);
             retention::expire_offsets(&mut self.groups, context);
         }
     }

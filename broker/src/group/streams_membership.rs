@@ -254,7 +254,8 @@ fn update_target_assignment(
         )));
     }
     let offsets = |member: &str| transient.offsets.get(member).map_or(&[][..], |reported| &reported[0]);
-    let records = group.assign(layout, standbys(groups, id, context.image), offsets, context.now);
+    let records =
+        group.assign(layout, standbys(groups, id, context.image), offsets, groups.timing, context.now);
     groups.write_streams(coordinator_partition, id, records, context).map(|()| None)
 }
 

@@ -17,6 +17,7 @@ use crate::ids::*;
 use crate::io::{Disk, DiskError};
 use crate::rpc::Outbox;
 use crate::time::Instant;
+use crate::timing::Periodic;
 use crate::trace::{AppendRole, Observation};
 
 /// The origin of the records that a leader appends (Kafka's `AppendOrigin`).
@@ -383,7 +384,14 @@ impl PartitionLog {
     }
 
     pub(super) fn expire_producers(&mut self, now: Instant, out: &mut Outbox) {
-        if now.saturating_since(self.producers_checked) >= self.settings.producer_id_expiration_check {
+        let period = self.settings.producer_id_expiration_check;
+        if now
+            >= self.settings.timing.next_on_demand(
+                Periodic::ProducerIdExpiration,
+                period,
+                self.producers_checked,
+            )
+        {
             self.producers_checked = now;
             let expiration = self.settings.producer_id_expiration;
             if self.producers.expire(self.settings.wall_clock_ms(now), expiration, &self.transactions) {

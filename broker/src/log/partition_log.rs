@@ -17,6 +17,7 @@ use crate::ids::*;
 use crate::io::{Disk, DiskError, SyncToken};
 use crate::rpc::Outbox;
 use crate::time::{Duration, Instant};
+use crate::timing::ProcessTiming;
 use crate::trace::{BatchSummary, LeaderView, Observation, ProducerSummary};
 
 /// The settings of one log.
@@ -54,6 +55,8 @@ pub struct LogSettings {
     pub index_interval_bytes: i32,
     /// `producer.id.expiration.check.interval.ms`.
     pub producer_id_expiration_check: Duration,
+    /// The phase of that check.
+    pub timing: ProcessTiming,
     /// The compaction settings.
     pub compaction: CompactionSettings,
     /// How far the machine's wall clock has been set back. Timers are not affected.
@@ -75,6 +78,7 @@ impl Default for LogSettings {
     fn default() -> Self {
         LogSettings {
             segment_bytes: 1 << 30,
+            timing: ProcessTiming::REGULAR,
             max_message_bytes: 1_048_588,
             flush_messages: i64::MAX,
             producer_id_expiration: Duration::from_secs(86_400),

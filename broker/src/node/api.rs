@@ -18,6 +18,7 @@ use crate::records::FieldReader;
 use crate::release::Coordination;
 use crate::rpc::ReplyTo;
 use crate::share::SHARE_STATE_TOPIC;
+use crate::timing::ProcessTiming;
 use crate::transaction::TRANSACTION_STATE_TOPIC;
 use crate::wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use crate::wire::messages::describe_cluster_response::DescribeClusterBroker;
@@ -116,6 +117,7 @@ pub(super) fn metadata(
     version: i16,
     cluster_id: &str,
     image: &MetadataImage,
+    timing: ProcessTiming,
 ) -> MetadataResponse {
     let brokers = image.brokers.values().filter(|b| !b.fenced).filter_map(|b| {
         let address = b.address(Listener::Client)?;
@@ -146,7 +148,7 @@ pub(super) fn metadata(
         )
         .with_brokers(brokers.collect())
         .with_cluster_id(Some(text(cluster_id)))
-        .with_controller_id(BrokerId(reported_controller(image)))
+        .with_controller_id(BrokerId(reported_controller(image, timing)))
         .with_topics(topics)
 }
 
@@ -163,10 +165,12 @@ fn distinct<T: Ord + Copy>(all: impl Iterator<Item = T>) -> impl Iterator<Item =
 }
 
 /// Returns the broker to report as the controller. With KRaft it is any unfenced one, because each forwards
-/// admin requests (KIP-590).
-fn reported_controller(image: &MetadataImage) -> i32 {
-    let unfenced = || image.brokers.values().find(|b| !b.fenced).map(|b| b.id);
-    image.zookeeper_controller.or_else(unfenced).map_or(NO_NODE, |id| id.0)
+/// admin requests (KIP-590). Kafka draws it for each response (`KRaftMetadataCache.getRandomAliveBrokerId`). Here it
+/// changes only with the image, so that responses can be cached.
+fn reported_controller(image: &MetadataImage, timing: ProcessTiming) -> i32 {
+    let unfenced = image.brokers.values().filter(|b| !b.fenced).map(|b| b.id);
+    let any = || unfenced.min_by_key(|id| timing.rank((id, image.applied_offset)));
+    image.zookeeper_controller.or_else(any).map_or(NO_NODE, |id| id.0)
 }
 
 fn topic_by_name(name: &TopicName, image: &MetadataImage) -> MetadataResponseTopic {
@@ -265,6 +269,8 @@ pub(super) fn describe_cluster(
         )
         .with_endpoint_type(BROKER_ENDPOINTS)
         .with_cluster_id(text(&config.cluster_id))
-        .with_controller_id(BrokerId(controller.map_or(NO_NODE, |_| reported_controller(image))))
+        .with_controller_id(BrokerId(
+            controller.map_or(NO_NODE, |_| reported_controller(image, config.timing)),
+        ))
         .with_brokers(shown.filter_map(describe).collect())
 }

@@ -12,8 +12,14 @@ use crate::idle::IdleTimers;
 use crate::ids::NodeId;
 use crate::io::{Address, ConnectionId, Effect, Effects};
 use crate::rpc::{Call, CallError, CallResult, Caller};
-use crate::time::{Instant, TimerQueue};
+use crate::time::{Duration, Instant, TimerQueue, earliest};
+use crate::timing::ProcessTiming;
 use crate::wire::{self, ApiKey, StrBytes};
+
+/// `socket.connection.setup.timeout.ms`, which doubles with each failed attempt (KIP-601).
+const SETUP_TIMEOUT: Duration = Duration::from_secs(10);
+/// `socket.connection.setup.timeout.max.ms`.
+const SETUP_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 
 /// The key of one caller's connection to one peer.
 type ChannelKey = (Caller, NodeId);
@@ -30,7 +36,7 @@ struct InFlight {
 struct Channel {
     connection: ConnectionId,
     is_open: bool,
-    /// Frames that wait for the connection to open.
+    /// The frames of `in_flight`, until the connection opens.
     unsent: Vec<Bytes>,
     in_flight: VecDeque<InFlight>,
 }
@@ -55,18 +61,26 @@ pub struct Channels {
     channels: VecMap<ChannelKey, Channel>,
     by_connection: VecMap<ConnectionId, ChannelKey>,
     deadlines: TimerQueue<(ChannelKey, i32)>,
+    /// When each attempt to connect is given up.
+    setup_deadlines: TimerQueue<ChannelKey>,
+    /// The attempts to connect that have failed since the last one that succeeded.
+    failed_attempts: VecMap<ChannelKey, u32>,
+    timing: ProcessTiming,
     next_connection: u64,
     next_correlation: i32,
 }
 
 impl Channels {
     /// Creates an empty set of connections. `client_id` is sent in this node's requests.
-    pub fn new(client_id: String) -> Self {
+    pub fn new(client_id: String, timing: ProcessTiming) -> Self {
         Channels {
             client_id: StrBytes::from_string(client_id),
             channels: VecMap::new(),
             by_connection: VecMap::new(),
             deadlines: TimerQueue::default(),
+            setup_deadlines: TimerQueue::default(),
+            failed_attempts: VecMap::new(),
+            timing,
             next_connection: 0,
             next_correlation: 0,
         }
@@ -98,7 +112,7 @@ impl Channels {
         };
         if !self.channels.contains_key(&key) {
             let Some(to) = address else { return fail(CallError::Disconnected) };
-            self.open(key, to, out);
+            self.open(key, to, now, out);
         }
         let channel = self.channels.get_mut(&key)?;
         channel.in_flight.push_back(InFlight { correlation_id, id: call.id, api_key, version });
@@ -111,8 +125,9 @@ impl Channels {
         None
     }
 
-    fn open(&mut self, key: ChannelKey, to: Address, out: &mut Effects) {
+    fn open(&mut self, key: ChannelKey, to: Address, now: Instant, out: &mut Effects) {
         self.next_connection += 1;
+        self.setup_deadlines.schedule(key, now + self.setup_timeout(key));
         let connection = ConnectionId::outgoing(self.next_connection);
         let channel = Channel { connection, is_open: false, unsent: Vec::new(), in_flight: VecDeque::new() };
         self.channels.insert(key, channel);
@@ -120,13 +135,21 @@ impl Channels {
         out.push(Effect::Connect { connection, to });
     }
 
+    /// Returns how long the next attempt to connect may take, with Kafka's jitter of 20 %.
+    fn setup_timeout(&self, key: ChannelKey) -> Duration {
+        let failures = self.failed_attempts.get(&key).copied().unwrap_or(0);
+        let timeout = (SETUP_TIMEOUT * (1 << failures.min(2))).min(SETUP_TIMEOUT_MAX);
+        let percent = self.timing.random(self.next_connection).map_or(100, |random| 80 + random % 41);
+        (timeout * percent as u32 / 100).min(SETUP_TIMEOUT_MAX)
+    }
+
     /// Handles an established connection by sending the frames queued for it.
     pub fn opened(&mut self, connection: ConnectionId, out: &mut Effects) {
-        let Some(channel) = self.by_connection.get(&connection).and_then(|key| self.channels.get_mut(key))
-        else {
-            return;
-        };
+        let Some(key) = self.by_connection.get(&connection) else { return };
+        let Some(channel) = self.channels.get_mut(key) else { return };
         channel.is_open = true;
+        self.setup_deadlines.cancel(key);
+        self.failed_attempts.remove(key);
         for frame in channel.unsent.drain(..) {
             out.push(Effect::Send { connection, frame });
         }
@@ -166,23 +189,32 @@ impl Channels {
         }
     }
 
-    /// Fails the calls that have timed out. As in Kafka's `NetworkClient`, a timeout also closes the
-    /// connection.
+    /// Fails the calls and the attempts to connect that have timed out.
     pub fn expire(&mut self, now: Instant, out: &mut Effects) -> Vec<CompletedCall> {
         let mut completed = Vec::new();
         while let Some((key, correlation_id)) = self.deadlines.pop_due(now) {
-            let late = self
-                .channels
-                .get(&key)
-                .and_then(|c| c.in_flight.iter().find(|f| f.correlation_id == correlation_id));
-            let late = late.map(|f| f.id);
-            for mut finished in self.close(key, CallError::Disconnected, out) {
-                if Some(finished.id) == late {
-                    finished.result = Err(CallError::TimedOut);
-                }
-                completed.push(finished);
-            }
+            completed.extend(self.time_out(key, correlation_id, out));
         }
+        while let Some(key) = self.setup_deadlines.pop_due(now) {
+            completed.extend(self.close(key, CallError::Disconnected, out));
+        }
+        completed
+    }
+
+    /// Fails a call. If it was sent, that also closes its connection, as in Kafka's `NetworkClient`. Otherwise the
+    /// attempt to connect continues (`InterBrokerSendThread`).
+    fn time_out(&mut self, key: ChannelKey, correlation_id: i32, out: &mut Effects) -> Vec<CompletedCall> {
+        let Some(channel) = self.channels.get_mut(&key) else { return Vec::new() };
+        let is_late = |call: &InFlight| call.correlation_id == correlation_id;
+        let Some(index) = channel.in_flight.iter().position(is_late) else { return Vec::new() };
+        let id = channel.in_flight[index].id;
+        if !channel.is_open {
+            channel.in_flight.remove(index);
+            channel.unsent.remove(index);
+            return vec![CompletedCall { caller: key.0, id, from: key.1, result: Err(CallError::TimedOut) }];
+        }
+        let mut completed = self.close(key, CallError::Disconnected, out);
+        completed[index].result = Err(CallError::TimedOut);
         completed
     }
 
@@ -191,9 +223,9 @@ impl Channels {
         self.close((caller, to), CallError::Disconnected, out);
     }
 
-    /// Returns when the first in-flight call times out.
+    /// Returns when the first call or attempt to connect times out.
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.deadlines.next_deadline()
+        earliest(self.deadlines.next_deadline(), self.setup_deadlines.next_deadline())
     }
 
     /// Lists the timeouts of Fetch requests.
@@ -215,6 +247,10 @@ impl Channels {
     fn drop_channel(&mut self, key: ChannelKey, error: CallError) -> Vec<CompletedCall> {
         let Some(channel) = self.channels.remove(&key) else { return Vec::new() };
         self.by_connection.remove(&channel.connection);
+        if !channel.is_open {
+            self.setup_deadlines.cancel(&key);
+            *self.failed_attempts.entry(key).or_default() += 1;
+        }
         let mut completed = Vec::with_capacity(channel.in_flight.len());
         for call in channel.in_flight {
             self.deadlines.cancel(&(key, call.correlation_id));
@@ -228,7 +264,6 @@ impl Channels {
 mod tests {
     use super::*;
     use crate::io::Listener;
-    use crate::time::Duration;
     use crate::wire::messages::VoteRequest;
 
     fn call(id: u64) -> Call {
@@ -248,7 +283,7 @@ mod tests {
 
     #[test]
     fn calls_wait_for_the_connection_and_reuse_it() {
-        let mut channels = Channels::new("n".into());
+        let mut channels = Channels::new("n".into(), ProcessTiming::REGULAR);
         let mut out = Effects::default();
         assert!(channels.call(call(1), address(), Instant(0), &mut out).is_none());
         assert!(channels.call(call(2), address(), Instant(0), &mut out).is_none());
@@ -259,9 +294,10 @@ mod tests {
 
     #[test]
     fn a_timeout_fails_every_call_on_the_connection() {
-        let mut channels = Channels::new("n".into());
+        let mut channels = Channels::new("n".into(), ProcessTiming::REGULAR);
         let mut out = Effects::default();
         channels.call(call(1), address(), Instant(0), &mut out);
+        channels.opened(ConnectionId::outgoing(1), &mut out);
         channels.call(call(2), address(), Instant(5_000), &mut out);
         assert_eq!(channels.next_deadline(), Some(Instant(10_000)));
         let completed = channels.expire(Instant(10_000), &mut out);
@@ -271,8 +307,23 @@ mod tests {
     }
 
     #[test]
+    fn an_attempt_to_connect_outlasts_its_calls_and_takes_longer_each_time() {
+        let mut channels = Channels::new("n".into(), ProcessTiming::REGULAR);
+        let mut out = Effects::default();
+        let mut now = Instant(0);
+        for seconds in [10, 20, 30, 30] {
+            channels.call(call(1), address(), now, &mut out);
+            assert_eq!(channels.expire(now + Duration::from_secs(1), &mut out).len(), 1);
+            now += Duration::from_secs(seconds);
+            assert_eq!(channels.next_deadline(), Some(now));
+            channels.expire(now, &mut out);
+            assert!(matches!(out.list.last(), Some(Effect::Close { .. })));
+        }
+    }
+
+    #[test]
     fn an_unknown_address_fails_at_once() {
-        let mut channels = Channels::new("n".into());
+        let mut channels = Channels::new("n".into(), ProcessTiming::REGULAR);
         let completed = channels.call(call(1), None, Instant(0), &mut Effects::default()).unwrap();
         assert_eq!(completed.result, Err(CallError::Disconnected));
     }

@@ -7,6 +7,7 @@ use super::api;
 use crate::ids::Offset;
 use crate::metadata::MetadataImage;
 use crate::rpc::{Outbox, Outgoing, ReplyTo};
+use crate::timing::ProcessTiming;
 use crate::wire::messages::MetadataRequest;
 use crate::wire::{self, Response};
 
@@ -35,6 +36,7 @@ impl MetadataResponseCache {
         request: MetadataRequest,
         cluster_id: &str,
         image: &MetadataImage,
+        timing: ProcessTiming,
         out: &mut Outbox,
     ) {
         let (api_version, applied_offset) = (to.api_version, image.applied_offset);
@@ -45,7 +47,7 @@ impl MetadataResponseCache {
         if let Some(cached) = self.last.as_ref().filter(is_same) {
             return out.list.push(Outgoing::ReplyEncoded { to, body: cached.body.clone() });
         }
-        let response: Response = api::metadata(&request, api_version, cluster_id, image).into();
+        let response: Response = api::metadata(&request, api_version, cluster_id, image, timing).into();
         match wire::encode_body(&response, api_version) {
             Ok(body) => {
                 out.list.push(Outgoing::ReplyEncoded { to, body: body.clone() });
@@ -68,10 +70,22 @@ mod tests {
     fn request_metadata(cache: &mut MetadataResponseCache, api_version: i16, image: &MetadataImage) -> Bytes {
         let to = reply_to(ApiKey::Metadata, api_version, Listener::Client);
         let mut out = Outbox::default();
-        cache.respond(to, MetadataRequest::default().with_topics(None), "cluster", image, &mut out);
+        cache.respond(
+            to,
+            MetadataRequest::default().with_topics(None),
+            "cluster",
+            image,
+            ProcessTiming::REGULAR,
+            &mut out,
+        );
         let Some(Outgoing::ReplyEncoded { body, .. }) = out.list.pop() else { panic!("expected a response") };
-        let fresh =
-            api::metadata(&MetadataRequest::default().with_topics(None), api_version, "cluster", image);
+        let fresh = api::metadata(
+            &MetadataRequest::default().with_topics(None),
+            api_version,
+            "cluster",
+            image,
+            ProcessTiming::REGULAR,
+        );
         assert_eq!(body, wire::encode_body(&fresh.into(), api_version).unwrap());
         body
     }

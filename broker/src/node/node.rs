@@ -23,6 +23,7 @@ use crate::rpc::{Caller, Outbox, Outgoing};
 use crate::security::Session;
 use crate::tiered::REMOTE_METADATA_TOPIC;
 use crate::time::{Duration, Instant, earliest};
+use crate::trace::Observation;
 use crate::wire::messages::TopicName;
 
 /// Why a node cannot start.
@@ -77,7 +78,7 @@ impl Node {
                 (Box::new(plane), Some(broker))
             }
         };
-        let channels = Channels::new(format!("node-{}", config.node_id));
+        let channels = Channels::new(format!("node-{}", config.node_id), config.timing);
         let mut nonces = ChaCha8Rng::seed_from_u64(seed);
         nonces.set_stream(u64::MAX);
         let mut node = Node {
@@ -310,7 +311,15 @@ impl Node {
 
     fn send(&mut self, outgoing: Outgoing, now: Instant, disk: &mut dyn Disk, out: &mut Effects) {
         match outgoing {
-            Outgoing::Event(observation) => out.observe(observation),
+            Outgoing::Event(observation) => {
+                if matches!(
+                    observation,
+                    Observation::BecameLeader { .. } | Observation::BecameFollower { .. }
+                ) {
+                    self.begin_role_change(now);
+                }
+                out.observe(observation);
+            }
             Outgoing::Effect(effect) => out.push(effect),
             Outgoing::Reply { to, mut response } => {
                 self.amend(to, &mut response);

@@ -128,7 +128,14 @@ impl Node {
                 }
                 let (image, config) = (&broker.image, &self.config.broker);
                 broker.topics.create_missing(&request, image, broker.controller, config, out);
-                broker.metadata_cache.respond(to, *request, &self.config.cluster_id, image, out);
+                broker.metadata_cache.respond(
+                    to,
+                    *request,
+                    &self.config.cluster_id,
+                    image,
+                    self.config.timing,
+                    out,
+                );
             }
             Request::AlterReplicaLogDirs(request) => {
                 broker.with_replica(now, disk, out, |replica, scope| {

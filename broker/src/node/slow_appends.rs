@@ -2,6 +2,9 @@
 //! [`Disk::append_delay`] once for each partition that it appends to, and is then handled as usual. As in
 //! Kafka, a request is still appended after its client has given up.
 //!
+//! A Produce request also waits while the broker changes its role for a partition. Further requests queue behind it, so a
+//! former leader can reject several batches of one producer, whose retries are then out of order.
+//!
 //! Differs from Kafka (affects results): requests that block on a slow disk neither add to each other's delay
 //! nor use up `num.io.threads`. Of the coordinators' writes only commits and transaction markers wait, and
 //! only if all log directories are slow.
@@ -29,6 +32,8 @@ pub(super) struct SlowAppends {
     fetches: Vec<(Wait, CompletedCall)>,
     /// When to check next whether the waiting requests and Fetch responses can be appended.
     pub due_at: Option<Instant>,
+    /// The end of the last change of a role.
+    role_changed_at: Instant,
 }
 
 /// The start of a wait, and the log directory of each append.
@@ -65,7 +70,16 @@ impl Node {
         is_slow.then_some(broker)
     }
 
-    /// Returns the request, unless it must wait for the disk.
+    /// Makes Produce requests wait, because the broker becomes the leader or a follower of a partition.
+    pub(super) fn begin_role_change(&mut self, now: Instant) {
+        if now >= self.slow_appends.role_changed_at
+            && let Some(random) = self.config.timing.random(now.0)
+        {
+            self.slow_appends.role_changed_at = now + self.config.delays.role_change.sample(random);
+        }
+    }
+
+    /// Returns the request, unless it must wait for the disk or for the change of a role.
     pub(super) fn admit_request(
         &mut self,
         to: ReplyTo,
@@ -73,13 +87,28 @@ impl Node {
         now: Instant,
         disk: &dyn Disk,
     ) -> Option<Request> {
-        let Some(broker) = self.broker_with_slow_disk(disk) else { return Some(request) };
-        let mut wait = Wait(now, Vec::new());
-        match &request {
+        let start = match request {
+            Request::Produce(_) => now.max(self.slow_appends.role_changed_at),
+            _ => now,
+        };
+        let wait = Wait(start, self.slow_log_dirs(&request, disk));
+        if wait.end(disk) == now {
+            return Some(request);
+        }
+        self.slow_appends.requests.push_back((wait, to, request));
+        self.slow_appends.schedule(now, disk);
+        None
+    }
+
+    /// Returns the log directory of each append of a request, if any directory is slow.
+    fn slow_log_dirs(&self, request: &Request, disk: &dyn Disk) -> Vec<LogDir> {
+        let mut dirs = Vec::new();
+        let Some(broker) = self.broker_with_slow_disk(disk) else { return dirs };
+        match request {
             Request::Produce(produce) => {
                 for topic in &produce.topic_data {
                     let id = broker.image.topic_id(topic.name.0.as_str()).unwrap_or(topic.topic_id);
-                    wait.1.extend(
+                    dirs.extend(
                         topic
                             .partition_data
                             .iter()
@@ -91,16 +120,11 @@ impl Node {
             | Request::TxnOffsetCommit(_)
             | Request::EndTxn(_)
             | Request::WriteTxnMarkers(_) => {
-                wait.1.extend(self.log_dirs().min_by_key(|dir| disk.append_delay(*dir)))
+                dirs.extend(self.log_dirs().min_by_key(|dir| disk.append_delay(*dir)))
             }
             _ => {}
         }
-        if wait.end(disk) == now {
-            return Some(request);
-        }
-        self.slow_appends.requests.push_back((wait, to, request));
-        self.slow_appends.schedule(now, disk);
-        None
+        dirs
     }
 
     /// Returns the result of a call, unless it has fetched records that must wait for the disk.

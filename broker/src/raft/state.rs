@@ -85,7 +85,7 @@ impl RaftState {
             timing: Timing::new(&config.broker, &config.defects, seed),
             quorum: QuorumState::default(),
             log,
-            snapshot_policy: SnapshotPolicy::new(&config.broker, now),
+            snapshot_policy: SnapshotPolicy::new(config, now),
             held: HeldOutputs::default(),
             events: Vec::new(),
             shutdown_deadline: None,

@@ -23,6 +23,9 @@ pub struct Behaviour {
     /// Whether a reassignment completes only when all target replicas are in the ISR, and not just the new ones
     /// (`PartitionReassignmentReplicas`).
     pub reassignment_awaits_all_replicas: bool,
+    /// Whether the controller's checks for preferred and unclean elections run all the time (`PeriodicTaskControlManager`).
+    /// Otherwise their interval begins when a partition lacks its preferred leader, or any leader.
+    pub has_periodic_elections: bool,
     /// Whether raising `kraft.version` makes a static quorum dynamic. Otherwise the request succeeds without an effect.
     pub upgrades_static_quorum: bool,
     /// Whether KRaft controllers have the metric `UncleanLeaderElectionsPerSec`.
@@ -58,6 +61,7 @@ const V3_7: Behaviour = Behaviour {
     elects_uncleanly: false,
     session_outlasts_fencing: false,
     reassignment_awaits_all_replicas: false,
+    has_periodic_elections: false,
     upgrades_static_quorum: false,
     counts_unclean_elections: false,
     has_broker_state_metrics: false,
@@ -66,8 +70,13 @@ const V3_7: Behaviour = Behaviour {
 const V3_8: Behaviour = Behaviour { reassignment_awaits_all_replicas: true, ..V3_7 };
 const V3_9: Behaviour =
     Behaviour { elects_uncleanly: true, counts_unclean_elections: true, has_zookeeper_mode: true, ..V3_8 };
-const V4_0: Behaviour =
-    Behaviour { has_pre_vote: true, session_outlasts_fencing: true, has_zookeeper_mode: false, ..V3_9 };
+const V4_0: Behaviour = Behaviour {
+    has_pre_vote: true,
+    session_outlasts_fencing: true,
+    has_periodic_elections: true,
+    has_zookeeper_mode: false,
+    ..V3_9
+};
 const V4_1: Behaviour = Behaviour { upgrades_static_quorum: true, has_broker_state_metrics: true, ..V4_0 };
 const V4_3: Behaviour = Behaviour { reassignment_awaits_all_replicas: false, ..V4_1 };
 

@@ -12,6 +12,7 @@ use crate::replica::partitions::Partitions;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
 use crate::time::{Duration, Instant};
+use crate::timing::Periodic;
 use crate::trace::Observation;
 
 /// Minimum backoff, so that time advances even with `log.cleaner.backoff.ms=0`. Not taken from Kafka.
@@ -46,7 +47,8 @@ impl LogCleaner {
             partitions.is_cleanable(log) && (!internal.contains(&key.0) || log.has_rolled())
         };
         if self.next.is_none() && !partitions.is_stopping() && partitions.logs().any(needs_cleaner) {
-            self.next = Some(now + partitions.config().cleaner_backoff);
+            let backoff = partitions.config().cleaner_backoff;
+            self.next = Some(partitions.timing.next_on_demand(Periodic::LogCleaner, backoff, now));
         }
     }
 

@@ -4,7 +4,7 @@ mod timers;
 
 use bytes::Bytes;
 
-use self::timers::Timer;
+use self::timers::{Timer, periodic_tasks};
 use crate::collections::VecSet;
 use crate::config::NodeConfig;
 use crate::defects::Defect;
@@ -102,19 +102,7 @@ impl ReplicaManager {
         let mut partitions = Partitions::new(config);
         let clean_shutdown = partitions.open(seed, now, disk, out)?;
         let moves = LogDirMoves::boot(&mut partitions, disk, out);
-        let mut timers = TimerQueue::default();
-        timers.schedule(Timer::IsrShrink, now + config.broker.replica_lag_time_max / 2);
-        timers
-            .schedule(Timer::HighWatermarkCheckpoint, now + config.broker.high_watermark_checkpoint_interval);
-        timers.schedule(Timer::RecoveryPointCheckpoint, now + config.broker.flush_offset_checkpoint_interval);
-        timers.schedule(Timer::Writeback, now + WRITEBACK_INTERVAL);
-        timers.schedule(Timer::LogStartCheckpoint, now + config.broker.initial_task_delay);
-        // Differs from Kafka (affects results): the first retention check comes after at most
-        // `log.retention.check.interval.ms`, even if `log.initial.task.delay.ms` is longer.
-        timers.schedule(
-            Timer::Retention,
-            now + config.broker.retention_check_interval.min(config.broker.initial_task_delay),
-        );
+        let timers = periodic_tasks(config, now);
         Ok(ReplicaManager {
             partitions,
             previous_broker_epoch: clean_shutdown.unwrap_or(-1),

@@ -21,6 +21,7 @@ use crate::replica::throttle::Throttles;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
 use crate::time::{Duration, Instant};
+use crate::timing::ProcessTiming;
 use crate::trace::Observation;
 use crate::wire::ErrorCode;
 
@@ -59,6 +60,8 @@ pub(super) struct Partitions {
     broker_epoch: BrokerEpoch,
     is_stopping: bool,
     wall_clock_lag: Duration,
+    /// The phases of its timers, and the orders that Kafka leaves open.
+    pub timing: ProcessTiming,
 }
 
 impl Partitions {
@@ -83,6 +86,7 @@ impl Partitions {
             broker_epoch: -1,
             is_stopping: false,
             wall_clock_lag: config.wall_clock_lag,
+            timing: config.timing,
         }
     }
 
@@ -104,6 +108,7 @@ impl Partitions {
             &topic_config(&self.config, &BTreeMap::new()),
             &self.rules.defects,
             self.wall_clock_lag,
+            self.timing,
         );
         let (logs, mut epochs) = (find_logs(disk), Vec::new());
         for log_dir in (0..self.log_dirs.all().len() as u32).map(LogDir) {
@@ -378,7 +383,8 @@ impl Partitions {
     /// cannot be created, its log directory fails and the replica is offline.
     pub fn create_partition(&mut self, key: PartitionKey, topic: &Arc<str>, scope: &mut Scope<'_>) {
         let config = topic_config(&self.config, scope.image.topic_config(topic));
-        let settings = log_settings(&self.config, &config, &self.rules.defects, self.wall_clock_lag);
+        let settings =
+            log_settings(&self.config, &config, &self.rules.defects, self.wall_clock_lag, self.timing);
         let log = match self.found.remove(&key) {
             Some(mut log) => {
                 log.update_settings(settings);
@@ -464,6 +470,7 @@ impl Partitions {
                 &config,
                 &self.rules.defects,
                 self.wall_clock_lag,
+                self.timing,
             ));
         }
         self.of_topic(topic.id)
@@ -493,8 +500,10 @@ fn log_settings(
     topic: &TopicConfig,
     defects: &DefectSet,
     wall_clock_lag: Duration,
+    timing: ProcessTiming,
 ) -> LogSettings {
     LogSettings {
+        timing,
         wall_clock_lag,
         tiering: if broker.has_tiered_storage { topic.tiering() } else { None },
         accepts_dead_letters: topic.accepts_dead_letters,

@@ -15,8 +15,9 @@ pub(super) fn may_redirect(partitions: &Partitions, session: &FetchSession, part
 }
 
 /// Returns the consumer's preferred read replica: an unfenced ISR member in its rack whose log contains the
-/// fetch offset. Among several, picks the one with the highest log end offset. Returns `None` if the leader
-/// itself is in that rack. Source: `ReplicaManager.findPreferredReadReplica`, `RackAwareReplicaSelector`.
+/// fetch offset. Among several, picks the one with the highest log end offset. In Kafka a tie goes to the
+/// follower that fetched last, which is a race, so the seed decides it. Returns `None` if the leader itself is in
+/// that rack. Source: `ReplicaManager.findPreferredReadReplica`, `RackAwareReplicaSelector`.
 pub(super) fn preferred_read_replica(
     partitions: &Partitions,
     key: &PartitionKey,
@@ -29,6 +30,9 @@ pub(super) fn preferred_read_replica(
         let broker = image.broker(id).filter(|broker| !broker.fenced);
         broker.is_some_and(|broker| broker.rack.as_deref() == Some(session.rack.as_str()))
     };
+    if is_in_client_rack(partitions.rules().me) {
+        return None;
+    }
     let has_offset = |remote: &FollowerState| {
         remote.log_start.is_some_and(|start| start <= requested.fetch_offset)
             && remote.log_end.is_some_and(|end| end >= requested.fetch_offset)
@@ -37,7 +41,8 @@ pub(super) fn preferred_read_replica(
         let is_in_sync = leadership.isr.committed().binary_search(&remote.id).is_ok();
         is_in_sync && has_offset(remote) && is_in_client_rack(remote.id)
     };
+    let candidates = leadership.remotes.iter().filter(can_serve);
     let furthest =
-        leadership.remotes.iter().filter(can_serve).max_by_key(|remote| (remote.log_end, remote.id))?;
-    if is_in_client_rack(partitions.rules().me) { None } else { Some(furthest.id) }
+        candidates.max_by_key(|remote| (remote.log_end, partitions.timing.rank(remote.id), remote.id))?;
+    Some(furthest.id)
 }

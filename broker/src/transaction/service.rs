@@ -13,6 +13,7 @@ use crate::ids::{LeaderEpoch, NodeId, Offset, ProducerId};
 use crate::metadata::MetadataImage;
 use crate::rpc::{CallResult, Outbox, ReplyTo};
 use crate::time::{Duration, Instant, earliest};
+use crate::timing::{Periodic, ProcessTiming};
 use crate::trace::Observation;
 use crate::wire::{ErrorCode, Response};
 
@@ -59,6 +60,7 @@ pub struct TransactionCoordinator {
     markers: MarkerChannelManager,
     abort_due: Instant,
     expiration_due: Instant,
+    timing: ProcessTiming,
 }
 
 /// Maps the error of a failed append to the error returned to clients
@@ -80,10 +82,19 @@ impl TransactionCoordinator {
     pub fn new(config: &NodeConfig, now: Instant) -> Self {
         TransactionCoordinator {
             config: config.broker.clone(),
+            timing: config.timing,
             runtime: CoordinatorRuntime::new(TransactionShard::default(), &config.defects),
             markers: MarkerChannelManager::new(config.broker.request_timeout),
-            abort_due: now + config.broker.transaction_abort_interval,
-            expiration_due: now + config.broker.transactional_id_expiration_interval,
+            abort_due: config.timing.next(
+                Periodic::TransactionAbort,
+                config.broker.transaction_abort_interval,
+                now,
+            ),
+            expiration_due: config.timing.next(
+                Periodic::TransactionalIdExpiration,
+                config.broker.transactional_id_expiration_interval,
+                now,
+            ),
         }
     }
 
@@ -324,7 +335,8 @@ impl TransactionCoordinator {
         // If an append fails, the next scan finds the transaction again.
         let now_ms = context.now.as_unix_ms();
         if self.abort_due <= context.now {
-            self.abort_due = context.now + self.config.transaction_abort_interval;
+            let period = self.config.transaction_abort_interval;
+            self.abort_due = self.timing.next_on_demand(Periodic::TransactionAbort, period, context.now);
             for (coordinator_partition, id, value) in self.find_committed(|value| value.is_timed_out(now_ms))
             {
                 context.out.emit(Observation::TransactionTimedOut { transactional_id: id.clone() });
@@ -332,7 +344,9 @@ impl TransactionCoordinator {
             }
         }
         if self.expiration_due <= context.now {
-            self.expiration_due = context.now + self.config.transactional_id_expiration_interval;
+            let period = self.config.transactional_id_expiration_interval;
+            self.expiration_due =
+                self.timing.next_on_demand(Periodic::TransactionalIdExpiration, period, context.now);
             let oldest_ms = now_ms - self.config.transactional_id_expiration.as_millis() as i64;
             for (coordinator_partition, id, _) in self.find_committed(|value| value.is_expired(oldest_ms)) {
                 self.write(coordinator_partition, id, None, None, context);

@@ -49,7 +49,8 @@ impl Session {
     pub fn new(config: &NodeConfig, zk: Zk, seed: u64, now: Instant) -> Session {
         let (servers, timeout) = (config.zookeeper.clone(), config.broker.zookeeper_session_timeout);
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let client = Client::new(servers.clone(), timeout, rng.next_u64(), now);
+        let mut client = Client::new(servers.clone(), timeout, rng.next_u64(), now);
+        client.timing = config.timing;
         let (in_flight, effects) = Default::default();
         Session { servers, timeout, rng, client, zk, in_flight, is_closing: false, effects }
     }

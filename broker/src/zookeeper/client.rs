@@ -17,6 +17,7 @@ use super::wire::*;
 use crate::collections::VecSet;
 use crate::io::{Address, ConnectionId, Effect, Effects, Input};
 use crate::time::{Duration, Instant};
+use crate::timing::{Periodic, ProcessTiming};
 use crate::trace::Observation;
 
 /// The bit that distinguishes the client's connections from the other connections of its process.
@@ -101,6 +102,8 @@ pub struct Client {
     session: SessionId,
     last_zxid: Zxid,
     last_sent: Instant,
+    /// The phase of its pings.
+    pub timing: ProcessTiming,
     last_heard: Instant,
     last_xid: Xid,
     /// The packets without a reply. They have been sent if and only if the client is connected.
@@ -128,6 +131,7 @@ impl Client {
             session: 0,
             last_zxid: 0,
             last_sent: now,
+            timing: ProcessTiming::REGULAR,
             last_heard: now,
             last_xid: 0,
             pending: VecDeque::new(),
@@ -199,7 +203,8 @@ impl Client {
             State::Waiting { until } => (until != Instant::NEVER).then_some(until),
             State::Connecting(_) => Some(self.last_heard + self.timeout / self.servers.len() as u32),
             State::Connected(_) => {
-                let ping_at = self.last_sent + (self.timeout / 3).min(MAX_PING_INTERVAL);
+                let interval = (self.timeout / 3).min(MAX_PING_INTERVAL);
+                let ping_at = self.timing.next(Periodic::ZooKeeperPing, interval, self.last_sent);
                 Some(ping_at.min(self.read_deadline()))
             }
             State::Ended => None,

@@ -4,6 +4,7 @@ use broker::collections::VecMap;
 use broker::defects::DefectSet;
 use broker::io::Address;
 use broker::time::Duration;
+use broker::timing::ProcessTiming;
 
 /// The settings of a server.
 #[derive(Debug, Clone)]
@@ -22,6 +23,8 @@ pub struct ServerConfig {
     pub snap_count: u32,
     /// The known bugs that are enabled.
     pub defects: DefectSet,
+    /// The phases of its timers, and the orders that Kafka leaves open.
+    pub timing: ProcessTiming,
 }
 
 impl ServerConfig {
@@ -35,6 +38,7 @@ impl ServerConfig {
             sync_limit: 5,
             snap_count: 100_000,
             defects: DefectSet::none(),
+            timing: ProcessTiming::REGULAR,
         }
     }
 

@@ -6,6 +6,7 @@
 use broker::collections::{VecMap, VecSet, sort};
 use broker::io::ConnectionId;
 use broker::time::Instant;
+use broker::timing::Periodic;
 use broker::zookeeper::wire::Packet;
 use broker::zookeeper::{ServerRole, SessionId, Xid, ZooKeeperEvent, Zxid};
 
@@ -88,7 +89,7 @@ impl Leader {
     }
 
     pub fn next_deadline(&self) -> Instant {
-        let expiry = self.sessions.next_expiry().map_or(Instant::NEVER, |(at, _)| at);
+        let expiry = self.sessions.next_expiry().unwrap_or(Instant::NEVER);
         self.check_at.min(self.ping_at).min(expiry)
     }
 
@@ -112,7 +113,7 @@ impl Leader {
     pub fn on_timer(&mut self, ctx: &mut Context, db: &mut Database) -> Result<(), Stop> {
         let (now, config) = (ctx.now, ctx.config);
         if now >= self.ping_at {
-            self.ping_at = now + config.tick_time / 2;
+            self.ping_at = config.timing.next(Periodic::ZooKeeperLeaderTick, config.tick_time / 2, now);
             self.disconnect(ctx, |learner| {
                 let limit =
                     if learner.committed.is_some() { config.sync_timeout() } else { config.init_timeout() };
@@ -128,9 +129,9 @@ impl Leader {
             if self.phase != Phase::Broadcast || self.quorum_zxid(ctx, db).is_none() {
                 return Err(Stop::Look);
             }
-            self.check_at = now + config.tick_time;
+            self.check_at = config.timing.next(Periodic::ZooKeeperLeaderTick, config.tick_time, now);
         }
-        while let Some((_, session)) = self.sessions.next_expiry().filter(|(at, _)| *at <= now) {
+        while let Some(session) = self.sessions.first_expired(now, config.timing) {
             self.expire(ctx, db, session, false)?;
         }
         Ok(())
@@ -344,8 +345,10 @@ impl Leader {
         }
         clients.start_serving(epoch);
         if !ctx.config.is_standalone() {
-            self.ping_at = ctx.now + ctx.config.tick_time / 2;
-            self.check_at = ctx.now + ctx.config.tick_time;
+            self.ping_at =
+                ctx.config.timing.next(Periodic::ZooKeeperLeaderTick, ctx.config.tick_time / 2, ctx.now);
+            self.check_at =
+                ctx.config.timing.next(Periodic::ZooKeeperLeaderTick, ctx.config.tick_time, ctx.now);
         }
     }
 }

@@ -2,8 +2,10 @@
 
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
+use broker::timing::{Periodic, ProcessTiming};
 use broker::zookeeper::{KeeperError, SessionId, ZooKeeperEvent};
 
+use crate::config::ServerConfig;
 use crate::context::Context;
 
 struct Session {
@@ -33,8 +35,9 @@ impl SessionTracker {
     /// Moves a session's expiry to the first tick after a full timeout.
     pub fn touch(&mut self, ctx: &mut Context, session: SessionId) {
         let Some(tracked) = self.0.get_mut(&session) else { return };
-        let tick = (ctx.config.tick_time.as_micros() as u64).max(1);
-        let expires_at = Instant(((ctx.now + tracked.timeout).as_micros() / tick + 1) * tick);
+        let ServerConfig { timing, tick_time, .. } = *ctx.config;
+        let expires_at =
+            timing.next_tick(Periodic::ZooKeeperSessionTick, tick_time, ctx.now + tracked.timeout);
         if std::mem::replace(&mut tracked.expires_at, expires_at) != expires_at {
             ctx.observe(ZooKeeperEvent::SessionRenewed { session, clock: ctx.now });
         }
@@ -52,8 +55,33 @@ impl SessionTracker {
         if tracked.owner == Some(from) { Ok(()) } else { Err(KeeperError::SessionMoved) }
     }
 
-    /// Returns the session that expires first, and when.
-    pub fn next_expiry(&self) -> Option<(Instant, SessionId)> {
-        self.0.iter().map(|(id, session)| (session.expires_at, *id)).min()
+    /// Returns when the first session expires.
+    pub fn next_expiry(&self) -> Option<Instant> {
+        self.0.values().map(|session| session.expires_at).min()
+    }
+
+    /// Returns the session that has expired first. Those of one tick are in a hash table of object identities.
+    pub fn first_expired(&self, now: Instant, timing: ProcessTiming) -> Option<SessionId> {
+        let expired = self.0.iter().filter(|(_, session)| session.expires_at <= now);
+        expired.min_by_key(|(id, session)| (session.expires_at, timing.rank(id))).map(|(id, _)| *id)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::collections::VecSet;
+
+    use super::*;
+
+    #[test]
+    fn the_seed_decides_which_session_of_a_tick_expires_first() {
+        let session = |at| Session { timeout: Duration::ZERO, expires_at: Instant(at), owner: None };
+        let tracker =
+            SessionTracker([(1, session(6)), (2, session(5)), (3, session(5))].into_iter().collect());
+        assert_eq!(tracker.first_expired(Instant(4), ProcessTiming::REGULAR), None);
+        assert_eq!(tracker.first_expired(Instant(6), ProcessTiming::REGULAR), Some(2));
+        let first = |seed| tracker.first_expired(Instant(6), ProcessTiming::started(seed));
+        let seen: VecSet<_> = (0..20).filter_map(first).collect();
+        assert_eq!(seen, [2, 3].into_iter().collect());
     }
 }

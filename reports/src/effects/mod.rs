@@ -51,6 +51,13 @@ pub fn of(report: &Report, limits: Limits) -> Vec<RunEffect> {
             effect.description = describe(effect);
         }
     }
+    let is_shown = |effect: &RunEffect| {
+        effect.is_permanent && effect.level <= EffectLevel::Warning
+            || effect.kind == EffectKind::Anomaly(Anomaly::Unavailable)
+    };
+    if !effects.iter().any(is_shown) {
+        effects.extend(sources::of_unsettled(report));
+    }
     effects.sort_by_key(rank);
     effects
 }
@@ -77,9 +84,72 @@ pub fn anomalies_of<'a>(
     all.filter(|(_, loss)| loss.cause == effect.cause && of_anomaly(loss, report).is_same(effect))
 }
 
+/// Returns the index of the effect of a report to which an effect of another seed belongs.
+pub fn row_of(effect: &RunEffect, report: &Report) -> Option<usize> {
+    let exact = report.effects.iter().position(|own| own.is_like(effect) && own.wait == effect.wait);
+    exact.or_else(|| report.effects.iter().position(|own| own.is_like(effect)))
+}
+
+/// Returns the worst harm of a run, together with the harm of its kind that has other subjects or reasons.
+pub fn worst_harm(report: &Report) -> Option<RunEffect> {
+    let index = report.effects.iter().position(|effect| effect.kind.is_harm())?;
+    Some(total(&report.effects[index], &report.effects[index + 1..]))
+}
+
+/// Returns an effect together with the lesser anomalies of its kind that have other topics or reasons.
+pub(crate) fn total(worst: &RunEffect, lesser: &[RunEffect]) -> RunEffect {
+    if !matches!(
+        (worst.kind, worst.unit),
+        (EffectKind::Anomaly(_), EffectUnit::Records | EffectUnit::Partitions)
+    ) {
+        return worst.clone();
+    }
+    let mut sum = worst.clone();
+    for other in lesser.iter().filter(|other| are_counted_together(other, worst)) {
+        if other.wait != sum.wait {
+            sum.wait = None;
+        }
+        sum.size += other.size;
+        if other.cause != sum.cause {
+            sum.cause = None;
+        }
+        if other.subject != sum.subject {
+            sum.subject = EffectSubject::Deployment;
+        }
+    }
+    RunEffect { description: describe(&sum), ..sum }
+}
+
+/// Returns whether two effects belong to one total. What an operator has deleted is counted separately.
+pub(crate) fn are_counted_together(first: &RunEffect, second: &RunEffect) -> bool {
+    let class =
+        |effect: &RunEffect| (effect.kind, effect.unit, effect.cause == Some(CauseKind::DeletedByRequest));
+    class(first) == class(second)
+}
+
+/// Returns the longest time, in microseconds, for which an application could not write, read or query.
+pub fn longest_outage_us(report: &Report) -> u64 {
+    use EffectKind::{Failover, NoProgress, NoQueries, NoReads, NoWrites};
+    let is_outage =
+        |effect: &&RunEffect| matches!(effect.kind, NoWrites | NoReads | NoProgress | NoQueries | Failover);
+    report.effects.iter().filter(is_outage).map(|effect| effect.size).max().unwrap_or(0)
+}
+
 /// Describes an effect with its size.
-pub(crate) fn describe(effect: &RunEffect) -> String {
-    let (label, size) = (effect.kind.label(), effect.unit.format(effect.size));
+fn describe(effect: &RunEffect) -> String {
+    describe_size(effect, &effect.unit.format(effect.size))
+}
+
+/// Describes an effect with the range of its sizes on several seeds. A description in the words of its source stays.
+pub(crate) fn describe_range(effect: &RunEffect, sizes: &[u64]) -> String {
+    if effect.description != describe(effect) {
+        return effect.description.clone();
+    }
+    describe_size(effect, &effect.unit.format_range(sizes))
+}
+
+fn describe_size(effect: &RunEffect, size: &str) -> String {
+    let label = effect.kind.label();
     match (effect.kind, effect.unit) {
         (EffectKind::Anomaly(Anomaly::Lost), _) if effect.cause == Some(CauseKind::Retention) => {
             format!("{size} deleted unread")
@@ -117,7 +187,7 @@ fn level(effect: &RunEffect, report: &Report, limits: Limits) -> EffectLevel {
         Notice(kind) if kind.is_harmful() => EffectLevel::Warning,
         Notice(_) | HeldInWindows | DeadLettered => EffectLevel::Notable,
         Redelivered => match effect.wait {
-            Some(WaitReason::OffsetsGone) => EffectLevel::Warning,
+            Some(WaitReason::NoValidOffset) => EffectLevel::Warning,
             // Two members may have processed the record at once.
             Some(WaitReason::Acquired) => EffectLevel::Notable,
             _ => notable_from(NOTABLE_RECORDS),
@@ -139,9 +209,9 @@ pub fn rank(effect: &RunEffect) -> impl Ord + use<> {
         EffectKind::Anomaly(anomaly) if effect.subject == EffectSubject::Deployment => (0, Some(anomaly)),
         EffectKind::Anomaly(anomaly) if effect.unit == EffectUnit::InternalRecords => (3, Some(anomaly)),
         EffectKind::Anomaly(Anomaly::Lost) | EffectKind::NotMirrored => (1, None),
-        EffectKind::Anomaly(Anomaly::Unavailable) | EffectKind::Unsent | EffectKind::ExpiredEarly => {
-            (2, None)
-        }
+        EffectKind::Anomaly(Anomaly::Unread | Anomaly::Unavailable)
+        | EffectKind::Unsent
+        | EffectKind::ExpiredEarly => (2, None),
         EffectKind::Anomaly(anomaly) => (2, Some(anomaly)),
         // It can fill the disks, and so explains the exits and outages that follow it.
         EffectKind::NoUploads if effect.level == EffectLevel::Warning => (3, None),
@@ -149,6 +219,7 @@ pub fn rank(effect: &RunEffect) -> impl Ord + use<> {
         EffectKind::Redelivered | EffectKind::FailedCommits | EffectKind::Latency => (8, None),
         EffectKind::NoCommits | EffectKind::Delay(_) if !effect.is_permanent => (7, None),
         EffectKind::Notice(kind) if !kind.is_harmful() => (6, None),
+        EffectKind::NotChecked => (6, None),
         _ if effect.unit == EffectUnit::Microseconds => (5, None),
         _ => (4, None),
     };
@@ -165,7 +236,7 @@ pub fn copy_advice(report: &mut Report) {
             status => status <= ChangeStatus::Inconclusive && change.effects.contains(&index),
         })?;
         let text = Some(change.description.clone());
-        if change.reductions.iter().any(|rest| (rest.effect, rest.size) == (index, 0)) {
+        if change.status == ChangeStatus::Remedy && change.largest_remainder(index) == Some(0) {
             let trade_off = change.new_effects.first().map(RunEffect::to_string);
             return Some(Advice { prevented_by: text, trade_off, ..Advice::default() });
         }

@@ -5,8 +5,8 @@ use crate::model::EffectKind::{self, Behind, Exit, NoProgress, Redelivered};
 use crate::model::EffectSubject::{self, Deployment, Host};
 use crate::model::EffectUnit::{self, Microseconds, Records, Times};
 use crate::model::{
-    Anomaly, CauseKind, DropKind, EffectLevel, Group, Mirroring, PermittedAnomaly, RecreatedTopic, Report,
-    RunEffect, ShareGroup, Stall, StallKind, WaitReason, Window,
+    Anomaly, CauseKind, Check, CheckLevel, CheckResult, DropKind, EffectLevel, Group, Mirroring,
+    PermittedAnomaly, RecreatedTopic, Report, RunEffect, ShareGroup, Stall, StallKind, WaitReason, Window,
 };
 use crate::render::{control_plane_failure, counted, counts_records, mirroring, operations, tiered};
 use crate::time::rounded_seconds;
@@ -59,6 +59,7 @@ pub(super) fn all(report: &Report) -> Vec<RunEffect> {
     add_topics(report, &mut parts);
     add_operations(report, &mut parts);
     add_streams(report, &mut parts);
+    parts.extend(of_suspended_checks(report));
     parts.extend(report.stalls().map(|(id, stall)| of_stall(id, stall)));
     parts.extend(report.groups.iter().flat_map(|(id, group)| of_group(id, group)));
     parts.extend(report.share_groups.iter().flat_map(|(id, group)| of_share_group(id, group)));
@@ -140,7 +141,7 @@ pub(super) fn of_stall(group: &str, stall: &Stall) -> RunEffect {
     RunEffect {
         partitions: 1 + stall.other_partitions,
         is_permanent: !stall.is_resolved,
-        topic: stall.awaited_topic.clone().or(Some(topic_of(&stall.partition))),
+        topic: Some(topic_of(&stall.partition)),
         ..part(&EffectSubject::Group(group.to_owned()), kind, stall.duration_us(), Microseconds)
             .waiting(stall.wait, &stall.reason)
     }
@@ -150,6 +151,28 @@ pub(super) fn of_recreation(topic: &RecreatedTopic) -> RunEffect {
     part(&EffectSubject::Topic(topic.topic.clone()), EffectKind::Recreated, 1, Times)
         .described("re-created by a client")
         .because(operations::describe_recreation(topic))
+}
+
+/// Returns the effect of the invariants that an event has switched off, if there are any.
+fn of_suspended_checks(report: &Report) -> Option<RunEffect> {
+    let is_suspended = |check: &&Check| {
+        check.result == CheckResult::NotChecked
+            && check.level == CheckLevel::Error
+            && !check.causes.is_empty()
+    };
+    let checks: Vec<&Check> = report.checks.iter().filter(is_suspended).collect();
+    let reason = checks.first()?.summary.clone();
+    let names: Vec<&str> = checks.iter().map(|check| check.name.as_str()).collect();
+    let effect = part(&Deployment, EffectKind::NotChecked, checks.len() as u64, Times);
+    Some(effect.described(format!("not checked: {}", names.join(", "))).because(reason))
+}
+
+/// Returns the effect of a settle phase that gave up, if it did.
+pub(super) fn of_unsettled(report: &Report) -> Option<RunEffect> {
+    let all = &report.operations.unsettled;
+    let effect = part(&Deployment, EffectKind::Unsettled, all.len() as u64, Times);
+    let effect = effect.described(format!("stuck at the end: {}", all.first()?));
+    Some(RunEffect { is_permanent: true, level: EffectLevel::Warning, ..effect })
 }
 
 fn add_topics(report: &Report, parts: &mut Vec<RunEffect>) {

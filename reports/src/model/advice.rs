@@ -18,6 +18,9 @@ pub struct AdvisedChange {
     pub reductions: Vec<Reduction>,
     /// The effects that were new or clearly larger in the rerun, the worst first.
     pub new_effects: Vec<RunEffect>,
+    /// Its reruns with other seeds, if it has helped with that of the report. Omitted if there were none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_seeds: Vec<SeedRerun>,
 }
 
 impl AdvisedChange {
@@ -27,6 +30,13 @@ impl AdvisedChange {
             .iter()
             .any(|effect| effect.is_permanent || matches!(effect.kind, EffectKind::Anomaly(_)))
     }
+
+    /// Returns the most that any rerun has left of the effect with this index, or `None` if the change does not reduce it.
+    pub fn largest_remainder(&self, effect: usize) -> Option<u64> {
+        let own = self.reductions.iter().find(|rest| rest.effect == effect)?;
+        let others = self.other_seeds.iter().flat_map(|rerun| &rerun.reductions);
+        Some(others.filter(|rest| rest.effect == effect).map(|rest| rest.size).fold(own.size, u64::max))
+    }
 }
 
 /// What is known about a change.
@@ -34,15 +44,18 @@ impl AdvisedChange {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ChangeStatus {
-    /// A rerun with the same seed and faults has reduced an effect that the change is for.
+    /// A rerun with the same seed and faults has reduced an effect that the change is for. If other seeds ran, it has
+    /// also helped on all that have the effect, and has harmed none that was rerun.
     Remedy,
+    /// It has helped with the seed of the report, but the rerun of another seed does not confirm that.
+    Unconfirmed,
     /// It was not rerun.
     Untested,
     /// It cannot be rerun, because it changes the application, the hardware or a procedure.
     Manual,
     /// The rerun proves nothing: it failed, did not settle or lacked a fault.
     Inconclusive,
-    /// The rerun has reduced a lesser effect, and has lost records instead.
+    /// The rerun has reduced a lesser effect, and has lost records instead; or the change harms another seed.
     Harmful,
     /// The rerun has reduced none of its effects.
     Ineffective,
@@ -62,27 +75,35 @@ pub struct Reduction {
     pub partitions: u32,
 }
 
-/// The results of the seeds that were tried after a run had passed its faults.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// The rerun of a change with another seed, compared with that seed's own run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct OtherSeeds {
-    /// The number of seeds that ran, that of the report included.
-    pub seeds: u32,
-    /// The worst anomaly that the reported run lacks, by its kind and cause; null if there was none.
-    pub effect: Option<RunEffect>,
-    /// The seeds with an anomaly of that kind and cause.
-    pub affected_seeds: Vec<Seed>,
-    /// The seeds that violated a check or a limit.
-    pub violating_seeds: Vec<Seed>,
-    /// The seeds that gave no verdict.
-    pub inconclusive_seeds: Vec<Seed>,
+pub struct SeedRerun {
+    /// The seed.
+    pub seed: Seed,
+    /// What the change has done about the first effect in its `reductions`.
+    pub result: RerunResult,
+    /// What remains of the effects of the report that this seed has too, if that is clearly less.
+    pub reductions: Vec<Reduction>,
+    /// The worst new effect, if one makes the result `harmed`.
+    pub harm: Option<RunEffect>,
 }
 
-impl OtherSeeds {
-    /// Returns whether another seed had a violation or a new anomaly.
-    pub fn is_worse(&self) -> bool {
-        self.effect.is_some() || !self.violating_seeds.is_empty()
-    }
+/// What a change has done with another seed, from the worst to the best.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum RerunResult {
+    /// The rerun has new harm or a new warning, or it exceeds a limit that the seed's own run keeps.
+    Harmed,
+    /// The seed has the effect, and the change has not reduced it.
+    NotHelped,
+    /// The rerun proves nothing.
+    Inconclusive,
+    /// The seed lacks the effect, and the change has done no harm.
+    Unharmed,
+    /// The seed has the effect, and the change has reduced it.
+    Helped,
 }
 
 /// The first entry of `changes` for an anomaly or an outage.

@@ -36,9 +36,6 @@ pub struct Stall {
     /// The condition that held longest, if it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wait: Option<super::WaitReason>,
-    /// The topic that the group waited for, if it is not that of `partition`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub awaited_topic: Option<String>,
     /// The first entry of `changes` for this stall.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suggestion: Option<String>,

@@ -34,6 +34,7 @@ causes! {
     CommittedSuffixLost = "committed-suffix-lost", "A new leader lacks committed records, as the configuration allows.";
     WeakAck = "weak-ack", "Records were written with `acks=0` or `acks=1`.";
     Retention = "retention", "`retention.ms` or `retention.bytes` deleted segments.";
+    Compaction = "compaction", "`cleanup.policy=compact` removed records that a stream application needed.";
     DeletedByRequest = "deleted-by-request", "An operator deleted records or a topic.";
     TopicReplaced = "topic-replaced", "A client used an offset or epoch of a deleted topic in a new topic of the same name.";
     StaleAuthority = "stale-authority", "A leader or coordinator responded after it had been replaced.";

@@ -84,8 +84,10 @@ pub enum CheckResult {
     NotApplicable,
     /// The check applies but was never evaluated, so it proves nothing.
     Vacuous,
-    /// The check found anomalies that violate no invariant, e.g. a loss with `acks=1`.
+    /// The check found what violates no invariant, such as a loss with `acks=1`, a stall or an exit.
     Harm,
+    /// An event took something out of Kafka's guarantees, or a time bound never ran out. `summary` says which.
+    NotChecked,
 }
 
 impl fmt::Display for CheckResult {
@@ -96,6 +98,7 @@ impl fmt::Display for CheckResult {
             CheckResult::NotApplicable => "not-applicable",
             CheckResult::Vacuous => "vacuous",
             CheckResult::Harm => "harm",
+            CheckResult::NotChecked => "not-checked",
         })
     }
 }

@@ -61,17 +61,6 @@ pub struct Group {
     /// had the same `group.instance.id` (KIP-345).
     #[serde(default)]
     pub fenced: Vec<String>,
-    /// The longest time for which each partition (`topic/index`) had no consumer, after the group began to
-    /// consume. Partitions that always had one are absent.
-    #[serde(default)]
-    pub unconsumed_us: BTreeMap<String, u64>,
-    /// The setting that kept a departed member in the group, e.g. `session.timeout.ms=300000`, if that caused
-    /// the longest time in `unconsumed_us`; null otherwise.
-    #[serde(default)]
-    pub unconsumed_reason: Option<String>,
-    /// The start of the longest time in `unconsumed_us`.
-    #[serde(default)]
-    pub unconsumed_from_us: u64,
     /// The number of records delivered more than once.
     pub duplicates: u64,
     /// The most common reason why records were delivered more than once, if it is known, after the offsets

@@ -106,6 +106,10 @@ pub enum EffectKind {
     Exit,
     /// A rolling update or a reassignment can never complete.
     StuckOperation,
+    /// Something was still stuck when the settle phase gave up, and no other effect shows that.
+    Unsettled,
+    /// An event has taken a partition, a group or a producer out of Kafka's guarantees, so an invariant was not checked.
+    NotChecked,
     /// A client has created a deleted topic again.
     Recreated,
     /// Running members could not join their group.
@@ -170,7 +174,8 @@ impl EffectKind {
             EffectKind::Unsent => "lost unsent",
             EffectKind::ExpiredEarly => "deleted early",
             EffectKind::Exit => "exited",
-            EffectKind::StuckOperation => "stuck",
+            EffectKind::StuckOperation | EffectKind::Unsettled => "stuck",
+            EffectKind::NotChecked => "not checked",
             EffectKind::Recreated => "re-created",
             EffectKind::Refused => "refused",
             EffectKind::Evicted => "evicted",
@@ -209,6 +214,21 @@ impl EffectUnit {
         counted(size, noun)
     }
 
+    /// Formats the range of some sizes: `31 to 44s`, or `up to 3 records` if the smallest is 0.
+    pub fn format_range(self, sizes: &[u64]) -> String {
+        let smallest = sizes.iter().copied().min().unwrap_or(0);
+        let largest = self.format(sizes.iter().copied().max().unwrap_or(0));
+        if self.format(smallest) == largest {
+            largest
+        } else if smallest == 0 {
+            format!("up to {largest}")
+        } else if self == EffectUnit::Microseconds {
+            format!("{} to {largest}", rounded_seconds(smallest).trim_end_matches('s'))
+        } else {
+            format!("{smallest} to {largest}")
+        }
+    }
+
     /// Returns the size of two effects together: the longer time, or the sum of the counts.
     pub fn combine(self, size: u64, other: u64) -> u64 {
         if self == EffectUnit::Microseconds { size.max(other) } else { size + other }
@@ -224,6 +244,11 @@ impl RunEffect {
     /// Returns whether both measure the same thing for the same reason.
     pub fn is_same(&self, other: &RunEffect) -> bool {
         self.measures_same(other) && (self.cause, self.wait) == (other.cause, other.wait)
+    }
+
+    /// Returns whether effects of different seeds count as one. What the clients waited for may differ.
+    pub fn is_like(&self, other: &RunEffect) -> bool {
+        self.measures_same(other) && self.cause == other.cause && self.is_permanent == other.is_permanent
     }
 }
 

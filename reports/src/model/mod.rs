@@ -20,7 +20,8 @@
 //! | `identity.rs` | [`Tool`], [`Scenario`], [`Reproduce`], [`Fingerprint`] | what was run, and how to reproduce it |
 //! | `fault.rs` | [`Fault`], [`UnfiredFault`], [`Goal`] | injected and unfired faults, and goals |
 //! | `cause.rs` | [`CauseKind`] | what can explain an anomaly |
-//! | `advice.rs` | [`AdvisedChange`], [`OtherSeeds`] | advice, and the results of reruns |
+//! | `advice.rs` | [`AdvisedChange`] | advice, and the results of reruns |
+//! | `seeds.rs` | [`SeedResult`], [`ResultKind`] | the results of the other seeds |
 //! | `effect.rs` | [`RunEffect`] | the rows of the summary |
 //! | `alert.rs` | [`AlertResults`] | what Prometheus alert rules did |
 //! | `wait.rs` | [`WaitReason`] | why a client makes no progress |
@@ -63,6 +64,7 @@ mod number;
 mod operations;
 mod run;
 mod run_meta;
+mod seeds;
 mod share;
 mod stream;
 mod suite;
@@ -71,7 +73,7 @@ mod tiered;
 mod verdict;
 mod wait;
 
-pub use advice::{Advice, AdvisedChange, ChangeStatus, OtherSeeds, Reduction};
+pub use advice::{Advice, AdvisedChange, ChangeStatus, Reduction, RerunResult, SeedRerun};
 pub use alert::{
     Alert, AlertDelay, AlertExpectation, AlertResults, AlertState, FirstAlert, Harm, Period, ResolvedAlert,
 };
@@ -106,6 +108,7 @@ pub use number::{Offset, ParseNumberError, Seed};
 pub use operations::{MigrationMilestone, Operations, ProcessExit, RecreatedTopic, StuckOperation};
 pub use run::Report;
 pub use run_meta::{Host, RunMeta};
+pub use seeds::{MAX_SEEDS, ResultKind, SeedResult};
 pub use share::ShareGroup;
 pub use stream::{PullQueries, PullQueryOutage, QueryResult, Stream, TaskMigration};
 pub use suite::{FailureDetails, ItemKind, Shard, SuiteCounts, SuiteItem, SuiteReport, scenario_key};

@@ -26,6 +26,9 @@ pub struct Operations {
     /// they are a result of the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stuck: Vec<StuckOperation>,
+    /// What was still stuck when the settle phase gave up, one line each, such as `orders/0 has no leader`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsettled: Vec<String>,
     /// The topics that an operator deleted and a client created again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recreated_topics: Vec<RecreatedTopic>,

@@ -10,7 +10,7 @@ use super::{
     Scenario, Seed, TimeSpan, Tool, UnfiredFault, Verdict,
 };
 
-/// The complete result of one run. The same build, scenario, seed and `--reruns` always give the same bytes.
+/// The complete result of one run. The same build, scenario and command line always give the same bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Report {
@@ -38,13 +38,13 @@ pub struct Report {
     /// The effects on applications and operators, the worst first.
     #[serde(default)]
     pub effects: Vec<super::RunEffect>,
-    /// The changes that may reduce them, the best first. Only `kafkasim run` with one seed reruns them.
+    /// The changes that may reduce them, the best first. Only `kafkasim run` without `--seeds` reruns them.
     #[serde(default)]
     pub changes: Vec<super::AdvisedChange>,
-    /// The results of further seeds; null if none was tried. Only `kafkasim run` with one seed tries them, after a run that
-    /// has passed its faults.
+    /// The results of the other seeds, if `kafkasim run` was given no seed and this run is the worst; otherwise null. It is
+    /// empty if only one seed fitted the budget of events.
     #[serde(default)]
-    pub other_seeds: Option<super::OtherSeeds>,
+    pub other_seeds: Option<Vec<super::SeedResult>>,
     /// What the rules of `--alerts` did. Omitted without that option.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alerts: Option<Box<super::AlertResults>>,
@@ -207,10 +207,7 @@ impl Report {
 
     /// Returns the longest time, in microseconds, for which a consumer or a group did not read a partition.
     pub fn longest_read_outage_us(&self) -> Option<u64> {
-        let of_groups = self
-            .groups
-            .values()
-            .flat_map(|group| group.unconsumed_us.values().copied().chain([group.longest_stall_us()]));
+        let of_groups = self.groups.values().map(|group| group.longest_stall_us());
         self.availability.values().map(|partition| partition.unreadable_us).chain(of_groups).max()
     }
 
@@ -221,11 +218,18 @@ impl Report {
         all.flat_map(|(id, stalls)| stalls.iter().map(move |stall| (&**id, stall)))
     }
 
-    /// Returns whether the run had a fault, and at most harm that its scenario accepts. Another seed may give the
-    /// fault a worse timing or target.
-    pub fn has_passed_faults(&self) -> bool {
-        let is_accepted = self.expected.verdict == Verdict::Pass && self.outcome == Outcome::AsExpected;
-        (self.verdict == Verdict::Pass || is_accepted) && !self.faults.is_empty()
+    /// Returns whether the check with this name was exercised and has held.
+    pub fn has_held(&self, name: &str) -> bool {
+        self.checks.iter().any(|check| check.name == name && check.result == CheckResult::Held)
+    }
+
+    /// Returns whether the acknowledged records were verified, and the run had no anomaly and dropped no record.
+    pub fn is_intact(&self) -> bool {
+        self.has_held("acked-writes-durable")
+            && self.permitted_anomalies.is_empty()
+            && self.dropped_records.is_empty()
+            && self.streams.values().all(|stream| stream.records_in_open_windows == 0)
+            && self.notices.iter().all(|notice| !notice.kind.is_harmful())
     }
 
     /// Returns the violated checks, in report order.

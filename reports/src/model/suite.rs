@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{Outcome, RunFailovers, Seed, SeedFailovers, Tool, Verdict};
 
 /// The exit codes that take precedence over an item's outcome when it is counted.
-const EXIT_NONDETERMINISM: u8 = 3;
+pub(super) const EXIT_NONDETERMINISM: u8 = 3;
 const EXIT_INTERNAL: u8 = 70;
 
 /// The results of many runs. An interrupted suite also writes this report, with `complete` set to false.

@@ -34,7 +34,7 @@ pub use recording::{
 };
 
 use self::findings::{ClusterEvent, Finding};
-use crate::model::{Report, RunEffect, SuiteReport, SweepReport};
+use crate::model::{Report, RunEffect, Seed, SuiteReport, SweepReport};
 use crate::render::{self, Style};
 
 const STYLE: &str = include_str!("style.css");
@@ -84,6 +84,27 @@ pub struct Advice {
     notes: Vec<String>,
 }
 
+/// The first line of the summary of a run, and what other seeds add to it.
+#[derive(Serialize)]
+pub struct Headline {
+    seed: Seed,
+    /// The verdict label, e.g. `PASS` or `HARM`.
+    verdict: &'static str,
+    /// The reason for the verdict.
+    summary: String,
+    /// What the other seeds add, one sentence each.
+    notes: Vec<String>,
+}
+
+impl Headline {
+    /// Collects the headline of a report.
+    pub fn new(report: &Report) -> Headline {
+        let (verdict, summary) = render::verdict_line(report);
+        let notes = render::seeds::notes(report).into_iter().map(|(_, text)| text).collect();
+        Headline { seed: report.seed, verdict, summary, notes }
+    }
+}
+
 impl<'a> RunData<'a> {
     /// Collects the data of a run. `about` is the scenario's description.
     pub fn new(report: &'a Report, recording: &'a Recording, about: &'a str) -> RunData<'a> {
@@ -92,7 +113,7 @@ impl<'a> RunData<'a> {
         let effect = |effect: &RunEffect| {
             [
                 effect.subject.to_string(),
-                effect.description.clone(),
+                render::seeds::description(effect, report),
                 effect.reason.clone().unwrap_or_default(),
             ]
         };
@@ -118,7 +139,7 @@ impl Advice {
     /// Collects the advice of a report.
     pub fn new(report: &Report) -> Advice {
         let mut notes = render::operations::notes(report);
-        notes.extend(report.other_seeds.as_ref().map(render::changes::other_seeds));
+        notes.extend(render::seeds::notes(report).into_iter().map(|(_, text)| text));
         let mut changes = Vec::new();
         for change in &report.changes {
             changes.push([change.description.clone(), render::changes::result(change, report)]);

@@ -249,7 +249,7 @@ function legend() {
 /** Returns the facts below the verdict. */
 function runDetails({ report }) {
   const variant = report.scenario.variant ? `@${report.scenario.variant}` : '';
-  return [`${report.scenario.name}${variant}`, `seed ${report.seed}`, `${seconds(report.time.end_us)} simulated`,
+  return [`${report.scenario.name}${variant}`, `${report.other_seeds?.length ? 'worst seed' : 'seed'} ${report.seed}`, `${seconds(report.time.end_us)} simulated`,
     report.time.skipped_us && `${seconds(report.time.skipped_us)} of steady state skipped`];
 }
 

@@ -5,6 +5,7 @@ use crate::model::{Anomaly, Certificate, EffectKind, FaultTypeResult};
 use crate::time::seconds;
 
 const INTERNAL: &str = "committed offsets or internal records";
+const ONE_SEED: &str = "timer phases and open orders are those of this seed; try others with --seed";
 
 /// Renders a certificate for the terminal. `weaker` lists the ways in which it is weaker than the expected
 /// one.
@@ -27,7 +28,8 @@ pub fn certificate(certificate: &Certificate, weaker: &[String], style: &Style) 
         seconds(span_us),
         seconds(certificate.fault_duration_us)
     );
-    text.push_str(&format!("{}\n\n", style.paint(Tone::Faint, &index)));
+    text.push_str(&format!("{}\n", style.paint(Tone::Faint, &index)));
+    text.push_str(&format!("  {}\n\n", style.paint(Tone::Faint, ONE_SEED)));
     let names = certificate.results.iter().map(|line| columns(&line.fault_type));
     let width = names.max().unwrap_or(0);
     for line in &certificate.results {
@@ -178,6 +180,7 @@ mod tests {
 HARM: records can be lost
   a   seed 1   each fault injected in every distinct cluster state
   of the first 2.000s, lasting 11.250s or as the file says; later or longer faults may do more harm
+  timer phases and open orders are those of this seed; try others with --seed
 
   any 1 crash                   111  nothing lost
                                      writes unavailable for up to 8.460s

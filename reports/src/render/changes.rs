@@ -1,26 +1,32 @@
-//! The table of advised changes, and the result of further seeds.
+//! The table of advised changes.
 
-use super::style::counted;
 use crate::model::{
-    AdvisedChange, ChangeStatus, EffectLevel, EffectUnit, OtherSeeds, Reduction, Report, RunEffect, Seed,
+    AdvisedChange, ChangeStatus, EffectLevel, EffectUnit, Reduction, Report, RerunResult, RunEffect,
 };
+
+/// Returns the title of the column that has these changes.
+pub(super) fn title(changes: &[&AdvisedChange]) -> String {
+    if changes.iter().any(|change| change.status != ChangeStatus::Remedy) {
+        return "change".to_owned();
+    }
+    let seeds = || changes.iter().map(|change| change.other_seeds.len() + 1);
+    match seeds().min() {
+        None | Some(1) => "change (each was rerun)".to_owned(),
+        Some(fewest) if seeds().all(|count| count == fewest) => {
+            format!("change (each was rerun on {fewest} seeds)")
+        }
+        Some(fewest) => format!("change (each was rerun on {fewest} or more seeds)"),
+    }
+}
 
 /// Describes what is known about a change: `no reads 185s -> 30s`.
 pub(crate) fn result(change: &AdvisedChange, report: &Report) -> String {
+    if let Some(text) = objection(change) {
+        return text;
+    }
     let mut text = match (change.status, change.reductions.first()) {
         (_, Some(rest)) if let Some(effect) = report.effects.get(rest.effect) => {
-            let (mut effect, mut rest) = (effect.clone(), rest.clone());
-            // Counts of one kind are added up, as in the verdict line.
-            for other in &change.reductions[1..] {
-                if let Some(own) = report.effects.get(other.effect)
-                    && (own.kind, own.unit) == (effect.kind, effect.unit)
-                    && own.unit != EffectUnit::Microseconds
-                {
-                    effect.size += own.size;
-                    rest.size += other.size;
-                }
-            }
-            reduction(&effect, &rest)
+            reduction(change, effect, rest, report)
         }
         (ChangeStatus::Inconclusive, _) => "rerun inconclusive".to_owned(),
         (ChangeStatus::Ineffective, _) => "did not help".to_owned(),
@@ -33,18 +39,52 @@ pub(crate) fn result(change: &AdvisedChange, report: &Report) -> String {
     text
 }
 
-fn reduction(effect: &RunEffect, rest: &Reduction) -> String {
-    let (label, unit) = (effect.kind.label(), effect.unit);
-    match unit {
-        _ if (1..effect.partitions).contains(&rest.partitions) && rest.size > effect.size / 5 * 4 => {
-            format!("stalled partitions {} -> {}", effect.partitions, rest.partitions)
+/// Says why the reruns of other seeds do not confirm a change, if that is so.
+fn objection(change: &AdvisedChange) -> Option<String> {
+    let worst = change.other_seeds.iter().min_by_key(|rerun| rerun.result)?;
+    let count = |result| change.other_seeds.iter().filter(|rerun| rerun.result == result).count();
+    match worst.result {
+        RerunResult::Harmed => match &worst.harm {
+            Some(harm) => Some(format!("harms seed {}: {harm}", worst.seed)),
+            None => Some(format!("exceeds a limit on seed {}", worst.seed)),
+        },
+        RerunResult::NotHelped => {
+            let helped = count(RerunResult::Helped) + 1;
+            Some(format!("helped on {helped} of {} seeds", helped + count(RerunResult::NotHelped)))
         }
-        EffectUnit::Microseconds if rest.size == 0 => format!("{label} {} -> none", unit.format(effect.size)),
-        EffectUnit::Microseconds => {
-            format!("{label} {} -> {}", unit.format(effect.size), unit.format(rest.size))
-        }
-        _ => format!("{label} {} -> {}", effect.size, rest.size),
+        RerunResult::Inconclusive => Some(format!("inconclusive on seed {}", worst.seed)),
+        RerunResult::Unharmed | RerunResult::Helped => None,
     }
+}
+
+/// Describes the first reduction of a change. It gives the most that remains on any seed.
+fn reduction(change: &AdvisedChange, effect: &RunEffect, first: &Reduction, report: &Report) -> String {
+    let unit = effect.unit;
+    let is_time = unit == EffectUnit::Microseconds;
+    // Counts of one kind are added up, as in the verdict line.
+    let mut rows = vec![first.effect];
+    for rest in &change.reductions[1..] {
+        let other = report.effects.get(rest.effect);
+        if !is_time && other.is_some_and(|other| other.kind == effect.kind && other.unit == unit) {
+            rows.push(rest.effect);
+        }
+    }
+    let sum = |reductions: &[Reduction]| {
+        reductions.iter().filter(|rest| rows.contains(&rest.effect)).map(|rest| rest.size).sum::<u64>()
+    };
+    let before: u64 = rows.iter().map(|row| report.effects[*row].size).sum();
+    let after = sum(&change.reductions);
+    if (1..effect.partitions).contains(&first.partitions) && after > before / 5 * 4 {
+        return format!("stalled partitions {} -> {}", effect.partitions, first.partitions);
+    }
+    let format = |size: u64| match size {
+        0 if is_time => "none".to_owned(),
+        size if is_time => unit.format(size),
+        size => size.to_string(),
+    };
+    let largest = change.other_seeds.iter().map(|rerun| sum(&rerun.reductions)).fold(after, u64::max);
+    let bound = if format(largest) == format(after) { "" } else { "up to " };
+    format!("{} {} -> {bound}{}", effect.kind.label(), format(before), format(largest))
 }
 
 /// Returns the changes for the summary: the first one for each effect, and then the other remedies.
@@ -67,27 +107,4 @@ pub(crate) fn best(report: &Report) -> Vec<&AdvisedChange> {
     let serious = first.first().and_then(|change| level(change)).max(Some(EffectLevel::Warning));
     first.sort_by_key(|change| (level(change) > serious, change.status));
     [first, others].concat()
-}
-
-/// Describes the results of further seeds.
-pub(crate) fn other_seeds(others: &OtherSeeds) -> String {
-    let share = |seeds: &[Seed]| {
-        let example = seeds.first().map(|seed| format!(", such as seed {seed}")).unwrap_or_default();
-        format!("on {} of {} seeds{example}", seeds.len(), others.seeds)
-    };
-    let mut findings = Vec::new();
-    if !others.violating_seeds.is_empty() {
-        findings.push(format!("FAIL {}", share(&others.violating_seeds)));
-    }
-    if let Some(effect) = &others.effect {
-        let reason = effect.reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
-        findings.push(format!("records {} {}{reason}", effect.kind.label(), share(&others.affected_seeds)));
-    }
-    if others.is_worse() {
-        return format!("this seed was lucky: {}", findings.join("; "));
-    }
-    if !others.inconclusive_seeds.is_empty() {
-        return format!("INCONCLUSIVE {}; the others have no new anomaly", share(&others.inconclusive_seeds));
-    }
-    format!("no new anomaly on {}", counted(u64::from(others.seeds).saturating_sub(1), "other seed"))
 }

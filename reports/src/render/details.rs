@@ -75,7 +75,7 @@ fn checks(checks: &[Check], style: &Style) -> String {
     let severity = |check: &&Check| match check.result {
         CheckResult::Violated => 0,
         CheckResult::Harm => 1,
-        CheckResult::Vacuous => 2,
+        CheckResult::Vacuous | CheckResult::NotChecked => 2,
         CheckResult::Held => 3,
         CheckResult::NotApplicable => 4,
     };

@@ -47,16 +47,6 @@ pub(crate) fn results(report: &Report) -> Vec<String> {
 
 fn group_lines(name: &str, group: &Group) -> Vec<String> {
     let mut lines = Vec::from_iter(rebalances(name, group));
-    let stall_us = group.longest_stall_us();
-    if let Some((partition, time)) = group.unconsumed_us.iter().max_by_key(|(_, time)| **time)
-        && *time >= stall_us + MIN_REPORTED_US.max(stall_us / 10)
-    {
-        lines.push(format!(
-            "group {name} had no consumer on {partition} for {}{}",
-            seconds(*time),
-            because(&group.unconsumed_reason)
-        ));
-    }
     if group.max_lag.records > 0 {
         let (most, at) = (counted(group.max_lag.records, "record"), seconds(group.max_lag.t_us));
         let mut line = format!("group {name} lag: at most {most} (at {at}), {} at the end", group.final_lag);

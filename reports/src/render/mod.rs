@@ -27,6 +27,7 @@
 //! | `witness.rs` | the events that show a violation |
 //! | `alerts.rs` | what alert rules did, in a run and in a suite |
 //! | `changes.rs` | advised changes, and the results of reruns |
+//! | `seeds.rs` | the frequency and the range of results over all seeds |
 //! | `operations.rs` | process exits, permanent faults, and faults that the settle phase undid |
 //! | `failovers.rs` | the duration of each failover, and totals |
 //! | `groups.rs` | rebalances and lag of consumer groups |
@@ -56,6 +57,7 @@ mod named_events;
 mod notes;
 pub(crate) mod operations;
 mod rows;
+pub(crate) mod seeds;
 pub(crate) mod style;
 mod suite;
 pub(crate) mod sweep;

@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 use super::rows::{Row, fit, shortened};
 use super::style::{Style, Tone, columns, counted, printable, right};
 use super::verdict::VerdictLine;
-use super::{alerts, changes, details, measurements, notes, timeline, witness};
+use super::{alerts, changes, details, measurements, notes, seeds, timeline, witness};
+use crate::effects::describe_range;
 use crate::model::{
-    ChangeStatus, EffectLevel, EffectSubject, OtherSeeds, Report, RunEffect, Verdict, scenario_key,
+    ChangeStatus, EffectKind, EffectLevel, EffectSubject, Report, RunEffect, Verdict, scenario_key,
 };
 use crate::time::{rounded_seconds, seconds};
 
@@ -17,19 +18,19 @@ use crate::time::{rounded_seconds, seconds};
 pub const SCREEN_LINES: usize = 24;
 /// The lines that are kept for the table of changes, with its titles.
 const CHANGE_LINES: usize = 6;
-/// The lines that are kept for the result of further seeds, with the empty one before it.
-const SEED_LINES: usize = 3;
+/// The most lines for the notes on other seeds, with the empty one before them.
+const SEED_LINES: usize = 4;
 
 /// Renders a run report for the terminal.
 pub fn run(report: &Report, style: &Style) -> String {
     run_start(report, None, style) + &run_rest(report, None, style)
 }
 
-/// Renders the verdict, the timeline and the effects. `path` is that of the written report.
+/// Renders the verdict, the timeline, the effects and the other seeds. `path` is that of the written report.
 pub fn run_start(report: &Report, path: Option<&str>, style: &Style) -> String {
-    let reserved = footer(report, path, style).lines().count()
-        + change_lines(report, style)
-        + if report.has_passed_faults() { SEED_LINES } else { 0 };
+    let seeds = other_seeds(report, style);
+    let reserved =
+        footer(report, path, style).lines().count() + change_lines(report, style) + seeds.lines().count();
     let room = |used: &[&str]| remaining(used, style).saturating_sub(reserved);
     // The notes of other runs matter less than their effects.
     let share = if matches!(report.verdict, Verdict::Violation | Verdict::Inconclusive) { 3 } else { 4 };
@@ -42,7 +43,7 @@ pub fn run_start(report: &Report, path: Option<&str>, style: &Style) -> String {
     };
     let effects = effects(report, room(&[&head, &events(report, kept, style)]), style);
     let events = events(report, kept.max(room(&[&head, &effects]) * 2 / 3), style);
-    [head, events, effects].concat()
+    [head, events, effects, seeds].concat()
 }
 
 /// Returns the lines that the table of changes may need after the reruns.
@@ -56,11 +57,7 @@ fn change_lines(report: &Report, style: &Style) -> usize {
 /// Renders what follows [`run_start`]: the results of reruns, and the commands that reproduce the run.
 pub fn run_rest(report: &Report, path: Option<&str>, style: &Style) -> String {
     let (start, footer) = (run_start(report, path, style), footer(report, path, style));
-    let mut out = String::new();
-    if let Some(others) = &report.other_seeds {
-        out += &other_seeds(others, style);
-    }
-    out += &advice(report, remaining(&[&start, &out, &footer], style), style);
+    let mut out = advice(report, remaining(&[&start, &footer], style), style);
     let results = measurements::results(report).into_iter().chain(acceptance(report));
     let rows = Vec::from_iter(results.map(|text| Row::new("  - ", Tone::Plain, text).with_min_lines(3)));
     out += &section(
@@ -82,16 +79,14 @@ pub fn run_rest(report: &Report, path: Option<&str>, style: &Style) -> String {
     out + &footer
 }
 
-/// Renders an empty line and the result of further seeds.
-fn other_seeds(others: &OtherSeeds, style: &Style) -> String {
-    let text = changes::other_seeds(others);
-    let row = if others.is_worse() {
-        Row::new("  ! ", Tone::Warning, text)
-    } else {
-        Row::new("  - ", Tone::Plain, text)
-    };
-    let limit = if style.has_details { usize::MAX } else { SEED_LINES - 1 };
-    format!("\n{}", row.render(limit, style))
+/// Renders an empty line and what the other seeds add to the run shown, if anything.
+fn other_seeds(report: &Report, style: &Style) -> String {
+    let mut rows = Vec::new();
+    for (tone, text) in seeds::notes(report) {
+        rows.push(Row::new(if tone == Tone::Warning { "  ! " } else { "  - " }, tone, text));
+    }
+    let limit = if style.has_details { u32::MAX as usize } else { SEED_LINES };
+    section(None, &rows, limit, |count| counted(count, "more note") + " on other seeds", style)
 }
 
 /// Renders the line that gives the path of a written report.
@@ -122,8 +117,9 @@ fn section(
 fn head(report: &Report, note_lines: usize, style: &Style) -> String {
     let (verdict, clients) = (VerdictLine::of(report), &report.clients);
     let text = verdict.text(style.width);
-    let first = shortened(&printable(text), style.width.saturating_sub(verdict.word.len() + 2));
-    let mut facts = format!("   seed {}   {} simulated", report.seed, rounded_seconds(report.time.end_us));
+    let first = shortened(&printable(text), style.width.saturating_sub(verdict.label().len() + 2));
+    let seed = if seeds::others(report).is_empty() { "seed" } else { "worst seed" };
+    let mut facts = format!("   {seed} {}   {} simulated", report.seed, rounded_seconds(report.time.end_us));
     if !report.kafka_releases.is_empty() {
         facts.insert_str(0, &format!("   Kafka {}", printable(&report.kafka_releases.join("/"))));
     }
@@ -140,7 +136,7 @@ fn head(report: &Report, note_lines: usize, style: &Style) -> String {
         |count| counted(count, "more note"),
         style,
     );
-    format!("{}  {first}\n{name}{facts}\n{notes}", style.paint(verdict.tone, verdict.word))
+    format!("{}  {first}\n{name}{facts}\n{notes}", style.paint(verdict.tone, &verdict.label()))
 }
 
 /// Renders the events that show a violation, or else the most important ones of the run, in at most `limit` lines.
@@ -188,29 +184,57 @@ fn screen_order(effects: &[RunEffect]) -> Vec<&RunEffect> {
     [first, rest].concat()
 }
 
+/// The columns of the table of effects.
+struct EffectColumns {
+    subjects: usize,
+    /// The number of seeds that ran, if the table has a column for them. It has one if a seed lacks an effect.
+    seeds: Option<usize>,
+    sizes: usize,
+}
+
+impl EffectColumns {
+    /// The width of the column of seeds.
+    const SEEDS: usize = "10/10".len();
+
+    fn of(report: &Report, style: &Style) -> EffectColumns {
+        let own = || report.effects.iter().filter(|effect| effect.subject != EffectSubject::Deployment);
+        let subjects =
+            column_width("subject", own().map(|effect| effect.subject.to_string()), style.width * 3 / 10);
+        let count = seeds::others(report).len() + 1;
+        let has_seeds = own().any(|effect| seeds::sizes(effect, report).len() < count);
+        let widths = own().map(|effect| columns(&describe_range(effect, &seeds::sizes(effect, report))));
+        let sizes = widths.fold(6, usize::max).min((style.width * 9 / 16).saturating_sub(subjects));
+        EffectColumns { subjects, seeds: has_seeds.then_some(count), sizes }
+    }
+
+    fn row(&self, [subject, seeds, size, reason]: [&str; 4], tone: Tone) -> Row {
+        let mut cells = vec![(subject, self.subjects), (size, self.sizes)];
+        if self.seeds.is_some() {
+            cells.insert(1, (seeds, Self::SEEDS));
+        }
+        Row::of_cells(&cells, tone, reason)
+    }
+
+    /// Creates the row of an effect that has these sizes on the seeds that have it.
+    fn effect(&self, effect: &RunEffect, sizes: &[u64], reason: &str, tone: Tone) -> Row {
+        let seeds = self.seeds.map(|count| format!("{}/{count}", sizes.len())).unwrap_or_default();
+        self.row([&effect.subject.to_string(), &seeds, &describe_range(effect, sizes), reason], tone)
+    }
+}
+
 fn effects(report: &Report, limit: usize, style: &Style) -> String {
-    let own = || report.effects.iter().filter(|effect| effect.subject != EffectSubject::Deployment);
-    let subjects =
-        column_width("subject", own().map(|effect| effect.subject.to_string()), style.width * 3 / 10);
-    let sizes = own()
-        .map(|effect| columns(&effect.description))
-        .fold(6, usize::max)
-        .min((style.width * 9 / 16).saturating_sub(subjects));
-    let row_of = |subject: &str, size: &str, tone, reason: &str| {
-        Row::of_cells(&[(subject, subjects), (size, sizes)], tone, reason)
-    };
+    let table = EffectColumns::of(report, style);
     let (mut rows, mut reasons) = (Vec::new(), BTreeSet::new());
     for effect in screen_order(&report.effects) {
         let tone = if effect.level <= EffectLevel::Warning { Tone::Warning } else { Tone::Plain };
         let (reason, short) =
             (effect.reason.clone().unwrap_or_default(), effect.wait.map(|wait| wait.label().to_owned()));
         let is_repeated = !style.has_details && !reason.is_empty() && !reasons.insert(reason.clone());
-        let row = match &effect.subject {
-            EffectSubject::Deployment => Row::below(&effect.description, tone, reason, style),
-            subject => {
-                let shortened = if is_repeated { short.as_ref() } else { None };
-                row_of(&subject.to_string(), &effect.description, tone, shortened.unwrap_or(&reason))
-            }
+        let row = if effect.subject == EffectSubject::Deployment {
+            Row::below(&seeds::description(effect, report), tone, reason, style)
+        } else {
+            let shortened = if is_repeated { short.as_ref() } else { None };
+            table.effect(effect, &seeds::sizes(effect, report), shortened.unwrap_or(&reason), tone)
         };
         let min_lines = match effect.level {
             _ if rows.is_empty() && short.is_some() && effect.cause.is_some() => 2,
@@ -224,7 +248,8 @@ fn effects(report: &Report, limit: usize, style: &Style) -> String {
         };
         rows.push(row.with_short(short).with_min_lines(min_lines));
     }
-    let titles = own().next().map(|_| row_of("subject", "effect", Tone::Faint, "reason"));
+    let has_subjects = report.effects.iter().any(|effect| effect.subject != EffectSubject::Deployment);
+    let titles = has_subjects.then(|| table.row(["subject", "seeds", "effect", "reason"], Tone::Faint));
     section(titles, &rows, limit, |count| counted(count, "smaller effect"), style)
 }
 
@@ -234,11 +259,7 @@ fn advice(report: &Report, limit: usize, style: &Style) -> String {
         let text = format!("no remedy among {}: -v", counted(report.changes.len() as u64, "tested change"));
         return section(None, &[Row::new("  ", Tone::Faint, text)], limit, |_| String::new(), style);
     }
-    let title = if shown.iter().all(|change| change.status == ChangeStatus::Remedy) {
-        "change (each was rerun)"
-    } else {
-        "change"
-    };
+    let title = changes::title(&shown);
     let results = Vec::from_iter(shown.iter().map(|change| changes::result(change, report)));
     let last = results.iter().map(|result| columns(result)).fold(0, usize::max).min(style.width / 3);
     let widest = shown.iter().map(|change| columns(&change.description)).fold(title.len(), usize::max);
@@ -247,7 +268,7 @@ fn advice(report: &Report, limit: usize, style: &Style) -> String {
         Row::of_cells(&[(&change.description, width)], Tone::Plain, result).with_min_lines(usize::MAX)
     });
     section(
-        Some(Row::of_cells(&[(title, width)], Tone::Faint, "result")),
+        Some(Row::of_cells(&[(&title, width)], Tone::Faint, "result")),
         &Vec::from_iter(rows),
         limit,
         |count| counted(count, "more change"),
@@ -255,9 +276,16 @@ fn advice(report: &Report, limit: usize, style: &Style) -> String {
     )
 }
 
-/// Says how the scenario can accept its harm.
+/// Says how the scenario can accept the harm of all seeds that ran.
 fn acceptance(report: &Report) -> Option<String> {
-    let found = BTreeSet::from_iter(report.harm().map(|harm| harm.anomaly));
+    let mut found: BTreeSet<_> = report.harm().map(|harm| harm.anomaly).collect();
+    for effect in seeds::others(report).iter().flat_map(|other| &other.effects) {
+        if let EffectKind::Anomaly(anomaly) = effect.kind
+            && anomaly.is_harm()
+        {
+            found.insert(anomaly);
+        }
+    }
     let words = Vec::from_iter(found.iter().map(|anomaly| anomaly.name()));
     if !report.has_unaccepted_harm() {
         return None;

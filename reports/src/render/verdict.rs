@@ -1,11 +1,11 @@
 //! The verdict line of a run.
 
 use super::style::{Style, Tone, columns, counted};
-use super::{external, witness};
+use super::{external, seeds, witness};
 use crate::effects;
 use crate::model::{
-    CauseKind, Check, CheckResult, EffectKind, EffectLevel, EffectSubject, EffectUnit, EndReason, MIGRATION,
-    Outcome, PermittedAnomaly, Report, RunEffect, Verdict, WITHIN_LIMITS, ZNODES,
+    CauseKind, Check, EffectSubject, EndReason, MIGRATION, PermittedAnomaly, Report, ResultKind, RunEffect,
+    Verdict, WITHIN_LIMITS, ZNODES,
 };
 
 pub(super) const EXPECTED_VIOLATION: &str = "EXPECTED VIOLATION";
@@ -21,6 +21,8 @@ pub(crate) struct VerdictLine {
     /// The label, such as `PASS`.
     pub word: &'static str,
     pub tone: Tone,
+    /// The share of the seeds that have this result, if several ran: `on 3 of 10 seeds`.
+    frequency: Option<String>,
     /// The forms of the text that follows it, the most complete first.
     texts: Vec<String>,
 }
@@ -28,53 +30,73 @@ pub(crate) struct VerdictLine {
 impl VerdictLine {
     /// Returns the line of a run. One that has the harm or violation that its scenario expects is not `PASS`.
     pub fn of(report: &Report) -> VerdictLine {
-        let line = |word, tone, texts| VerdictLine { word, tone, texts };
         let or = |full: Option<&String>, short: &str| {
-            Vec::from_iter(full.cloned().into_iter().chain([short.to_owned()]))
+            full.cloned().into_iter().chain([short.to_owned()]).collect()
         };
-        let word = match (report.verdict, report.outcome) {
-            _ if report.exit_code >= NONDETERMINISM => {
-                return line("FAIL", Tone::Bad, or(report.warnings.last(), "internal error in kafkasim"));
+        let result = ResultKind::of(report);
+        let texts = match result {
+            ResultKind::Fail if report.exit_code >= NONDETERMINISM => {
+                or(report.warnings.last(), "internal error in kafkasim")
             }
-            _ if report.has_unaccepted_harm() => "HARM",
-            (Verdict::Inconclusive, _) | (_, Outcome::Inconclusive) => {
-                return line("INCONCLUSIVE", Tone::Warning, or(report.reasons.first(), &shortfall(report)));
-            }
-            (Verdict::Violation, Outcome::Unexpected) => {
-                return line("FAIL", Tone::Bad, of_violation(report));
-            }
-            (Verdict::Violation, _) => return line(EXPECTED_VIOLATION, Tone::Warning, of_violation(report)),
+            ResultKind::Fail if report.verdict == Verdict::Violation => of_violation(report),
             // The last reason states what was expected instead.
-            (_, Outcome::Unexpected) => {
-                return line(
-                    "FAIL",
-                    Tone::Bad,
-                    or(report.reasons.last(), "the result is not the expected one"),
-                );
+            ResultKind::Fail | ResultKind::FoundByOtherSeed => {
+                or(report.reasons.last(), "the result is not the expected one")
             }
-            (Verdict::Harm, _) => return line("HARM", Tone::Warning, of_tolerated_harm(report)),
-            _ if report.effects.iter().any(|effect| effect.level <= EffectLevel::Warning) => "WARNING",
-            _ => return line("PASS", Tone::Good, with_missing_reports(of_effects(report), report)),
+            ResultKind::Inconclusive => or(report.reasons.first(), &shortfall(report)),
+            ResultKind::ExpectedViolation => of_violation(report),
+            ResultKind::ToleratedHarm => of_tolerated_harm(report),
+            ResultKind::UnacceptedHarm | ResultKind::Warning => of_effects(report),
+            ResultKind::Pass => with_missing_reports(of_effects(report), report),
         };
-        line(word, Tone::Warning, of_effects(report))
+        let tone = match result {
+            ResultKind::Fail => Tone::Bad,
+            ResultKind::Pass => Tone::Good,
+            _ => Tone::Warning,
+        };
+        VerdictLine { word: word(result), tone, frequency: seeds::frequency(report), texts }
+    }
+
+    /// Returns the label with its frequency: `HARM on 3 of 10 seeds`.
+    pub fn label(&self) -> String {
+        match &self.frequency {
+            Some(frequency) => format!("{} {frequency}", self.word),
+            None => self.word.to_owned(),
+        }
     }
 
     /// Returns the most complete text that fits after the label in this many columns, or else the shortest.
     pub fn text(&self, width: usize) -> &str {
-        let fits = |text: &&String| self.word.len() + 2 + columns(text) <= width;
+        let fits = |text: &&String| self.label().len() + 2 + columns(text) <= width;
         self.texts.iter().find(fits).or(self.texts.last()).map_or("", String::as_str)
+    }
+}
+
+/// Returns the first word of the summary of a run with this result.
+pub(super) fn word(result: ResultKind) -> &'static str {
+    match result {
+        ResultKind::Fail | ResultKind::FoundByOtherSeed => "FAIL",
+        ResultKind::UnacceptedHarm | ResultKind::ToleratedHarm => "HARM",
+        ResultKind::Inconclusive => "INCONCLUSIVE",
+        ResultKind::ExpectedViolation => EXPECTED_VIOLATION,
+        ResultKind::Warning => "WARNING",
+        ResultKind::Pass => "PASS",
     }
 }
 
 /// Returns whether a summary begins with `PASS`. The exit code does not tell, because it is also 0 for a warning.
 pub fn is_pass(report: &Report) -> bool {
-    VerdictLine::of(report).tone == Tone::Good
+    ResultKind::of(report) == ResultKind::Pass
 }
 
-/// Returns the first word of a report, such as `PASS`, and the reason that follows it.
+/// Returns the first word of a report, such as `PASS`, and the frequency and the reason that follow it.
 pub fn verdict_line(report: &Report) -> (&'static str, String) {
     let line = VerdictLine::of(report);
-    (line.word, line.text(usize::MAX).to_owned())
+    let text = line.text(usize::MAX);
+    match &line.frequency {
+        Some(frequency) => (line.word, format!("{frequency}; {text}")),
+        None => (line.word, text.to_owned()),
+    }
 }
 
 /// Renders the first line for a finding with this verdict, regardless of what the scenario expects.
@@ -121,40 +143,54 @@ fn of_tolerated_harm(report: &Report) -> Vec<String> {
 
 /// Says whether records were lost, and names the worst harm, or else the worst effect.
 fn of_effects(report: &Report) -> Vec<String> {
-    let has_held = |name: &str| {
-        report.checks.iter().any(|check| check.name == name && check.result == CheckResult::Held)
-    };
     let scope = scope(report);
-    let ranked =
-        &report.effects[report.effects.iter().position(|effect| effect.kind.is_harm()).unwrap_or(0)..];
-    let Some(worst) = ranked.first().map(|worst| total(worst, ranked)) else {
-        let words =
-            Vec::from_iter(RULED_OUT.iter().filter(|(name, _)| has_held(name)).map(|(_, word)| *word));
+    let first = || Some(effects::total(report.effects.first()?, &report.effects[1..]));
+    let Some(mut worst) = effects::worst_harm(report).or_else(first) else {
+        let held = RULED_OUT.iter().filter(|(name, _)| report.has_held(name));
+        let words: Vec<&str> = held.map(|(_, word)| *word).collect();
         return vec![match &words[..] {
             [] => "all applicable checks held".to_owned(),
             [only] => format!("no records {only}{scope}"),
             [others @ .., last] => format!("no records {} or {last}{scope}", others.join(", ")),
         }];
     };
-    let is_intact = has_held(RULED_OUT[0].0)
-        && report.permitted_anomalies.is_empty()
-        && report.dropped_records.is_empty()
-        && report.streams.values().all(|stream| stream.records_in_open_windows == 0)
-        && report.notices.iter().all(|notice| !notice.kind.is_harmful());
-    let full = match worst.wait {
-        _ if is_intact => Some(format!("no records lost{scope}; {worst}")),
-        Some(wait) => Some(format!("{worst} ({})", wait.label())),
-        None => None,
+    let sizes = sizes_on_all_seeds(&worst, report);
+    worst.description = effects::describe_range(&worst, &sizes);
+    if sizes.len() <= seeds::with_same_result(report).count() {
+        worst.description += &format!(" on {} of them", sizes.len());
+    }
+    let full = if report.is_intact() {
+        Some(format!("no records lost{scope}; {worst}"))
+    } else {
+        worst.wait.map(|wait| format!("{worst} ({})", wait.label()))
     };
     full.into_iter().chain([worst.to_string(), worst.description]).collect()
 }
 
+/// Returns the size of the effect of the verdict line on each seed that the line counts and that has it.
+fn sizes_on_all_seeds(total: &RunEffect, report: &Report) -> Vec<u64> {
+    let is_part = |effect: &&RunEffect| {
+        effects::are_counted_together(effect, total)
+            && effect.is_permanent == total.is_permanent
+            && (total.subject == EffectSubject::Deployment || effect.subject == total.subject)
+            && (total.cause != Some(CauseKind::Retention) || effect.cause == total.cause)
+    };
+    let mut sizes = vec![total.size];
+    for other in seeds::with_same_result(report) {
+        let parts = other.effects.iter().filter(is_part);
+        sizes.extend(parts.map(|part| part.size).reduce(|sum, size| total.unit.combine(sum, size)));
+    }
+    sizes
+}
+
 /// Returns the words that limit a statement such as `no records lost` to what was observed.
 fn scope(report: &Report) -> &'static str {
+    let others = seeds::others(report);
+    // With external clients, the seed does not decide the run.
+    let may_be_lucky = others.is_empty() && !report.faults.is_empty() && report.external.is_empty();
     if !report.operations.pending.is_empty() {
         " so far"
-    } else if report.has_passed_faults() && report.external.is_empty() {
-        // With external clients, the seed does not decide the run.
+    } else if may_be_lucky || report.is_intact() && others.iter().any(|other| !other.is_intact) {
         " on this seed"
     } else {
         ""
@@ -168,33 +204,6 @@ fn with_missing_reports(texts: Vec<String>, report: &Report) -> Vec<String> {
         return texts;
     }
     texts.iter().map(|text| format!("{text} (without {})", paths.join(", "))).collect()
-}
-
-/// Returns an effect together with the anomalies of its kind that have other topics or reasons. What an operator has
-/// deleted is counted separately.
-fn total(worst: &RunEffect, all: &[RunEffect]) -> RunEffect {
-    if !matches!(
-        (worst.kind, worst.unit),
-        (EffectKind::Anomaly(_), EffectUnit::Records | EffectUnit::Partitions)
-    ) {
-        return worst.clone();
-    }
-    let mut sum = worst.clone();
-    let class =
-        |effect: &RunEffect| (effect.kind, effect.unit, effect.cause == Some(CauseKind::DeletedByRequest));
-    for other in all[1..].iter().filter(|other| class(other) == class(worst)) {
-        if other.wait != sum.wait {
-            sum.wait = None;
-        }
-        sum.size += other.size;
-        if other.cause != sum.cause {
-            sum.cause = None;
-        }
-        if other.subject != sum.subject {
-            sum.subject = EffectSubject::Deployment;
-        }
-    }
-    RunEffect { description: effects::describe(&sum), ..sum }
 }
 
 pub(crate) fn check_summary(check: &Check) -> String {

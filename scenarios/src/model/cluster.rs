@@ -96,6 +96,21 @@ pub enum MachineProfile {
     Instant,
 }
 
+/// What decides the phases of periodic timers, and the orders that Kafka leaves open.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TimingMode {
+    /// The seed, as in a cluster that has been running for a while.
+    #[default]
+    Seeded,
+    /// Every period counts from the start of its process, and ties are broken by id.
+    Regular,
+}
+
+impl TimingMode {
+    pub(crate) const WORDS: &[&str] = &["seeded", "regular"];
+}
+
 const MODES: &[&str] = &["combined", "isolated"];
 
 /// Where controllers run (`process.roles` in Kafka).

@@ -43,14 +43,14 @@ pub struct CheckConfig {
 
 pub(crate) const LEVELS: &[&str] = &["error", "warn", "off"];
 
-/// The level of a check: the consequence of its failure.
+/// The level of a check: the consequence of a violation. Harm counts at every level but `Off`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Level {
-    /// A failure makes the verdict a violation.
+    /// A violation fails the run.
     #[default]
     Error,
-    /// A failure is reported but does not change the verdict.
+    /// A violation is reported but does not change the verdict.
     Warn,
     /// The check is not evaluated.
     Off,
@@ -98,6 +98,10 @@ table! {
         max_lag: Option<u64> = int(0, 1 << 53) as Int, "no limit";
         /// The most records that may be lost in producers' buffers or deleted early by retention.
         max_dropped: Option<u64> = int(0, 1 << 53) as Int, "no limit";
+        /// The most times that clients may exit with an error.
+        max_exits: Option<u64> = int(0, 1 << 53) as Int, "0 with an `[[application]]`, otherwise no limit";
+        /// The most partitions, nodes, clients and transactions that may still be stuck when the settle phase gives up.
+        max_stuck: Option<u64> = int(0, 1 << 53) as Int, "0 with an `[[application]]`, otherwise no limit";
         /// By alert name, or `*` for any other: the time after the first fault within which it must fire, or "silent".
         /// They need the rule file of `--alerts`.
         alerts: BTreeMap<String, ExpectedAlert> = alerts() as Map, "{}", BTreeMap::new();
@@ -112,6 +116,8 @@ impl Expect {
             ("max_unavailable", self.max_unavailable.map(Bound::Duration)),
             ("max_lag", self.max_lag.map(Bound::Count)),
             ("max_dropped", self.max_dropped.map(Bound::Count)),
+            ("max_exits", self.max_exits.map(Bound::Count)),
+            ("max_stuck", self.max_stuck.map(Bound::Count)),
         ];
         all.into_iter().filter_map(|(name, limit)| Some((name, limit?)))
     }

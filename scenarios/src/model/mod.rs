@@ -71,7 +71,7 @@ pub use client::{
 };
 pub use cluster::{
     BrokerOverride, Cluster, ConfigMap, Coordination, Disk, MachineProfile, Mode, Network, NetworkLink,
-    Topic, default_controller_count,
+    TimingMode, Topic, default_controller_count,
 };
 pub use condition::{Compare, Condition, Measure, NodeState, Operand};
 pub use data::Data;
@@ -139,6 +139,8 @@ pub struct Scenario {
     pub event_budget: Option<u64>,
     /// Whether heartbeats and empty fetches are skipped in long quiet periods, and steady load is batched. Default: true.
     pub skip_steady_state: bool,
+    /// What decides the phases of periodic timers, and the orders that Kafka leaves open. Default: the seed.
+    pub timing: TimingMode,
     /// Canonical names of the injected defects ([`crate::Language::defects`]). Default: none.
     pub defects: Vec<String>,
     /// `[params]` as text, after overrides. They have already been substituted everywhere. Default: none.

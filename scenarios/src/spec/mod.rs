@@ -230,6 +230,12 @@ pub(crate) static ROOT: TableSpec = TableSpec {
             "true",
             "Whether heartbeats and empty fetches are skipped in long quiet periods, and the records of steady load are batched.",
         ),
+        optional(
+            "timing",
+            Kind::Word(crate::model::TimingMode::WORDS),
+            "seeded",
+            "What decides the phases of periodic timers, and the orders that Kafka leaves open. With `regular`, all periods count from the start and ties are broken by id, for a test of one exact sequence of events.",
+        ),
         optional("defects", Kind::Texts, "[]", "Injected defects, by museum id or name."),
         optional("allow", Kind::Texts, "[]", "Warnings to suppress for this file."),
         optional("params", Kind::Map, "{}", "Values that \"${name}\" stands for."),

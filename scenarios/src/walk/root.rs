@@ -7,7 +7,7 @@ use crate::model::tables::{
     GROUP, MIRROR, NETWORK, PRODUCER, RESTART_POLICY, SHARE_GROUP, SWARM, SWEEP, TIERED_STORAGE, TRANSFORM,
     VARIANT,
 };
-use crate::model::{Micros, Scenario, Sites, Swarm};
+use crate::model::{Micros, Scenario, Sites, Swarm, TimingMode};
 use crate::spec;
 use crate::syntax::tree::{Node, Table as Tree, Val};
 use crate::table::Table;
@@ -85,6 +85,10 @@ fn one_cluster(
             .node("skip_steady_state")
             .and_then(|node| walk.boolean(node))
             .unwrap_or(true),
+        timing: fields
+            .node("timing")
+            .and_then(|node| walk.one_of(node, TimingMode::WORDS))
+            .unwrap_or_default(),
         defects: fields.node("defects").map(|node| walk.defects(node)).unwrap_or_default(),
         params: Default::default(),
         cluster,

@@ -19,7 +19,8 @@ const DIVIDED: [(&str, Option<&str>); 9] = [
     ("fault", Some("id")),
 ];
 /// The top-level keys that every cluster reads. The first cluster reads the others.
-const SHARED: [&str; 8] = ["format", "name", "defects", "allow", "broker", "controller", "data", "checks"];
+const SHARED: [&str; 9] =
+    ["format", "name", "timing", "defects", "allow", "broker", "controller", "data", "checks"];
 
 /// The names that a cluster's faults may use although it does not declare them.
 #[derive(Debug, Default)]

@@ -65,7 +65,7 @@ impl Application {
 
 /// The result of an application's function: `()`, or `Result<(), E>`.
 pub trait ExitStatus {
-    /// Returns the error with which the process exits, if any. It fails the check `no-fatal-errors`,
+    /// Returns the error with which the process exits, if any. It counts against `[expect] max_exits`,
     /// and a `[[restart_policy]]` applies.
     fn error(self) -> Option<String>;
 }

@@ -9,6 +9,7 @@ use std::marker::PhantomData;
 use broker::ids::{Offset, TopicPartition};
 use broker::io::Input;
 use broker::time::{Duration, Instant};
+use broker::timing::ProcessTiming;
 use kafkasim::history::{ExternalEvent, HistoryEvent};
 use kafkasim::plan::PlannedApplication;
 use kafkasim::world::Outputs;
@@ -17,6 +18,9 @@ use crate::process::{ClientIndex, Process, State};
 
 /// A client without I/O. The ids of its connections need to be unique only among its own.
 pub trait Client: Any + Send {
+    /// Sets the phases of its periodic timers, if it has any.
+    fn set_timing(&mut self, _timing: ProcessTiming) {}
+
     /// Handles an event of one of its connections, or its deadline.
     fn step(&mut self, now: Instant, input: Input, out: &mut Outputs);
 

@@ -8,10 +8,11 @@ use std::task::{Poll, Waker};
 
 use broker::io::{ConnectionId, Effect, Input};
 use broker::time::{Duration, Instant, earliest};
+use broker::timing::ProcessTiming;
 use kafkasim::history::HistoryEvent;
 use kafkasim::plan::PlannedApplication;
 use kafkasim::seed::Seed;
-use kafkasim::world::Outputs;
+use kafkasim::world::{Boot, Outputs};
 
 use crate::client::Client;
 
@@ -46,6 +47,7 @@ pub(crate) struct State {
     pub name: String,
     pub now: Instant,
     seed: u64,
+    timing: ProcessTiming,
     clients: BTreeMap<ClientIndex, Slot>,
     next_client: ClientIndex,
     /// For each open connection of the host, its client and the id that the client uses for it.
@@ -74,8 +76,14 @@ impl Drop for Entered {
 }
 
 impl Process {
-    pub fn new(name: &str, planned: &PlannedApplication, seed: u64, now: Instant) -> Process {
-        let state = State { name: name.to_owned(), seed, now, ..State::default() };
+    pub fn new(name: &str, planned: &PlannedApplication, boot: &Boot<'_>) -> Process {
+        let state = State {
+            name: name.to_owned(),
+            seed: boot.seed,
+            timing: boot.timing,
+            now: boot.now,
+            ..State::default()
+        };
         Process(Arc::new(Mutex::new(state)), Arc::new(planned.clone()))
     }
 
@@ -158,7 +166,8 @@ impl State {
         create: impl FnOnce(&str, u64, Instant) -> Result<C, E>,
     ) -> Result<ClientIndex, E> {
         let index = self.next_client;
-        let client = create(&self.name, Seed(self.seed).derive(&format!("client/{index}")), self.now)?;
+        let mut client = create(&self.name, Seed(self.seed).derive(&format!("client/{index}")), self.now)?;
+        client.set_timing(self.timing);
         self.clients.insert(index, Slot { client: Box::new(client), is_closing: false });
         self.next_client += 1;
         Ok(index)

@@ -73,7 +73,7 @@ struct ApplicationProgram {
 
 impl Program for ApplicationProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
-        let process = Process::new(&self.host_name, &self.planned, boot.seed, boot.now);
+        let process = Process::new(&self.host_name, &self.planned, &boot);
         let application = Application {
             store: Store::new(&self.entries, &process, &self.planned.store_latency, boot.seed),
             process: process.clone(),

@@ -218,8 +218,7 @@ impl Failure {
             message += &format!("  {label:<8}{}\n", shell_line(&command));
         }
         let findings = outcome.check_results.findings.iter();
-        let failed = findings
-            .filter(|finding| finding.level == kafkasim::checks::Level::Error && finding.is_unexplained());
+        let failed = findings.filter(|finding| finding.is_unexplained());
         Failure { seed: Some(seed), checks: failed.map(|finding| finding.check).collect(), message }
     }
 }

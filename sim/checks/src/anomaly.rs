@@ -62,8 +62,6 @@ pub enum AnomalyKind {
     Exited,
     /// A client or a partition makes no progress.
     Stalled,
-    /// A dead member's partition is not assigned to another member in time.
-    Unassigned,
     /// A partition, the metadata quorum or a process never recovers.
     Unavailable,
     /// A running follower lacks committed records and is not catching up.
@@ -128,6 +126,8 @@ pub enum Subject {
     Replica(usize, HostId),
     /// Offsets of records whose transaction may have a different outcome than was reported to its producer.
     Transactions(usize),
+    /// Offsets of records that the log cleaner has removed.
+    Compacted(usize),
     /// Offsets of tombstones.
     Tombstones(usize),
     /// Offsets of batches whose sequence numbers the leader could not verify.
@@ -206,23 +206,15 @@ impl Subject {
     pub fn unit(&self) -> Option<Unit> {
         use Subject::*;
         match self {
-            Log(..) | Branch(..) | Replica(..) | Transactions(..) | Tombstones(..) | Sequences(..)
-            | Reads(..) | Input(..) | Results(..) | Store(..) | Remote(..) => Some(Unit::Offset),
+            Log(..) | Branch(..) | Replica(..) | Transactions(..) | Compacted(..) | Tombstones(..)
+            | Sequences(..) | Reads(..) | Input(..) | Results(..) | Store(..) | Remote(..) => {
+                Some(Unit::Offset)
+            }
             Records(..) | Keys(..) => Some(Unit::RecordId),
             Commits(..) | Membership(..) | ShareState(..) => Some(Unit::Event),
             Copies(..) | MovedReads(..) => Some(Unit::Index),
             Response(..) | Rows(..) | Client(..) | Group(..) | Isr(..) | Quorum | SharedKeys(..) => None,
         }
-    }
-
-    /// Returns whether this is a client or a group that must make progress even without a metadata quorum.
-    pub(crate) fn works_without_controller(&self, model: &state::Model) -> bool {
-        let host = match self {
-            Subject::Client(host) => Some(host),
-            Subject::Group(name) => model.config().groups[&**name].members.first(),
-            _ => None,
-        };
-        host.is_some_and(|host| !model.needs_controller(*host))
     }
 
     /// Returns the scope of this range of the subject.
@@ -330,6 +322,8 @@ pub struct Anomaly {
     pub is_about_stored_offset: bool,
     /// Whether the reader has moved past the records. A cause that only blocks progress cannot explain that.
     pub is_passed: bool,
+    /// Whether it is harm although its check is an invariant, like the loss of a record with `acks=1`.
+    pub is_harm: bool,
     /// The number of records concerned.
     pub record_count: RecordCount,
     /// The event at which the anomaly happened, if that is before it was detected. Only a cause that had
@@ -362,6 +356,7 @@ impl Anomaly {
             group: None,
             is_about_stored_offset: false,
             is_passed: false,
+            is_harm: false,
             record_count: RecordCount::Fixed(1),
             occurred_at: None,
             since: None,
@@ -369,6 +364,13 @@ impl Anomaly {
             evidence: Vec::new(),
             detail: String::new(),
         }
+    }
+
+    /// Returns whether it is work that a client or a partition has left undone, rather than done wrongly.
+    pub fn is_stall(&self) -> bool {
+        use AnomalyKind::*;
+        !self.is_passed
+            && matches!(self.kind, Stalled | Exited | Unread | OutputNotProduced | Unresolved | Unavailable)
     }
 
     /// Sets the log and the offsets concerned.

@@ -5,12 +5,12 @@ use broker::ids::{LogId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::MetadataQuorum;
-use plan::trace::{Blocked, EventData, TraceEvent};
+use plan::trace::{EventData, TraceEvent};
+use reports::model::WITHIN_LIMITS;
 use state::{CheckerConfig, EndOfRun, EventView, Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::causes::{Causes, Observed};
-use crate::measure::readers::Readers;
 use crate::measure::{Meter, MeterObserver};
 use crate::tolerated::ExplainedAnomalies;
 use crate::{
@@ -61,15 +61,9 @@ pub trait Check: Send {
     /// metadata quorum commits a record (KIP-835), and so only while the quorum works. In ZooKeeper mode it
     /// is called at any event of a node or server while the ensemble has a quorum.
     fn tick(&mut self, _event: &TraceEvent, _model: &Model, _findings: &mut Findings) {}
-    /// Evaluates time bounds on the waits of readers, after [`Check::tick`]. What has blocked a reader since
-    /// [`Anomaly::since`] can explain these anomalies.
-    fn check_readers(&mut self, _: &TraceEvent, _: &Readers, _: &Model, _: &mut Findings) {}
     /// Frees memory after the model has stopped tracking old records of a log individually. The check may
     /// compress its state for the records below `Summary::end` into ranges.
     fn summarise(&mut self, _log: usize, _model: &Model) {}
-    /// Reports the anomalies that the check has held back until it is known which clients are blocked. Unlike
-    /// [`Check::finish`], this is also called if the cluster has lost its committed metadata.
-    fn report_deferred(&mut self, _findings: &mut Findings) {}
     /// Evaluates the conditions that apply at the end of the run.
     fn finish(&mut self, _end: &EndOfRun, _model: &Model, _findings: &mut Findings) {}
     /// Evaluates the measurements of the whole run.
@@ -202,7 +196,7 @@ impl Checker {
 
     fn dispatch(&mut self, event: &TraceEvent, step: &ModelStep, observer: &mut dyn MeterObserver) {
         let kind = Interest::number(&event.data);
-        if !Meter::IGNORED.contains(kind) || self.meter.is_sample_due(event.at) {
+        if !Meter::IGNORED.contains(kind) || self.meter.readers.is_sample_due(event.at) {
             self.coverage.observe(event, step, &self.model);
             self.meter.observe(Observed { event, step, model: &self.model }, observer);
         }
@@ -240,21 +234,6 @@ impl Checker {
             checker.check.tick(event, &self.model, &mut checker.findings);
             checker.classify_anomalies(event, &self.model, &self.causes);
         }
-        if self.meter.readers.has_long_wait(event.at) {
-            self.causes.record_recent_blocks(event.event, &self.model);
-        }
-        for index in &self.subscribers[Interest::TICK.first()] {
-            let checker = &mut self.checks[*index];
-            checker.check.check_readers(event, &self.meter.readers, &self.model, &mut checker.findings);
-            checker.classify_anomalies(event, &self.model, &self.causes);
-        }
-    }
-
-    /// Returns the clients, groups and partitions that cannot make progress, so that the end of the run need
-    /// not wait for them. The first entry has the permanently blocked ones; the second adds those that may
-    /// recover.
-    pub fn blocked(&self) -> [Blocked; 2] {
-        self.causes.blocked(&self.model)
     }
 
     /// Returns the model after the last event.
@@ -290,15 +269,13 @@ impl Checker {
         })
     }
 
-    /// Reports what the checks had found before the cluster lost its metadata, and that they stopped there.
-    fn finish_stopped(&mut self, end: &EndOfRun) {
-        self.causes.record_blocks(false, &self.model);
-        for checker in &mut self.checks {
-            checker.check.report_deferred(&mut checker.findings);
-            checker.classify_anomalies(&end.as_event(), &self.model, &self.causes);
-        }
+    /// Reports that the checks stopped before the end of the run.
+    fn finish_stopped(&mut self) {
         let has_anomaly = self.checks.iter().any(|checker| !checker.tolerated.permitted.is_empty());
         let reason = if self.diverged.is_some() { DIVERGED } else { METADATA_LOST };
+        for checker in self.checks.iter_mut().filter(|checker| checker.definition.name != WITHIN_LIMITS) {
+            checker.findings.not_checked = Some(reason);
+        }
         for checker in self.checks.iter_mut().filter(|checker| checker.definition.name == OVERALL_CHECK) {
             match has_anomaly || self.diverged.is_none() {
                 true => checker.findings.skip(1, reason),
@@ -309,7 +286,7 @@ impl Checker {
 
     fn finish_checks(&mut self, end: &EndOfRun) {
         if self.stopped_at.is_some() {
-            return self.finish_stopped(end);
+            return self.finish_stopped();
         }
         self.model.finish_external_clients();
         self.model.finish_stream_records(end);
@@ -323,7 +300,6 @@ impl Checker {
             || !self.causes.taints().explain(&no_quorum, end.event).unexplained.is_empty();
         for checker in &mut self.checks {
             if has_cluster {
-                checker.check.report_deferred(&mut checker.findings);
                 checker.check.finish(end, &self.model, &mut checker.findings);
                 if let Some(external) = checker.definition.external {
                     external(end, &self.model, &mut checker.findings);
@@ -351,6 +327,7 @@ impl Checker {
         measurements.correct_outages(&self.causes.context.outages, &self.model);
         for checker in &mut self.checks {
             checker.check.check_measurements(&measurements, end, &self.model, &mut checker.findings);
+            checker.classify_anomalies(&end.as_event(), &self.model, &self.causes);
         }
         let mut checks = std::mem::take(&mut self.checks).into_iter().peekable();
         let findings = CHECKS.iter().map(|definition| {
@@ -377,14 +354,27 @@ fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &
     // The plan does not say which features external clients use.
     let is_used = |checker: &ActiveCheck| config.has_external_clients && checker.findings.evaluations > 0;
     let is_enabled = checker.as_ref().is_some_and(|checker| (definition.applies)(config) || is_used(checker));
+    let level = config.plan.level(definition.name);
+    let is_switched_off = level == Level::Off && (definition.applies)(config);
     let (found, tolerated) = checker.map(|checker| (checker.findings, checker.tolerated)).unwrap_or_default();
     let permitted = tolerated.permitted.iter().map(|loss| loss.records).sum();
+    let suspended_by = tolerated.suspended_by.filter(|_| !definition.reports_harm);
+    let mut not_checked = found.not_checked.map(str::to_owned);
+    if is_switched_off {
+        not_checked = Some("the scenario switches it off".to_owned());
+    } else if found.evaluations == 0 && definition.is_time_bound {
+        not_checked.get_or_insert_with(|| "its time bound never ran".to_owned());
+    }
     let (result, count) = if found.count > 0 {
         (CheckResult::Violated, found.count)
+    } else if suspended_by.is_some() && tolerated.permitted.is_empty() {
+        (CheckResult::NotChecked, 0)
     } else if tolerated.is_notable || !tolerated.permitted.is_empty() {
         (CheckResult::Harm, permitted)
-    } else if !is_enabled {
+    } else if !is_enabled && !is_switched_off {
         (CheckResult::NotApplicable, 0)
+    } else if not_checked.is_some() {
+        (CheckResult::NotChecked, 0)
     } else if found.evaluations == 0 {
         (CheckResult::Vacuous, 0)
     } else {
@@ -392,7 +382,7 @@ fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &
     };
     Finding {
         check: definition.name,
-        level: config.plan.level(definition.name),
+        level,
         result,
         evaluations: found.evaluations,
         examined: found.examined,
@@ -403,5 +393,6 @@ fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &
         causes: tolerated.causes,
         skipped: found.skipped,
         unverified: found.unverified,
+        not_checked: suspended_by.or(not_checked).filter(|_| result == CheckResult::NotChecked),
     }
 }

@@ -9,6 +9,7 @@ use broker::time::Instant;
 use plan::trace::TraceEvent;
 use plan::{HostId, MetadataQuorum};
 use reports::model::{Anomaly as Harm, CauseKind, CheckResult, MIGRATION, ZNODES};
+use reports::render::counted;
 use scenarios::model::Level;
 use state::{ContributingEvent, EndOfRun, EvidenceStep, Model};
 
@@ -171,6 +172,8 @@ pub struct Findings {
     pub unverified: Vec<String>,
     /// The number of skipped comparisons, by reason.
     pub skipped: VecMap<&'static str, u64>,
+    /// Why the check cannot say that its property held, if it cannot.
+    pub not_checked: Option<&'static str>,
     /// Anomalies that were reported during the current event.
     pub(crate) anomalies: Vec<Anomaly>,
 }
@@ -214,6 +217,21 @@ impl Findings {
     #[track_caller]
     pub fn report(&mut self, event: &TraceEvent, model: &Model, log: Option<usize>, summary: String) {
         self.violation(Violation::detected_at(event, model, log, summary));
+    }
+
+    /// Counts one comparison, and [reports](Findings::report) the problem that it has found, if any.
+    #[track_caller]
+    pub fn compared(
+        &mut self,
+        event: &TraceEvent,
+        model: &Model,
+        log: Option<usize>,
+        problem: Option<String>,
+    ) {
+        self.count_comparison(1);
+        if let Some(summary) = problem {
+            self.report(event, model, log, summary);
+        }
     }
 
     /// Like [`Findings::report`], for a violation that concerns a group.
@@ -272,6 +290,8 @@ pub struct Finding {
     pub skipped: VecMap<&'static str, u64>,
     /// One sentence for each thing that the check could not verify. A run with any of these does not pass.
     pub unverified: Vec<String>,
+    /// The reason for the result [`CheckResult::NotChecked`].
+    pub not_checked: Option<String>,
 }
 
 impl Finding {
@@ -283,7 +303,7 @@ impl Finding {
     /// Returns whether the check has found what no known behaviour of Kafka brings about: a violation, or harm with the
     /// cause `unknown`.
     pub fn is_unexplained(&self) -> bool {
-        self.result == CheckResult::Violated || self.causes.contains(&CauseKind::Unknown)
+        self.is_violated() || self.causes.contains(&CauseKind::Unknown)
     }
 
     /// Returns the affected partitions as `topic/index`, sorted.
@@ -301,8 +321,12 @@ impl Finding {
         let violation = self.violations.first().map(|violation| violation.summary.clone());
         let loss = self.permitted.first();
         let harm = loss.map(|loss| {
-            let records: u64 = self.permitted.iter().map(|loss| loss.records).sum();
-            format!("{records} records {}: {}", loss.anomaly, loss.reason)
+            if !loss.anomaly.is_harm() {
+                return format!("{} is {}: {}", loss.partition_label(), loss.anomaly, loss.reason);
+            }
+            let alike = self.permitted.iter().filter(|other| other.anomaly == loss.anomaly);
+            let records = counted(alike.map(|loss| loss.records).sum(), "record");
+            format!("{records} {}: {}", loss.anomaly, loss.reason)
         });
         let causes: Vec<&str> = self.causes.iter().map(|cause| cause.name()).collect();
         let explained = if !causes.is_empty() {
@@ -310,7 +334,7 @@ impl Finding {
         } else {
             None
         };
-        violation.or(harm).or(explained)
+        violation.or(harm).or(self.not_checked.clone()).or(explained)
     }
 
     /// Returns the number of the last trace event that is needed to explain this finding.

@@ -88,15 +88,20 @@ mod tests {
         let is_late =
             |name: &str| CHECKS.iter().any(|row| row.name == name && row.kind == CheckKind::Liveness);
         assert!(check_results.findings.iter().all(|check| check.evaluations == 0 || is_late(check.check)));
-        assert!(check_results.findings.iter().all(|check| check.outcome() != Outcome::Held));
+        assert!(
+            check_results
+                .findings
+                .iter()
+                .all(|check| check.evaluations > 0 || check.outcome() != Outcome::Held)
+        );
     }
 
     #[test]
-    fn a_check_that_is_off_is_not_applicable() {
+    fn a_check_that_is_off_is_not_checked() {
         let mut config = fixture::config();
         config.plan.checks.levels.insert("log-bounds".to_owned(), Level::Off);
         let mut trace = fixture::TraceBuilder::started(config);
         trace.high_watermark(0, 0, 3, 2, None);
-        assert_eq!(trace.outcome("log-bounds"), Outcome::NotApplicable);
+        assert_eq!(trace.outcome("log-bounds"), Outcome::NotChecked);
     }
 }

@@ -11,10 +11,10 @@ use state::{ContributingEvent, EvidenceStep, Model};
 
 use crate::anomaly::{Anomaly, RecordCount};
 use crate::causes::mirror::MirrorCause;
-use crate::causes::unknown::Unknown;
+use crate::causes::unknown::{Stalled, Unknown};
 use crate::causes::{Cause, ExplainedPart, Taints};
 use crate::findings::inclusive;
-use crate::{CheckDefinition, Finding, Findings, Level, PermittedLoss, Violation, WHOLE_TOPIC};
+use crate::{CheckDefinition, Finding, Findings, PermittedLoss, Violation, WHOLE_TOPIC};
 
 /// Beyond this many entries, a permitted loss is added to one with the same reason in another partition.
 const MAX_LISTED_LOSSES: usize = 256;
@@ -26,6 +26,8 @@ struct Label {
     harm: Option<Harm>,
     reason: String,
     responsible: Vec<ContributingEvent>,
+    /// See [`Taint::suspends_invariants`](crate::causes::Taint::suspends_invariants).
+    suspends_invariants: bool,
 }
 
 impl Label {
@@ -36,15 +38,19 @@ impl Label {
             harm: part.harm,
             reason: taint.text(),
             responsible: taint.responsible.clone(),
+            suspends_invariants: taint.suspends_invariants(),
         }
     }
 
     /// Returns the label of an anomaly without a recorded cause; `None` if its kind does not harm records.
     fn unknown(anomaly: &Anomaly, event: &TraceEvent, model: &Model) -> Option<Label> {
-        let cause = Cause::from(Unknown { has_external_clients: model.config().has_external_clients });
+        let stalled =
+            anomaly.is_stall().then(|| anomaly.group.clone().map_or(Stalled::Client, Stalled::Group));
+        let cause =
+            Cause::from(Unknown { has_external_clients: model.config().has_external_clients, stalled });
         let (_, harm) = *cause.entry(anomaly.kind)?;
         let responsible = vec![ContributingEvent::event(event, anomaly.summary.clone())];
-        Some(Label { reason: cause.text(), cause, harm, responsible })
+        Some(Label { reason: cause.text(), cause, harm, responsible, suspends_invariants: false })
     }
 }
 
@@ -60,6 +66,8 @@ pub struct ExplainedAnomalies {
     /// Whether any explained anomaly is outside normal operation (retention, for example, is normal), so that
     /// the check's property did not hold.
     pub is_notable: bool,
+    /// The first event that has kept the check from finding a violation, if it is an invariant.
+    pub suspended_by: Option<String>,
 }
 
 impl ExplainedAnomalies {
@@ -74,12 +82,10 @@ impl ExplainedAnomalies {
         model: &Model,
         taints: &Taints,
     ) {
-        // A check of level `warn` does not reach the verdict, and the summary shows only its violations.
-        let reports_harm =
-            definition.reports_harm && model.config().plan.level(definition.name) == Level::Error;
         for anomaly in std::mem::take(&mut findings.anomalies) {
+            let is_harm = definition.reports_harm || anomaly.is_harm;
             for (count, offsets) in self.add_explained(&anomaly, event, model, taints) {
-                if reports_harm && let Some(label) = Label::unknown(&anomaly, event, model) {
+                if is_harm && let Some(label) = Label::unknown(&anomaly, event, model) {
                     self.add(&anomaly, label, (count, offsets.as_ref()), event, model);
                 } else if findings.violations.len() >= Findings::MAX_VIOLATIONS {
                     findings.count += count;
@@ -124,14 +130,22 @@ impl ExplainedAnomalies {
     fn add(
         &mut self,
         anomaly: &Anomaly,
-        Label { cause, harm, reason, mut responsible }: Label,
+        Label { cause, harm, reason, mut responsible, suspends_invariants }: Label,
         (records, offsets): (u64, Option<&Range<i64>>),
         event: &TraceEvent,
         model: &Model,
     ) {
-        self.causes.insert(cause.kind());
+        if harm.is_some() || cause.kind() != CauseKind::Unknown {
+            self.causes.insert(cause.kind());
+        }
         self.is_notable |= !anomaly.kind.is_routine();
-        let Some(harm) = harm else { return };
+        let Some(harm) = harm else {
+            if suspends_invariants && !anomaly.kind.is_routine() {
+                let place = anomaly.log.map(|log| format!("{}: ", model.log(log).id.partition));
+                self.suspended_by.get_or_insert(place.unwrap_or_default() + &reason);
+            }
+            return;
+        };
         responsible.extend(anomaly.evidence.iter().cloned());
         if responsible.is_empty() && harm == Harm::Lost {
             responsible.push(ContributingEvent::event(event, reason.clone()));
@@ -177,7 +191,9 @@ impl ExplainedAnomalies {
                 == (loss.anomaly, loss.cause.kind(), &loss.reason)
         };
         let is_same_entry = |known: &PermittedLoss| {
-            has_same_reason(known) && (&known.partition, &known.cluster) == (&loss.partition, &loss.cluster)
+            has_same_reason(known)
+                && (&known.partition, &known.cluster) == (&loss.partition, &loss.cluster)
+                && (known.cause == loss.cause || loss.cause.kind() != CauseKind::Unknown)
         };
         let keeps_details = self.permitted.len() < Findings::MAX_VIOLATIONS;
         let same = self.permitted.iter().rposition(|known| {
@@ -205,7 +221,7 @@ fn is_deletion(cause: &Cause) -> bool {
 /// Leaves each deleted record in only one loss, however many readers and flows have missed it.
 pub(crate) fn list_deletions_once(findings: &mut [Finding], model: &Model) {
     let mut listed = VecMap::<usize, RangeSet>::new();
-    for finding in findings.iter_mut().filter(|finding| finding.level == Level::Error) {
+    for finding in findings.iter_mut() {
         for loss in &mut finding.permitted {
             for (log, offsets, records) in &loss.deleted {
                 let listed = listed.entry(*log).or_default();

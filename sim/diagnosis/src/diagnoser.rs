@@ -14,11 +14,8 @@ use state::{EndOfRun, Model};
 
 use crate::measure::{failovers, groups, mirrors, recreated, replication, shares, streams, tiered};
 use crate::notices::{applications, brokers, metadata_loss, migration};
-use crate::outages::OutageReasons;
-use crate::outages::host_failures::HostFailures;
-use crate::outages::partition_waits::PartitionWaits;
-use crate::waits::WaitReasons;
-use crate::{ExplainedExit, exits};
+use crate::waits::{WaitReasons, WriteReasons};
+use crate::{ExplainedExit, exits, stall_labels};
 
 /// What advice needs to know about the run of one cluster, beyond its report.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -42,8 +39,7 @@ pub struct Diagnoser {
     broker_notices: brokers::BrokerNotices,
     migration_notices: migration::MigrationNotices,
     wait_reasons: WaitReasons,
-    partition_waits: PartitionWaits,
-    host_failures: HostFailures,
+    thread_failures: exits::ThreadFailures,
 }
 
 impl MeterObserver for Diagnoser {
@@ -51,7 +47,7 @@ impl MeterObserver for Diagnoser {
         let Observed { event, step, model } = observed;
         self.failovers.observe(observed, meter);
         self.replication.observe(observed);
-        self.groups.observe(event, step.is_new_metadata, model);
+        self.groups.observe(event, model);
         self.shares.observe(event, &meter.commit_times, model);
         self.streams.observe(event, model);
         self.tiered.observe(event, step, model);
@@ -59,8 +55,7 @@ impl MeterObserver for Diagnoser {
         self.broker_notices.observe(event, step, model);
         self.migration_notices.observe(event, model);
         self.wait_reasons.observe(observed, meter);
-        self.partition_waits.observe(observed);
-        self.host_failures.observe(observed);
+        self.thread_failures.observe(event, model);
         if let Some((log, Some(from))) = changed_log(observed) {
             self.groups.on_records_lost(&model.key_of(&model.log(log).id.partition), from);
             self.wait_reasons.on_records_lost(log, from);
@@ -88,22 +83,15 @@ impl MeterObserver for Diagnoser {
 
 impl Diagnoser {
     /// Notes the end of a client's long wait for a response.
-    pub fn on_unanswered(
-        &mut self,
-        at: Instant,
-        host: HostId,
-        request: &UnansweredRequest,
-        checker: &Checker,
-    ) {
-        self.host_failures.on_unanswered(at, host, request);
-        self.wait_reasons.on_unanswered(host, request, &checker.meter().readers, checker.model());
+    pub fn on_unanswered(&mut self, at: Instant, host: HostId, request: &UnansweredRequest) {
+        self.wait_reasons.unanswered.add(at, host, request);
     }
 
     /// Adds the reasons, the notices and the remaining measurements to the results of a checker.
     pub fn finish(mut self, checker: &Checker, results: &mut CheckResults, end: &EndOfRun) -> Diagnosis {
         let (model, measured) = (checker.model(), &mut results.measurements);
-        let partition_waits = std::mem::take(&mut self.partition_waits);
-        let host_failures = std::mem::take(&mut self.host_failures);
+        let unanswered = self.wait_reasons.unanswered.clone();
+        let thread_failures = std::mem::take(&mut self.thread_failures);
         self.add_measurements(checker, measured, end);
         if results.stopped_at.is_some() {
             measured.remove_open_waits(model.now());
@@ -113,9 +101,9 @@ impl Diagnoser {
             });
         }
         let causes = checker.causes();
-        OutageReasons { causes, partition_waits: &partition_waits, hosts: &host_failures, model }
-            .add_to(measured);
-        let exits = exits::explain(causes, measured, model);
+        WriteReasons { outages: &causes.context.outages, unanswered: &unanswered, model }.add_to(measured);
+        let exits = thread_failures.explain(causes, measured, model);
+        stall_labels::label(results, model);
         add_reason_to_limit(results, model);
         Diagnosis { exits, logs: model.all_logs().map(|(_, log)| log.id.partition.clone()).collect() }
     }
@@ -134,7 +122,7 @@ impl Diagnoser {
         measured.tiered_topics = self.tiered.finish(model);
         measured.external = model.external().totals(model);
         measured.recreated_topics = recreated::topics(model);
-        measured.groups = self.groups.finish(end.at, model);
+        measured.groups = self.groups.finish(model);
         self.wait_reasons.finish(&meter.readers, measured, end.at, model);
         // These measurements see only simulated members.
         measured.groups.retain(|id, _| !model.is_mixed_group(id) && !model.awaits_failover(id));

@@ -1,80 +1,132 @@
-//! The reasons for the exits of clients.
+//! The reasons for the exits of clients and the failures of stream threads.
 
 use broker::time::Instant;
 use checks::Measurements;
-use checks::causes::blocked::BlockReason;
-use checks::causes::blocked::exit_cause::ExitCause;
-use checks::causes::blocked::stream_timeouts::Failure;
+use checks::causes::stalls::StallCause;
 use checks::causes::{Cause, Causes};
 use plan::HostId;
-use reports::model::{Notice, NoticeKind};
+use plan::config::MemberConfig;
+use plan::history::{BlockingCall, HistoryEvent, StreamEvent, task_name};
+use plan::trace::{EventData, TraceEvent};
+use reports::model::NoticeKind;
 use state::Model;
 
-/// The exit of a client for a known reason.
+use crate::notices::notice;
+
+/// The exit of a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExplainedExit {
     /// The client that exited.
     pub host: HostId,
     /// When it exited.
     pub at: Instant,
-    /// Why it got its error, if that has several possible reasons.
+    /// Why it got its error, if more than the error is known.
     pub reason: Option<String>,
-    /// The behaviour of Kafka that permits the exit.
+    /// Its error, or what led to that.
     pub cause: Option<Cause>,
     /// The name of the timeout that has ended a stream thread.
     pub timeout: Option<&'static str>,
 }
 
-/// Returns the exits with their reasons, and adds the notices of the replaced threads.
-pub fn explain(causes: &Causes, measured: &mut Measurements, model: &Model) -> Vec<ExplainedExit> {
-    let mut exits = Vec::new();
-    for exit in &causes.exits.explained {
-        let reason = match &exit.cause {
-            Cause::Blocked(BlockReason::Fenced(_)) => Some(exit.cause.text()),
-            Cause::Blocked(BlockReason::Exited {
-                cause: cause @ (ExitCause::FailedUpgrade | ExitCause::RetriedBump),
-                ..
-            }) => cause.reason().map(str::to_owned),
-            _ => None,
+/// A stream thread that has failed because a call kept timing out (KIP-572).
+#[derive(Debug)]
+struct ThreadFailure {
+    host: HostId,
+    at: Instant,
+    call: BlockingCall,
+    is_replaced: bool,
+    /// The name of the config whose time has passed.
+    timeout: &'static str,
+    reason: String,
+}
+
+/// The failures of stream threads, oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct ThreadFailures(Vec<ThreadFailure>);
+
+impl ThreadFailures {
+    pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
+        let EventData::Client(HistoryEvent::Stream(StreamEvent::ThreadFailed { task, call, is_replaced })) =
+            event.data
+        else {
+            return;
         };
-        exits.push(ExplainedExit {
-            host: exit.host,
-            at: exit.at,
-            reason,
-            cause: Some(exit.cause.clone()),
-            timeout: None,
-        });
+        let Some(member) = event.host.and_then(|host| model.config().plan.member(host)) else { return };
+        let config = member.config.typed();
+        let (timeout, reason) = match task {
+            Some(task) => {
+                let value = match config.streams.task_timeout {
+                    Some(time) => time.as_millis().to_string(),
+                    None => "Long.MAX_VALUE, which overflows and acts like 0".to_owned(),
+                };
+                let task = task_name(task);
+                let reason = format!(
+                    "task {task} did not make progress within task.timeout.ms={value}: {call} timed out"
+                );
+                ("task.timeout.ms", reason)
+            }
+            None => {
+                let (name, ms) = call_timeout(call, config);
+                (name, format!("with exactly_once_v2, {call} timed out after {name}={ms}"))
+            }
+        };
+        self.0.push(ThreadFailure { host: member.host, at: event.at, call, is_replaced, timeout, reason });
     }
-    let failures = &causes.stream_timeouts.failures;
-    for (index, failure) in failures.iter().enumerate() {
-        let Failure { host, at, reason, is_replaced, .. } = failure;
-        let is_same = |other: &&Failure| {
-            (other.host, other.is_replaced, other.call.exception())
-                == (*host, *is_replaced, failure.call.exception())
-        };
-        if failures[..index].iter().any(|other| is_same(&other)) {
-            continue;
-        }
-        if *is_replaced {
-            let count = failures.iter().filter(is_same).count();
-            let times = if count == 1 { "once".to_owned() } else { format!("{count} times") };
-            let (name, error) = (model.name(*host), failure.call.exception());
-            let description = format!("{name} replaced its thread {times} after a {error}");
-            measured.notices.push(Notice {
-                kind: NoticeKind::ThreadReplaced,
-                duration_us: None,
-                description,
-                detail: reason.clone(),
+
+    /// Returns the exits with their reasons, and adds the notices of the replaced threads.
+    pub fn explain(&self, causes: &Causes, measured: &mut Measurements, model: &Model) -> Vec<ExplainedExit> {
+        let mut exits = Vec::new();
+        for exit in &causes.detectors.stalls.exits {
+            let reason =
+                matches!(exit.cause, Cause::Stall(StallCause::Fenced(_) | StallCause::FailedUpgrade))
+                    .then(|| exit.cause.text());
+            exits.push(ExplainedExit {
+                host: exit.host,
+                at: exit.at,
+                reason,
+                cause: Some(exit.cause.clone()),
+                timeout: None,
             });
-            continue;
         }
-        exits.push(ExplainedExit {
-            host: *host,
-            at: *at,
-            reason: Some(reason.clone()),
-            cause: None,
-            timeout: Some(failure.limit.0),
-        });
+        for (index, failure) in self.0.iter().enumerate() {
+            let key = |failure: &ThreadFailure| (failure.host, failure.is_replaced, failure.call.exception());
+            let is_same = |other: &&ThreadFailure| key(other) == key(failure);
+            if self.0[..index].iter().any(|other| is_same(&other)) {
+                continue;
+            }
+            let ThreadFailure { host, at, timeout, .. } = *failure;
+            let reason = failure.reason.clone();
+            if failure.is_replaced {
+                let count = self.0.iter().filter(is_same).count();
+                let times = if count == 1 { "once".to_owned() } else { format!("{count} times") };
+                let description = format!(
+                    "{} replaced its thread {times} after a {}",
+                    model.name(host),
+                    failure.call.exception()
+                );
+                measured.notices.push(notice(NoticeKind::ThreadReplaced, description, reason));
+            } else {
+                exits.push(ExplainedExit {
+                    host,
+                    at,
+                    reason: Some(reason),
+                    cause: None,
+                    timeout: Some(timeout),
+                });
+            }
+        }
+        exits
     }
-    exits
+}
+
+/// Returns the name of the config that limits one attempt of a call, and its value in milliseconds.
+fn call_timeout(call: BlockingCall, config: &MemberConfig) -> (&'static str, u128) {
+    let (name, time) = match call {
+        BlockingCall::Delivery => ("delivery.timeout.ms", config.producer.delivery_timeout),
+        BlockingCall::Metadata | BlockingCall::InitTransactions => {
+            ("max.block.ms", config.producer.max_block)
+        }
+        _ => ("default.api.timeout.ms", config.streams.api_timeout),
+    };
+    (name, time.as_millis())
 }

@@ -6,10 +6,9 @@
 //! | module | contents |
 //! |---|---|
 //! | `diagnoser.rs` | [`Diagnoser`], [`Diagnosis`] |
-//! | `waits/` | the reasons why readers make no progress |
+//! | `waits/` | the reasons why partitions accept no writes and readers make no progress |
 //! | `notices/` | effects that are neither anomalies nor outages |
 //! | `measure/` | the measurements that only reports need |
-//! | `outages/` | the reasons why partitions accept no writes |
 //! | `overload.rs` | [`Overload`]: the capacity of a group that cannot keep up |
 //! | `exits.rs` | the reasons why clients exited |
 //! | `witness/` | [`explain`]: selects the few events that are needed to understand a finding |
@@ -18,8 +17,8 @@ mod diagnoser;
 mod exits;
 mod measure;
 mod notices;
-mod outages;
 mod overload;
+mod stall_labels;
 #[cfg(test)]
 mod tests;
 mod waits;

@@ -103,7 +103,7 @@ def anomalies(report):
 
 def simulate(kafkasim, run, directory):
     write_toml(directory / "simulated.toml", run.scenario())
-    command = [kafkasim, "run", "simulated.toml", "--format", "json", "--reruns", "0"]
+    command = [kafkasim, "run", "simulated.toml:1", "--format", "json", "--reruns", "0"]
     done = subprocess.run(command, capture_output=True, text=True, cwd=directory)
     assert done.stdout, done.stderr
     (directory / "simulated.json").write_text(done.stdout)

@@ -161,7 +161,7 @@ def simulated(arguments, situation):
         controller = "" if situation.is_combined else f"controller.config.min.insync.replicas = {CONFIG['min.insync.replicas']}"
         text = SCENARIO.format(cluster=cluster, config=config, controller=controller, assignment=ASSIGNMENT, offsets=OFFSETS_ASSIGNMENT, at=WARM_UP_S, **situation._asdict())
         Path(home, "a.toml").write_text(text)
-        command = [arguments.kafkasim, "run", "a.toml", "--metrics", "a.txt", "--scrape-interval", "1s", "--reruns", "0", "--format", "json"]
+        command = [arguments.kafkasim, "run", "a.toml:1", "--metrics", "a.txt", "--scrape-interval", "1s", "--reruns", "0", "--format", "json"]
         report = json.loads(subprocess.run(command, cwd=home, capture_output=True).stdout)
         found = list(samples(Path(home, "a.txt").read_text()))
     fault = min(timestamp for *_, timestamp in found) + report["faults"][0]["fired_at_us"] // 10**6

@@ -91,7 +91,7 @@ const tests = {
     const [download] = await Promise.all([page.waitForEvent('download'), ui.button('Download').click()]);
     await download.saveAs(join(folder, 'downloaded.toml'));
     assert.match(readFileSync(join(folder, 'downloaded.toml'), 'utf8'), /# longer than broker.session.timeout.ms/);
-    const report = JSON.parse(kafkasim('run', 'downloaded.toml', '--format', 'json'));
+    const report = JSON.parse(kafkasim('run', 'downloaded.toml:1', '--format', 'json'));
     assert.equal(await page.locator('.command', { hasText: 'fingerprint' }).locator('code').innerText(), report.fingerprint.final);
 
     await ui.change(() => ui.button('Undo').click());

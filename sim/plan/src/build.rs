@@ -8,6 +8,7 @@ use broker::config::TopicConfig;
 use broker::defects::Defect;
 use broker::ids::NodeId;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use reports::model::WITHIN_LIMITS;
 use scenarios::Parsed;
 use scenarios::model::{
     Bound, CommitPoint, ConfigMap, ExpectedAlert, FaultAction, Level, Micros, Mode, Operation, Phase,
@@ -16,8 +17,8 @@ use scenarios::model::{
 
 use super::application::{PlannedTransactions, ProducerExit, processing};
 use super::sample::{below, sample_value};
-use super::stream::{StreamPlanner, commits_us};
-use super::time_limits::{MAX_AGE, clients_lag_us, settle_within};
+use super::stream::StreamPlanner;
+use super::time_limits::settle_within;
 use super::transform::transforms;
 use super::{
     FaultScope, HostId, HostKind, Infrastructure, MultiCluster, Plan, PlanError, PlanSource, PlannedChecks,
@@ -117,8 +118,6 @@ impl Plan {
         }
         let applications = super::own_code::applications(scenario, seed, &mut hosts);
         let limits = chaos::limits(scenario, &topics, seed);
-        let clients_lag_us =
-            clients_lag_us(scenario, &producers, &consumers, &members).saturating_add(commits_us(&members));
         let mut plan = Plan {
             seed,
             source: PlanSource {
@@ -167,10 +166,10 @@ impl Plan {
                 bounds: bounds(scenario),
             },
             expect: scenario.expect.clone(),
-            time_limit_us: scenario.time_limit.0.saturating_add(clients_lag_us),
+            time_limit_us: scenario.time_limit.0,
             simulates_steady_state: !scenario.skip_steady_state,
             event_budget: scenario.event_budget.unwrap_or(Plan::EVENT_BUDGET),
-            settle_within_us: settle_within(scenario).saturating_add(clients_lag_us),
+            settle_within_us: settle_within(scenario),
         };
         plan.set_release(plan.release);
         plan.allow_for_long_waits();
@@ -495,7 +494,7 @@ fn consumers(
         if !is_read {
             let mut config = ConfigMap::from([("auto.offset.reset".to_string(), "earliest".to_string())]);
             if adds_partitions(scenario) {
-                config.insert(MAX_AGE.0.to_string(), VERIFIER_MAX_AGE_MS.to_string());
+                config.insert("metadata.max.age.ms".to_owned(), VERIFIER_MAX_AGE_MS.to_string());
             }
             if is_transactional || scenario.stream_topics.contains_key(&topic.name) {
                 config.insert("isolation.level".to_string(), "read_committed".to_string());
@@ -567,6 +566,7 @@ fn defects(scenario: &Scenario) -> Result<Vec<String>, PlanError> {
 fn infrastructure(scenario: &Scenario) -> Infrastructure {
     Infrastructure {
         machine: scenario.cluster.machine,
+        timing: scenario.timing,
         network: PlannedNetwork {
             latency: scenario.network.latency.clone(),
             loss_ppm: scenario.network.loss.0,
@@ -663,7 +663,15 @@ fn named_checks(scenario: &Scenario) -> Vec<String> {
 
 fn bounds(scenario: &Scenario) -> BTreeMap<String, BTreeMap<String, Bound>> {
     let listed = scenario.checks.checks.iter().filter(|(_, check)| !check.bounds.is_empty());
-    btree_map(listed.map(|(name, check)| (name.clone(), check.bounds.clone())))
+    let mut bounds = btree_map(listed.map(|(name, check)| (name.clone(), check.bounds.clone())));
+    // An application under test must neither exit with an error nor leave work undone, unless the scenario allows it.
+    if !scenario.applications.is_empty() {
+        let limits = bounds.entry(WITHIN_LIMITS.to_owned()).or_default();
+        for name in ["max_exits", "max_stuck"] {
+            limits.entry(name.to_owned()).or_insert(Bound::Count(0));
+        }
+    }
+    bounds
 }
 
 /// Returns the scenario's administrative operations.

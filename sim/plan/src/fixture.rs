@@ -18,6 +18,7 @@ pub fn scenario() -> Scenario {
         time_limit: minutes(10),
         event_budget: None,
         skip_steady_state: true,
+        timing: scenarios::model::TimingMode::Regular,
         restart_policies: Vec::new(),
         defects: Vec::new(),
         params: BTreeMap::new(),

@@ -22,7 +22,6 @@
 //! | `release.rs` | the Kafka releases and feature levels |
 //! | `model.rs` | [`Plan`] and its parts, lookups, digest |
 //! | `fault.rs` | [`PlannedFault`]: one scripted or random fault |
-//! | `fault_size.rs` | [`Plan::max_delay_of`]: the faults that are too small to cause a timeout |
 //! | `build.rs` | [`Plan::build`]: cluster, topics, clients, phases, faults |
 //! | `time_limits.rs` | the settle timeout and the time limit |
 //! | `error.rs` | [`PlanError`] |
@@ -72,7 +71,6 @@ mod durability;
 mod error;
 mod external_clients;
 mod fault;
-mod fault_size;
 pub mod fixture;
 pub mod history;
 mod hosts;

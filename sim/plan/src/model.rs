@@ -9,7 +9,7 @@ use broker::ids::NodeId;
 use scenarios::model::{
     Bound, ClientLibrary, CommitPoint, ConfigMap, Data, DiskMode, Distribution, Expect, FaultAction, Field,
     Heal, Keys, Level, MachineProfile, PhaseEnd, PhaseKind, Ppm, Processing, SizeRange, Target,
-    TieredStorage, Timestamps,
+    TieredStorage, Timestamps, TimingMode,
 };
 use serde::{Deserialize, Serialize};
 
@@ -143,6 +143,8 @@ pub struct PlanSource {
 pub struct Infrastructure {
     /// The timing profile of the machines, such as boot and shutdown times.
     pub machine: MachineProfile,
+    /// What decides the phases of their timers, and the orders that Kafka leaves open.
+    pub timing: TimingMode,
     /// Network latency and loss.
     pub network: PlannedNetwork,
     /// Disk latencies.
@@ -374,9 +376,6 @@ pub struct SlowPoll {
     pub host: HostId,
     /// The value of that config.
     pub limit: broker::time::Duration,
-    /// Whether the member then stays until its session expires, as librdkafka does with
-    /// `group.protocol=consumer`.
-    pub awaits_session: bool,
     /// Whether the same records take as long when they are delivered again.
     pub repeats: bool,
     /// The description of the config, and a remedy.
@@ -621,7 +620,7 @@ impl Plan {
             Target::Rack(name) => self.racks.get(name).cloned().unwrap_or_default(),
             Target::Brokers => self.brokers(),
             Target::Controllers => self.controller_targets(),
-            Target::Clients => self.clients(),
+            Target::Clients => self.clients().into_iter().filter(|host| !self.is_internal(*host)).collect(),
             Target::Members(group) => {
                 let external =
                     self.served.iter().flat_map(|served| &served.members).map(|(of, host)| (of, *host));

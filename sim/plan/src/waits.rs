@@ -3,17 +3,21 @@
 use broker::time::Duration;
 use scenarios::model::{Operation, Processing};
 
-use super::{HostId, Plan};
+use super::{HostId, Plan, usual_range};
 use crate::config::ConsumerConfig;
 
-/// The longest session timeout or backoff that the ordinary settle timeout covers. Source: ours.
+/// The longest session timeout of a broker that the ordinary settle timeout covers. Source: ours.
 const ORDINARY_WAIT: Duration = Duration::from_secs(30);
-/// The longest wait for the abort of a transaction that the ordinary time limit covers. Source: ours.
-const ORDINARY_ABORT: Duration = Duration::from_secs(120);
 /// The longest wait for a metadata refresh that the ordinary time limit covers: Kafka's default.
 const ORDINARY_REFRESH: Duration = Duration::from_secs(300);
 /// A consumer may retry each of: metadata, finding its coordinator, joining, offsets and the fetch.
 const RETRIES: u32 = 5;
+/// The time that a restarted process gets to work once the sessions of its predecessors have expired. Source: ours.
+const CRASH_LOOP_MARGIN: Duration = Duration::from_secs(60);
+/// How many dropped connections an application may try in turn during the settle phase. Source: ours.
+const DROPPED_CONNECTIONS: u32 = 10;
+/// With more packet loss than this, consecutive retransmissions can outlast a session. Source: ours.
+const HARMLESS_LOSS_PPM: u32 = 10_000;
 
 fn first_backoff(config: &ConsumerConfig) -> Duration {
     config.retry_backoff.min(config.retry_backoff_max).max(config.reconnect_backoff)
@@ -24,20 +28,63 @@ fn micros(time: Duration) -> u64 {
 }
 
 impl Plan {
-    /// Returns how long a restarted broker may wait for its old session to expire, in microseconds. A session
-    /// timeout of up to 30 s gives 0.
-    pub fn long_session_us(&self) -> u64 {
+    /// Returns the longest time for which a timeout or a backoff can keep a reader or a broker from making progress.
+    /// The delivery timeouts of producers are left out: the settle phase adds them while records are in flight.
+    pub(super) fn longest_timeout(&self) -> Duration {
+        let mut timeouts = Vec::new();
         let session = self.broker_session_timeout();
-        // The controller looks for expired sessions eight times in each session.
-        if session > ORDINARY_WAIT { micros(session + session / 8) } else { 0 }
+        if session > ORDINARY_WAIT {
+            // The controller looks for expired sessions eight times in each session.
+            timeouts.push(session + session / 8);
+        }
+        let attempts = if self.infrastructure.network.idle.is_some() { DROPPED_CONNECTIONS } else { 1 };
+        for (host, config) in self.consumer_configs() {
+            let is_verifier =
+                self.consumers.iter().any(|consumer| consumer.host == host && consumer.is_verifier);
+            if !is_verifier {
+                timeouts.push(config.metadata_max_age);
+                timeouts.push(config.response_timeout().saturating_mul(attempts));
+                timeouts.push(first_backoff(config).saturating_mul(RETRIES));
+            }
+        }
+        for member in &self.members {
+            let config = &member.config.typed().consumer;
+            timeouts.push(config.max_poll_interval);
+            // A member that dies while it joins stays for a second session.
+            timeouts.push(config.session(self.first_broker_config()).1.saturating_mul(2));
+        }
+        if !self.applications.is_empty() {
+            timeouts.push(ORDINARY_REFRESH);
+        }
+        timeouts.retain(|timeout| Plan::awaits(*timeout));
+        timeouts.extend(self.abort_times().map(|(.., time)| time));
+        timeouts.into_iter().max().unwrap_or_default()
     }
 
-    /// Returns the consumers with a backoff above 30 s, each with the most that its backoffs may delay its
-    /// recovery, in microseconds.
-    pub fn long_backoffs_us(&self) -> impl Iterator<Item = (HostId, u64)> {
-        self.consumer_configs()
-            .filter(|(_, config)| first_backoff(config) > ORDINARY_WAIT)
-            .map(|(host, config)| (host, micros(first_backoff(config).saturating_mul(RETRIES))))
+    /// Returns for how long restarts may fail at the end of a run before a crash loop counts as permanent. A new process
+    /// waits for no response to its predecessor, but may wait for its sessions.
+    pub fn crash_loop_timeout(&self) -> Duration {
+        let members = self
+            .members
+            .iter()
+            .map(|member| member.config.typed().consumer.session(self.first_broker_config()).1);
+        let session = members.fold(self.broker_session_timeout(), Duration::max);
+        CRASH_LOOP_MARGIN.saturating_add(session.saturating_mul(2))
+    }
+
+    /// Returns the highest usual latency of any link, without faults.
+    pub fn max_latency(&self) -> Duration {
+        let network = &self.infrastructure.network;
+        let own = network.links.iter().filter_map(|link| link.latency.as_ref());
+        let slowest = own.chain([&network.latency]).map(|latency| usual_range(latency).1).max();
+        Duration::from_micros(slowest.unwrap_or(0))
+    }
+
+    /// Returns whether some link loses so many packets that a session can expire without a fault.
+    pub fn has_lossy_network(&self) -> bool {
+        let network = &self.infrastructure.network;
+        let own = network.links.iter().filter_map(|link| link.loss_ppm);
+        own.chain([network.loss_ppm]).any(|ppm| ppm > HARMLESS_LOSS_PPM)
     }
 
     /// Returns the members of `[[group]]` tables that can take 10 s or more for a poll. In the background 3 s suffice:
@@ -50,11 +97,6 @@ impl Plan {
         slow.filter(move |member| {
             member.transform.is_none() || member.processing.as_ref().is_some_and(varies)
         })
-    }
-
-    /// Returns the largest of [`Plan::long_backoffs_us`], or 0.
-    pub fn longest_backoffs_us(&self) -> u64 {
-        self.long_backoffs_us().map(|(_, time)| time).max().unwrap_or(0)
     }
 
     /// Returns the transactional producers, each with its `transactional.id` and the longest time until
@@ -71,15 +113,6 @@ impl Plan {
         standalone
             .chain(members)
             .filter_map(move |(host, id, config)| Some((host, id?, config.transaction_timeout + interval)))
-    }
-
-    /// Returns the longest time of [`Plan::abort_times`] in microseconds. One of up to 120 s gives 0.
-    pub(super) fn longest_transaction_us(&self) -> u64 {
-        self.abort_times()
-            .map(|(.., time)| time)
-            .max()
-            .filter(|time| *time > ORDINARY_ABORT)
-            .map_or(0, micros)
     }
 
     /// Returns the applications' clients that find new partitions of a topic only by a metadata refresh, each with
@@ -117,17 +150,5 @@ impl Plan {
             }
         }
         if longest > ORDINARY_REFRESH { micros(longest) } else { 0 }
-    }
-
-    /// Returns the settle timeout if every long backoff is taken, in microseconds.
-    pub fn max_settle_us(&self) -> u64 {
-        self.settle_within_us.saturating_add(self.longest_backoffs_us())
-    }
-
-    /// Returns for each consumer how long its backoffs and `fetch.max.wait.ms` can delay its first records.
-    pub fn first_fetch_delays(&self) -> impl Iterator<Item = (HostId, Duration)> {
-        self.consumer_configs().map(|(host, config)| {
-            (host, first_backoff(config).saturating_mul(RETRIES).saturating_add(config.fetch_max_wait))
-        })
     }
 }

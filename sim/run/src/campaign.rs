@@ -1,7 +1,7 @@
 //! Measures how many random seeds it takes to find a failing run.
 
 use broker::collections::sort_by_key;
-use checks::{CheckResults, Finding, Level};
+use checks::{CheckResults, Finding};
 use plan::Plan;
 
 use super::RunOutcome;
@@ -41,11 +41,11 @@ fn failed_check(outcome: &RunOutcome) -> Option<String> {
     violated.or_else(|| outcome.stats.panics.first().map(|_| "panic".to_owned()))
 }
 
-/// Returns the check of level `error` with the earliest violation, or else one that has found harm with an unknown
+/// Returns the check with the earliest violation, or else one that has found harm with an unknown
 /// cause. On a tie, the check that comes first in the table wins.
 fn first_unexplained(check_results: &CheckResults) -> Option<String> {
     let findings = check_results.findings.iter();
-    let unexplained = findings.filter(|finding| finding.level == Level::Error && finding.is_unexplained());
+    let unexplained = findings.filter(|finding| finding.is_unexplained());
     let event = |finding: &&Finding| finding.violations.first().map_or(u64::MAX, |first| first.event);
     unexplained.min_by_key(event).map(|finding| finding.check.to_owned())
 }

@@ -3,22 +3,21 @@
 use std::collections::BTreeMap;
 
 use broker::collections::{VecMap, btree_map};
-use broker::config::{BrokerConfig, TopicConfig};
+use broker::config::TopicConfig;
 use broker::time::{Duration, Instant};
 use checks::{CheckResults, Checker};
 use diagnosis::{Diagnoser, Diagnosis};
-use engine::client::{ConsumerConfig, GroupProtocol, OffsetReset, StreamsConfig};
+use engine::client::{GroupProtocol, StreamsConfig};
 use engine::workload::{
-    consumer_misconfiguration, group_misconfiguration, max_group_size, member_misconfiguration,
-    possible_refusals, quorum_misconfiguration, slow_poll, slow_transaction,
+    consumer_misconfiguration, group_misconfiguration, member_misconfiguration, quorum_misconfiguration,
+    slow_poll, slow_transaction,
 };
 use plan::history::UnansweredRequest;
-use plan::history::Value;
-use plan::trace::{Blocked, TraceEvent};
+use plan::trace::TraceEvent;
 use plan::{HostId, Plan};
 use reports::model::WITHIN_LIMITS;
-use scenarios::model::{Bound, ConfigMap, FaultAction, OnFailure, Operation, Ppm, Processing};
-use state::{CheckerConfig, ConsumerSpec, EndOfRun, GroupSpec, PoisonSpec, StreamSpec};
+use scenarios::model::{Bound, ConfigMap, FaultAction, Operation, Ppm};
+use state::{CheckerConfig, ConsumerSpec, EndOfRun, GroupSpec, StreamSpec};
 
 use super::checking::{FinalState, RunChecker};
 use super::factory::transaction_version;
@@ -69,9 +68,7 @@ impl RunChecker for KafkaChecker {
     }
 
     fn on_unanswered(&mut self, at: Instant, host: HostId, request: &UnansweredRequest) {
-        if let Some(checker) = &self.checker {
-            self.diagnoser.on_unanswered(at, host, request, checker);
-        }
+        self.diagnoser.on_unanswered(at, host, request);
     }
 
     fn update_plan(&mut self, plan: &Plan) {
@@ -84,10 +81,6 @@ impl RunChecker for KafkaChecker {
         self.checker.as_ref().is_some_and(Checker::has_violation)
     }
 
-    fn blocked(&self) -> [Blocked; 2] {
-        self.checker.as_ref().map(Checker::blocked).unwrap_or_default()
-    }
-
     fn finish(&mut self, ending: &FinalState) -> (CheckResults, Diagnosis) {
         let Some(mut checker) = self.checker.take() else { return Default::default() };
         let end = EndOfRun {
@@ -95,12 +88,10 @@ impl RunChecker for KafkaChecker {
             sites: ending.sites.as_ref().map(|(model, _)| model.clone()),
             at: ending.at,
             settle_started: ending.settle_started,
-            settled: ending.is_settled,
-            is_unsettled_by_cause: ending.is_unsettled_by_cause,
-            is_drained: ending.is_drained,
+            settle: ending.settle,
             is_site_lost: ending.is_site_lost,
             lost_with_site: ending.lost_with_site.clone(),
-            reason: ending.reason.clone(),
+            unsettled: ending.unsettled.clone(),
             logs: ending.logs.clone(),
             contents: ending.contents.clone(),
         };
@@ -141,8 +132,6 @@ pub(super) fn checker_config(plan: &Plan) -> CheckerConfig {
         },
         has_external_clients,
         has_mirrors: plan.sites.is_some(),
-        first_fetch_delays: btree_map(plan.first_fetch_delays()),
-        client_ids: btree_map(plan.client_ids()),
         bootstrap_lists: btree_map(plan.partial_bootstrap_lists()),
         has_compaction: has_external_clients || plan.has_other_clusters() || has_compaction(plan),
         has_tombstones: plan.producers.iter().any(|producer| producer.tombstones.is_some())
@@ -150,7 +139,6 @@ pub(super) fn checker_config(plan: &Plan) -> CheckerConfig {
         quorum_blocking_setting: quorum_misconfiguration(plan),
         has_steady_network: network_limits::is_network_steady(plan),
         round_trip: plan.max_latency() * 2,
-        harmless_delay: plan.harmless_delay(),
         has_lossy_network: plan.has_lossy_network(),
         broker_session_timeout: plan.broker_session_timeout(),
         recent_records: (!has_external_clients).then_some(RECENT_RECORDS),
@@ -172,15 +160,6 @@ fn has_compaction(plan: &Plan) -> bool {
         || plan.faults.iter().any(|fault| is_altered(&fault.action))
 }
 
-/// Returns what the member on this host always fails to process.
-fn poison(host: HostId, processing: &Processing) -> Option<PoisonSpec> {
-    if processing.failures == Ppm::ONE {
-        return Some(PoisonSpec { host, record: None, reaction: OnFailure::Retry });
-    }
-    let (producer, n, reaction) = processing.poison?;
-    Some(PoisonSpec { host, record: Some(Value::new(producer * Value::INCARNATIONS, n)), reaction })
-}
-
 fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
     let broker = plan.first_broker_config();
     let mut groups: BTreeMap<String, GroupSpec> = BTreeMap::new();
@@ -191,16 +170,11 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
             group.libraries.insert(member.host, member.client);
         }
         group.is_static |= member.is_static;
-        group.max_size = max_group_size(plan, member) as usize;
-        group.refusals.extend(possible_refusals(plan, member).into_iter().map(|error| (member.host, error)));
         // A transform has processed a record only once its transaction commits.
         group.processing.takes_time = member.processing.is_some() && member.transform.is_none();
-        group.poison.extend(member.processing.as_ref().and_then(|work| poison(member.host, work)));
+        group.has_poison_record |=
+            member.processing.as_ref().is_some_and(|work| work.poison.is_some() && work.failures != Ppm::ONE);
         group.transform.output_topic = member.transform.as_ref().map(|transform| transform.to.clone());
-        group.transform.exits_when_fenced = member.client.is_librdkafka();
-        if member.processing.as_ref().is_some_and(|work| !work.on_commit_failure.continues()) {
-            group.exit_on_failed_commit.push(member.host);
-        }
         if member.processing.as_ref().is_some_and(|work| work.out_of_order) {
             group.processing.out_of_order_members.push(member.host);
         }
@@ -214,7 +188,6 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
             && config.protocol == GroupProtocol::Consumer
             && member.pattern.is_none()
             && assignor.is_some_and(|name| name == "uniform");
-        group.has_standby_members |= plan.standby.contains(&member.host);
         group.transform.keeps_producer_epoch = transaction_version(plan, member) < 2;
         group.auto_commits = config.enable_auto_commit;
         if !config.auto_offset_store && member.processing.is_some() {
@@ -234,22 +207,12 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
             group.processing.per_record_members.push(member.host);
         }
         group.skipping_reset_policy = config.skipping_reset_policy();
-        if let OffsetReset::ByDuration(age) = config.auto_offset_reset {
-            group.reset_duration = Some(age);
-        }
         group.is_read_committed = config.is_read_committed;
         let session = config.session(broker);
-        let shortest = session.1.saturating_sub(heartbeat_interval(broker, config) * 2);
-        let longest = group.sessions.entry(session.0.clone()).or_default();
-        *longest = (longest.0.max(session.1), longest.1.max(heartbeat_interval(broker, config)));
         if session.0 != group.session_timeout.0 || session.1 > group.session_timeout.1 {
             group.session_timeout = session;
         }
-        group.min_session_duration =
-            if group.members.len() == 1 { shortest } else { shortest.min(group.min_session_duration) };
         group.rebalance_timeout = config.max_poll_interval.max(group.rebalance_timeout);
-        group.partition_discovery_time =
-            if config.is_assigned_by_broker() { Duration::ZERO } else { config.metadata_max_age };
         group
             .blocked_members
             .extend(member_misconfiguration(plan, member).map(|setting| (member.host, setting)));
@@ -285,14 +248,6 @@ fn streams(plan: &Plan) -> BTreeMap<String, StreamSpec> {
         Some((name.clone(), StreamSpec { topology, is_exactly_once, probing_interval, has_cache }))
     });
     btree_map(streams)
-}
-
-fn heartbeat_interval(broker: &BrokerConfig, member: &ConsumerConfig) -> Duration {
-    match member.protocol {
-        GroupProtocol::Consumer => broker.group_consumer_heartbeat_interval,
-        GroupProtocol::Streams => broker.group_streams_heartbeat_interval,
-        GroupProtocol::Classic => member.heartbeat_interval,
-    }
 }
 
 fn bounds(plan: &Plan) -> BTreeMap<String, BTreeMap<String, u64>> {

@@ -6,10 +6,10 @@ use broker::time::Instant;
 use checks::CheckResults;
 use diagnosis::Diagnosis;
 use plan::history::UnansweredRequest;
-use plan::trace::{Blocked, TraceEvent};
+use plan::trace::TraceEvent;
 use plan::{HostId, Plan};
-use state::FinalLogs;
 use state::ranges::RangeSet;
+use state::{FinalLogs, SettleEnd};
 
 /// A checker: observes a run's events and reports afterwards which checks held.
 pub trait RunChecker: Send {
@@ -23,11 +23,6 @@ pub trait RunChecker: Send {
     fn has_violation(&self) -> bool {
         false
     }
-    /// Returns the partitions and clients that cannot make progress for a known reason, so that the run's
-    /// final recovery phase need not wait for them: first those blocked permanently, then temporarily.
-    fn blocked(&self) -> [Blocked; 2] {
-        Default::default()
-    }
 
     /// Runs the end-of-run checks and returns the results, with the advice.
     fn finish(&mut self, ending: &FinalState) -> (CheckResults, Diagnosis);
@@ -36,24 +31,18 @@ pub trait RunChecker: Send {
 /// How the run ended, for the checks that run at the end.
 #[derive(Debug, Clone)]
 pub struct FinalState {
-    /// Whether the cluster recovered and the clients caught up within the run's final (settle) phase.
-    pub is_settled: bool,
-    /// Whether a failure to recover by the end of the run is explained: by a cause that the configuration
-    /// permits, or because the run ended early.
-    pub is_unsettled_by_cause: bool,
-    /// Whether every client that is not blocked had finished writing and reading.
-    pub is_drained: bool,
+    /// How the settle phase ended.
+    pub settle: SettleEnd,
     /// Whether the run ended for this cluster with the loss of its site.
     pub is_site_lost: bool,
     /// The ids of the records of which no site that is left has a copy.
     pub lost_with_site: RangeSet,
-    /// The start of the settle phase, in which all faults are undone and the cluster must recover; `None` if
-    /// the run never reached it, or ended while clients were still making progress.
+    /// The start of the settle phase; `None` if the run never reached it.
     pub settle_started: Option<Instant>,
     /// The simulated time at which the run ended.
     pub at: Instant,
-    /// A description of what kept the cluster from recovering, or else of why the run ended.
-    pub reason: String,
+    /// What was stuck, one line each.
+    pub unsettled: Vec<String>,
     /// The records in the leaders' logs.
     pub logs: Arc<FinalLogs>,
     /// The records of the stream applications' topics, with their keys and values.

@@ -7,6 +7,7 @@ use broker::collections::VecMap;
 use broker::ids::NodeId;
 use broker::io::{Address, Listener};
 use broker::time::{Duration, Instant};
+use broker::timing::ProcessTiming;
 use engine::client::{
     AdminConfig, Application, ConsumerConfig, GroupMember, NewTopic, PullClientConfig, QueryAccess,
     SlowRecordsSeen, ThreadSpec,
@@ -15,7 +16,7 @@ use engine::workload::{
     self, ConsumeLoad, Gauge, MirrorEndpoint, MirrorLoad, OperatorProgram, ProduceLoad, Setup, ShareLoad,
     StreamLoad, SubscribeLoad, ThreadOfInstance, TransformLoad,
 };
-use engine::world::Program;
+use engine::world::{HostTiming, Program};
 use plan::{
     HostId, Plan, PlannedConsumer, PlannedMember, PlannedProducer, PlannedPullClient, PlannedShareMember,
     PlannedStream, PlannedTopic, PlannedTransform,
@@ -284,6 +285,17 @@ fn transform_load(
     }
 }
 
+/// Returns an order of names that stands for that of random ids. All hosts get the same, so that it does not change
+/// with the leader of a group.
+fn id_order(plan: &Plan, host: HostId) -> ProcessTiming {
+    match HostTiming::of(plan, host) {
+        HostTiming::Regular => ProcessTiming::REGULAR,
+        HostTiming::StartsLater | HostTiming::LongRunning => {
+            ProcessTiming::started(plan.seed.derive("id-order"))
+        }
+    }
+}
+
 fn stream_load(
     plan: &Plan,
     member: &PlannedMember,
@@ -304,6 +316,7 @@ fn stream_load(
         leaves_group: stream.leaves_group,
         handler: stream.handler,
         is_static: member.is_static,
+        instance_order: id_order(plan, member.host),
         processing: member.work().cloned(),
         slow_records_seen: seen.clone(),
         queries: pull_client.map(|client| {
@@ -357,11 +370,13 @@ fn mirror_node(plan: &Plan, host: HostId) -> Option<MirrorLoad> {
     config.consumer.allow_auto_create_topics &=
         source.topics.iter().any(|topic| source.is_created_on_demand(&topic.name));
     Some(MirrorLoad {
+        timing: Default::default(),
         name: plan.host_name(host).to_owned(),
         source: endpoint(mirror.from)?,
         target: endpoint(mirror.to)?,
         config,
         joins_late: host != mirror.nodes[0],
+        node_order: id_order(plan, host),
         defects: plan.defect_set(),
     })
 }

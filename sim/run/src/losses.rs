@@ -1,14 +1,13 @@
 //! Lists each anomaly once, although several checks may report it.
 
-use checks::{Finding, Level, PermittedLoss};
+use checks::{Finding, PermittedLoss};
 
 /// The checks that count records lost by producers. With `acks=0` they know no offsets.
 const PRODUCER_LOSS_CHECKS: [&str; 2] = ["acked-writes-durable", "writes-succeed"];
 
-/// Returns the anomalies that checks of level `error` have found, without repetitions, each with its check.
+/// Returns the anomalies that the checks have found, without repetitions, each with its check.
 pub(super) fn listed(findings: &[Finding]) -> Vec<(&'static str, &PermittedLoss)> {
-    let findings = findings.iter().filter(|finding| finding.level == Level::Error);
-    let all = findings.flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
+    let all = findings.iter().flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
     let all: Vec<(&'static str, &PermittedLoss)> = all.collect();
     let is_alike = |left: &PermittedLoss, right: &PermittedLoss| {
         (left.anomaly, &left.partition, &left.cluster) == (right.anomaly, &right.partition, &right.cluster)

@@ -11,8 +11,6 @@ use state::{NotIdempotent, ProducerSpec, SendLimits};
 const RECORD_OVERHEAD: u64 = 256;
 /// An upper bound, in bytes, on a generated JSON value or a row of a stream application.
 const LARGEST_ROW: u64 = 64 << 10;
-/// The default of `socket.connection.setup.timeout.max.ms`.
-const CONNECTION_SETUP: Duration = Duration::from_secs(30);
 
 /// Returns the producers, and then each member that writes, once for each topic that it writes.
 pub(super) fn producers(plan: &Plan) -> Vec<ProducerSpec> {
@@ -100,8 +98,6 @@ fn configured(
             max_block: config.max_block,
             linger: config.linger,
             request_timeout: config.response_timeout(),
-            replication_timeout: config.request_timeout,
-            max_recovery_time: recovery(config),
             retries: config.retries,
             batch_size: config.batch_size.into(),
             max_request_size: config.max_request_size.into(),
@@ -117,14 +113,6 @@ fn configured(
         transactional_id: config.transactional_id.clone(),
         transaction_timeout: config.transaction_timeout,
     }
-}
-
-/// Returns the time for one request that gets no response, two connection attempts that time out, and the
-/// backoffs between them.
-fn recovery(config: &ProducerConfig) -> Duration {
-    let backoffs = config.retry_backoff.max(config.retry_backoff_max)
-        + config.reconnect_backoff.max(config.reconnect_backoff_max);
-    config.response_timeout() + CONNECTION_SETUP * 2 + backoffs * 4 + config.linger
 }
 
 /// Returns why a producer is not idempotent. Java's client turns idempotence off silently if another setting

@@ -26,7 +26,8 @@ struct NodeMachine(Node);
 
 impl Program for NodeProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
-        let mut config = NodeConfig { wall_clock_lag: boot.wall_clock_lag, ..self.config.clone() };
+        let mut config =
+            NodeConfig { wall_clock_lag: boot.wall_clock_lag, timing: boot.timing, ..self.config.clone() };
         match self.mode {
             NodeMode::ZooKeeper => config.voters.clear(),
             NodeMode::Migrating => {}
@@ -130,10 +131,11 @@ pub fn node_program(
             features: plan.features.clone().into_iter().chain(static_quorum).collect(),
             broker,
             security,
-            delays: Timing::of(plan.infrastructure.machine).node,
+            delays: Timing::of(plan).node,
             data,
             defects: plan.defect_set(),
             wall_clock_lag: Default::default(),
+            timing: Default::default(),
         },
     }))
 }

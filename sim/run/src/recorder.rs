@@ -1,14 +1,13 @@
 //! The observer that passes each event to the fingerprint, the cluster view, the nemesis and the checker.
 
 use broker::io::{Effect, Input};
-use broker::time::{Duration, Instant};
+use broker::time::Instant;
 use broker::trace::Observation;
 use engine::nemesis::{ClusterView, Director, StateChanges};
 use engine::world::{Control, Leaders, Observer, SkipWindow};
 use plan::history::{ExternalEvent, FrameDecoder, HistoryEvent, Value};
 use plan::trace::{EventData, Fingerprint, TraceEvent, WorldEvent};
 use plan::{HostId, Plan};
-use scenarios::model::PhaseKind;
 
 use super::branch_point::BranchPoint;
 use super::checking::RunChecker;
@@ -72,10 +71,6 @@ pub(super) struct Recorder {
     pending: Vec<TraceEvent>,
     /// The number of the interval in which the checker was last polled for a violation.
     last_poll: u64,
-    /// The time at which the checker was last polled for what is blocked.
-    last_blocked: Option<Instant>,
-    /// Whether anything was blocked permanently at the last poll.
-    is_any_blocked: bool,
     pub options: RecorderOptions,
     strategy: Option<Box<dyn SearchStrategy>>,
     /// The decoder of the frames of external clients, if the plan has any.
@@ -88,11 +83,6 @@ impl Recorder {
     const EVENT_BATCH: usize = 1024;
     /// The number of events between two polls of the checker for a violation.
     const POLL_INTERVAL: u64 = 256;
-    /// The interval, in simulated time, at which the view is updated with what the checker has found to be
-    /// blocked.
-    const BLOCKED_INTERVAL: Duration = Duration::from_secs(1);
-    /// The same while steady state may be skipped, where every skip would otherwise cost an update.
-    const STEADY_BLOCKED_INTERVAL: Duration = Duration::from_secs(60);
 
     pub fn new(
         plan: Plan,
@@ -114,8 +104,6 @@ impl Recorder {
             branch_point: None,
             pending: Vec::new(),
             last_poll: 0,
-            last_blocked: None,
-            is_any_blocked: false,
             options,
             strategy: None,
             decoder: if !plan.external_hosts.is_empty() {
@@ -233,28 +221,6 @@ impl Recorder {
         }
     }
 
-    /// Updates the view with what the checker has found to be blocked, if an update is due.
-    fn update_blocked(&mut self, now: Instant) {
-        // A block can end, as when a deleted topic is re-created. The run must not count as drained because
-        // of a stale one.
-        let is_settling =
-            || self.nemesis.phases().last().is_some_and(|phase| phase.kind == PhaseKind::Settle);
-        let is_relied_on =
-            self.is_any_blocked && is_settling() && !self.pending.is_empty() && self.view.drained();
-        let is_steady = || self.skip_window().is_some_and(|window| now < window.until());
-        let is_due = self.last_blocked.is_none_or(|last| {
-            now >= last + Self::BLOCKED_INTERVAL
-                && (now >= last + Self::STEADY_BLOCKED_INTERVAL || !is_steady())
-        });
-        if is_due || is_relied_on {
-            self.last_blocked = Some(now);
-            self.check_pending();
-            let blocked = self.checker.blocked();
-            self.is_any_blocked = blocked[0] != Default::default();
-            self.view.state.set_blocked(blocked);
-        }
-    }
-
     fn run_state(&self, now: Instant) -> RunState<'_> {
         RunState {
             now,
@@ -367,6 +333,7 @@ impl Observer for Recorder {
         }
         match (&data, &mut self.decoder, host) {
             (EventData::Client(HistoryEvent::Unanswered(request)), _, Some(host)) => {
+                self.check_pending();
                 return self.checker.on_unanswered(at, host, request);
             }
             // Only the checks of external clients need this event, so other runs keep their fingerprints.
@@ -384,12 +351,7 @@ impl Observer for Recorder {
         self.record(at, host, data);
     }
 
-    fn backoff(&mut self, host: HostId, end: Instant) {
-        self.nemesis.on_backoff(host, end);
-    }
-
     fn after_step(&mut self, control: &mut dyn Control) {
-        self.update_blocked(control.now());
         let change = self.view.state.take_change();
         self.step_nemesis(change, control);
         self.stop_if_requested(control);

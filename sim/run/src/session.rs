@@ -184,10 +184,6 @@ impl Observer for Session {
         self.recorder.event(at, host, data);
     }
 
-    fn backoff(&mut self, host: HostId, end: Instant) {
-        self.recorder.backoff(host, end);
-    }
-
     fn after_step(&mut self, control: &mut dyn Control) {
         if std::mem::take(&mut self.has_new_member)
             && !self.plan().faults.is_empty()

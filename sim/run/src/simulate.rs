@@ -18,7 +18,7 @@ use reports::model::{EndReason, Goal, ProcessExit};
 use scenarios::model::PhaseKind;
 use state::ranges::RangeSet;
 use state::sites::RecordDigest;
-use state::{FinalLogs, SiteModel, StreamContents};
+use state::{FinalLogs, SettleEnd, SiteModel, StreamContents};
 
 use super::checking::{FinalState, NoChecker, RunChecker};
 use super::clusters::{self, ClusterSet};
@@ -341,10 +341,7 @@ pub(super) fn conclude(
     let (plan, unsettled) = (recorder.plan.clone(), recorder.nemesis.unsettled(&recorder.view));
     let mut operations = recorder.nemesis.operations(&recorder.view);
     explain_exits(&mut operations.exits, &diagnosis, &plan);
-    let mut warnings = approximation_warnings(&plan);
-    if recorder.view.is_quorum_lost() {
-        warnings.push(liveness_warning(&plan, unsettled.first()));
-    }
+    let warnings = approximation_warnings(&plan);
     let mut outcome = RunOutcome {
         fingerprint: recorder.fingerprint.digest(),
         events: recorder.fingerprint.events(),
@@ -383,26 +380,14 @@ fn final_state(recorder: &Recorder, end: &SimulationEnd, data: FinalData) -> Fin
     let (nemesis, (end_reason, _)) = (&recorder.nemesis, end_reason(recorder, &end.reason));
     let settle = nemesis.phases().iter().find(|phase| phase.kind == PhaseKind::Settle);
     let is_lost = recorder.lost_at.is_some();
-    let is_settled = nemesis.is_settled() && !is_lost;
-    let is_cut_short = is_lost
-        || nemesis.ended_while_progressing()
-        || end_reason == EndReason::StopRequested
-        || matches!(end.reason, host::EndReason::LimitExceeded { .. });
+    let is_complete = end_reason == EndReason::Settled && !is_lost;
     FinalState {
-        is_settled,
-        is_unsettled_by_cause: nemesis.is_unsettled_by_cause(),
-        is_drained: end_reason == EndReason::Settled
-            && (is_settled || nemesis.is_unsettled_by_cause())
-            && recorder.view.drained_except_blocked(),
+        settle: if is_complete { nemesis.settle_end() } else { SettleEnd::CutShort },
         is_site_lost: is_lost,
         lost_with_site: data.lost_with_site,
-        settle_started: if is_cut_short { None } else { settle.map(|phase| phase.start) },
+        settle_started: settle.map(|phase| phase.start),
         at: recorder.lost_at.unwrap_or(end.at),
-        reason: nemesis
-            .unsettled(&recorder.view)
-            .into_iter()
-            .next()
-            .unwrap_or_else(|| end_reason.to_string()),
+        unsettled: nemesis.operations(&recorder.view).unsettled,
         logs: Arc::new(data.logs),
         contents: Arc::new(data.contents),
         sites: data.sites.map(|model| (model, recorder.fingerprint.events())),
@@ -425,15 +410,6 @@ fn decide(outcome: &RunOutcome, is_internal_error: bool) -> Conclusion {
         unsettled: outcome.failure.as_ref().or(outcome.unsettled.first()).map(String::as_str),
         is_internal_error,
     })
-}
-
-fn liveness_warning(plan: &Plan, unsettled: Option<&String>) -> String {
-    let quorum = if plan.is_zookeeper_mode() && !plan.migrates() { "ZooKeeper" } else { "metadata" };
-    let state = unsettled.map(|state| format!(" (at the end, {state})")).unwrap_or_default();
-    format!(
-        "the liveness checks for a healed cluster were applied only to clients that do not need the lost \
-         {quorum} quorum{state}"
-    )
 }
 
 fn goals(plan: &Plan, check_results: &CheckResults) -> Vec<Goal> {

@@ -101,10 +101,8 @@ pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
     let is_error_level = |finding: &&Finding| finding.level == Level::Error;
     let error_level = || evidence.findings.iter().filter(is_error_level);
     let violated: Vec<&Finding> = error_level().filter(|f| f.result == CheckResult::Violated).collect();
-    let harms_records = |finding: &&Finding| {
-        finding.result == CheckResult::Harm && finding.permitted.iter().any(|loss| loss.anomaly.is_harm())
-    };
-    let harmed: Vec<&Finding> = error_level().filter(harms_records).collect();
+    let harms_records = |finding: &&Finding| finding.permitted.iter().any(|loss| loss.anomaly.is_harm());
+    let harmed: Vec<&Finding> = evidence.findings.iter().filter(harms_records).collect();
     let is_accepted = accepts_all_harm(evidence);
     let missing = missing(evidence);
     let mut reasons: Vec<String> = evidence
@@ -205,7 +203,8 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
         }
     }
     for finding in evidence.findings {
-        if finding.result == CheckResult::Vacuous
+        if matches!(finding.result, CheckResult::Vacuous | CheckResult::NotChecked)
+            && finding.evaluations == 0
             && finding.level != Level::Off
             && evidence.named_checks.iter().any(|named| named == finding.check)
         {
@@ -233,9 +232,8 @@ fn compare(evidence: &Evidence<'_>, verdict: Verdict, reasons: &mut Vec<String>)
     }
     let Some(check) = &expect.check else { return (Outcome::AsExpected, false) };
     let has_result = |finding: &&Finding| {
-        finding.level == Level::Error
-            && finding.result == result
-            && (finding.is_violated() || !finding.permitted.is_empty())
+        let is_harm = finding.result == CheckResult::Harm && !finding.permitted.is_empty();
+        finding.result == result && (finding.is_violated() || is_harm)
     };
     let found: Vec<&Finding> = evidence.findings.iter().filter(has_result).collect();
     let Some(named) = found.iter().find(|finding| finding.check == *check) else {

@@ -62,11 +62,12 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         evaluations: 10,
         examined: 10,
         violations: vec![violation],
-        permitted: vec![loss],
+        permitted: if result == CheckResult::Harm { vec![loss] } else { Vec::new() },
         explained: 3,
         causes: Default::default(),
         skipped: Default::default(),
         unverified: Vec::new(),
+        not_checked: None,
     }
 }
 
@@ -183,7 +184,7 @@ fn an_expected_violation_must_match_check_partition_and_count_and_be_the_only_on
 
 #[test]
 fn harm_is_neither_pass_nor_violation() {
-    let lost = |seen: &mut Seen| seen.findings[0].result = CheckResult::Harm;
+    let lost = |seen: &mut Seen| seen.findings[0] = finding(DURABLE, CheckResult::Harm);
     assert_verdict(lost, Verdict::Harm, Outcome::Unexpected, 1);
     let expected = |seen: &mut Seen| {
         lost(seen);
@@ -195,7 +196,7 @@ fn harm_is_neither_pass_nor_violation() {
 #[test]
 fn missing_evidence_does_not_hide_harm_in_a_completed_run() {
     let lost = |seen: &mut Seen| {
-        seen.findings[0].result = CheckResult::Harm;
+        seen.findings[0] = finding(DURABLE, CheckResult::Harm);
         seen.unfired = vec![unfired()];
     };
     assert_verdict(lost, Verdict::Harm, Outcome::Unexpected, 1);
@@ -237,7 +238,7 @@ fn accepting_one_anomaly_does_not_accept_another() {
 #[test]
 fn an_outage_alone_is_no_harm() {
     let unavailable = |seen: &mut Seen| {
-        seen.findings[0].result = CheckResult::Harm;
+        seen.findings[0] = finding(DURABLE, CheckResult::Harm);
         seen.findings[0].permitted[0].anomaly = reports::model::Anomaly::Unavailable;
     };
     assert_verdict(unavailable, Verdict::Pass, Outcome::AsExpected, 0);
@@ -287,7 +288,10 @@ fn any_missing_evidence_makes_a_run_inconclusive() {
                 finding.evaluations = 0;
             }
         }),
-        ("a vacuous check that is named", |seen| seen.findings[0].result = CheckResult::Vacuous),
+        ("a vacuous check that is named", |seen| {
+            seen.findings[0].result = CheckResult::Vacuous;
+            seen.findings[0].evaluations = 0;
+        }),
     ];
     for (what, change) in all {
         let mut seen = good();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use broker::time::Duration;
 use engine::client::SlowRecordsSeen;
 use engine::world::{
-    ClockSpec, DiskSpec, HostSpec, LatencyDist, LinkSpec, NetSpec, SharedStore, Timing, WorldSpec,
+    ClockSpec, DiskSpec, HostSpec, HostTiming, LatencyDist, LinkSpec, NetSpec, SharedStore, Timing, WorldSpec,
 };
 use plan::Plan;
 use scenarios::model::Distribution;
@@ -31,7 +31,7 @@ pub(super) fn world_spec(
         seed: plan.seed,
         hosts,
         net: net(plan),
-        timing: Timing::of(plan.infrastructure.machine),
+        timing: Timing::of(plan),
         disk: DiskSpec {
             write: LatencyDist::of(&plan.infrastructure.disk.write),
             fsync: LatencyDist::of(&plan.infrastructure.disk.fsync),
@@ -65,6 +65,7 @@ fn host_specs(plan: &Plan, factory: &dyn ProgramFactory) -> Result<Vec<HostSpec>
             starts: (is_node && !plan.standby.contains(&id) && !provisioned_later.contains(&id))
                 || id == plan.setup
                 || Some(id) == plan.operator,
+            timing: HostTiming::of(plan, id),
             is_node,
             clock: ClockSpec::default(),
             object_store: if is_node { store.clone() } else { None },

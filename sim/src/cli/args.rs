@@ -37,7 +37,7 @@ pub struct Modifiers {
 #[derive(Debug, Clone, Args)]
 pub struct Selection {
     /// A scenario file, or a name from `kafkasim list scenarios`. The seed defaults to the scenario's
-    /// `seed`, or 1.
+    /// `seed`. Without either, `run` tries several, and other commands use 1.
     #[arg(value_name = RUN_NAME)]
     pub scenario: String,
     #[command(flatten)]

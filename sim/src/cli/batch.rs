@@ -132,7 +132,8 @@ impl Batch<'_> {
             .map_err(|source| write::WriteError::Directory { dir: self.out.to_owned(), source }.into())
     }
 
-    fn run_item(&self, item: &Item, keeps_report: bool) -> Result<RunResult, Failure> {
+    /// Runs one item without showing progress, and writes its report.
+    pub fn run_item(&self, item: &Item, keeps_report: bool) -> Result<RunResult, Failure> {
         let clock = Stopwatch::start();
         let (outcome, report, candidates) = self.simulate(item)?;
         let dir = write::run_dir(self.out, &report.scenario, report.seed)?;

@@ -110,17 +110,12 @@ fn show<T: Row>(name: &str, rows: &[T], format: Format, screen: &Screen) -> Resu
 struct CauseRow {
     name: &'static str,
     recorded_when: &'static str,
-    explains: &'static str,
 }
 
 fn cause_rows() -> Vec<CauseRow> {
     Cause::situations()
         .iter()
-        .map(|row| CauseRow {
-            name: row.kind.name(),
-            recorded_when: row.recorded_when,
-            explains: row.explains,
-        })
+        .map(|row| CauseRow { name: row.kind.name(), recorded_when: row.recorded_when })
         .collect()
 }
 

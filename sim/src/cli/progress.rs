@@ -51,8 +51,8 @@ impl Status {
         }
     }
 
-    /// Shows a bar for the reruns after a report. Its end moves only if a result calls for a further round.
-    pub fn show_rerun(&self, event: RerunEvent) {
+    /// Shows a bar for the runs after the first, which `noun` names. Its end moves only if a result calls for a further round.
+    pub fn show_rerun(&self, event: RerunEvent, noun: &str) {
         match event {
             RerunEvent::Planned(count) => {
                 self.line.set_length(self.line.length().unwrap_or(0) + count as u64)
@@ -62,7 +62,7 @@ impl Status {
         if let Ok(style) = ProgressStyle::with_template(BAR_TEMPLATE) {
             self.line.set_style(style);
         }
-        self.set(&format!("{}/{} reruns", self.line.position(), self.line.length().unwrap_or(0)));
+        self.set(&format!("{}/{} {noun}", self.line.position(), self.line.length().unwrap_or(0)));
     }
 }
 

@@ -322,16 +322,16 @@ fn checks() -> String {
 }
 
 fn causes() -> String {
-    let rows = crate::checks::Cause::situations().into_iter().map(|row| {
-        [&code(row.kind.name()), row.recorded_when, row.scope, row.closes, row.explains, row.source]
-            .map(str::to_owned)
-    });
-    "# Causes\n\nA cause is a documented behaviour of Kafka that can explain an anomaly; see\n\
-     [Verdicts and causes](../concepts/verdicts-and-causes.md). \"Never\" means that only its scope limits a\n\
-     cause. \"Same event\" means that it explains only anomalies of the event that recorded it.\n\n"
+    let rows = crate::checks::Cause::situations()
+        .into_iter()
+        .map(|row| [&code(row.kind.name()), row.recorded_when, row.source].map(str::to_owned));
+    "# Causes\n\nA cause is a label on harm: the behaviour of Kafka that brought it about. See\n\
+     [Verdicts and causes](../concepts/verdicts-and-causes.md).\n\n"
         .to_owned()
-        + &table(["cause", "recorded when", "scope", "closes", "can explain", "source"], rows)
-+ "\n## Limits\n\nThese scopes are wider than the harm. A bug inside one of them is reported with that cause.\n\n- " + &crate::checks::Cause::limits().join("\n- ") + "\n"
+        + &table(["cause", "recorded when", "source"], rows)
+        + "\n## Limits\n\nThese scopes are wider than the harm. A bug inside one of them is reported with that cause.\n\n- "
+        + &crate::checks::Cause::limits().join("\n- ")
+        + "\n"
 }
 
 fn configs() -> String {

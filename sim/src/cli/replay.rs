@@ -15,7 +15,7 @@ const HELP: &str = "\
 Examples:
   kafkasim replay kafkasim-out/quickstart/seed-1/report.json
   kafkasim replay quickstart:1 --until 12s --trace debug
-  kafkasim replay quickstart --at 18.33s
+  kafkasim replay quickstart:1 --at 18.33s
   kafkasim replay kafkasim-out/suite.json --html suite.html";
 
 /// The arguments of `replay`.

@@ -1,25 +1,33 @@
-//! `kafkasim run`: runs one scenario with one seed or a range of seeds.
+//! `kafkasim run`: runs one scenario, and shows its worst seed, a given seed, or the summary of a range of seeds.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
 
 use clap::Args;
 use reports::json::Document;
+use reports::page::Recording;
 use reports::{Report, render, write};
 
 use super::alerts::AlertArgs;
 use super::args::{Format, Jobs, MetricArgs, PageArgs, SeedRange, Selection};
 use super::batch::{self, Batch, Item, RunResult};
+use super::progress::Status;
 use super::publish::Publish;
 use super::screen::Screen;
 use super::{Exit, Failure, impact, interrupt, page, until};
-use crate::metrics::open_metrics;
-use crate::report::{Reruns, tool};
+use crate::metrics::{Metrics, open_metrics};
+use crate::remedies::Candidate;
+use crate::report::{Reruns, ScenarioSource, tool};
 use crate::run::RunOptions;
 use crate::suite::{SuiteHeader, keys_digest};
+use crate::worst_seed::{FurtherSeeds, SeedRun, worst_report};
 
 const HELP: &str = "\
+Without a seed, it runs up to ten seeds, fewer if they are long, and shows the worst run. The exit code is that of \
+--seeds for them.
+
 Examples:
   kafkasim run scenarios/quickstart.toml
   kafkasim run quickstart --seeds 1..20
@@ -35,7 +43,7 @@ pub struct RunArgs {
     /// Run these seeds, both ends included, and summarize anomalies and unavailability.
     #[arg(long, value_name = "A..B")]
     seeds: Option<SeedRange>,
-    /// Stop at this simulated time, e.g. `12s`.
+    /// Stop at this simulated time, e.g. `12s`, and run only one seed.
     #[arg(long, value_name = "T")]
     until: Option<String>,
     /// Write reports to `<DIR>/<scenario>[@variant]/seed-<N>/`.
@@ -56,7 +64,7 @@ pub struct RunArgs {
     /// Print everything that does not fit on one screen.
     #[arg(short = 'v', long)]
     verbose: bool,
-    /// Test the advised changes and other seeds with up to N further runs. By default 20, or fewer after a long run.
+    /// Test at most N of the advised changes with reruns. By default 20, or fewer after a long run.
     #[arg(long, value_name = "N", env = "KAFKASIM_RERUNS")]
     reruns: Option<usize>,
     /// Run every seed twice, and print the first event at which the two runs differ.
@@ -69,7 +77,7 @@ pub struct RunArgs {
     inert_faults: bool,
 }
 
-/// Runs the scenario, writes the reports, and prints the result of the seed or a summary of the range.
+/// Runs the scenario, writes the reports, and prints the result of one run or a summary of the range.
 pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     let stop = args.until.as_deref().map(|text| until::parse("--until", text)).transpose()?;
     let choice = args.selection.choice()?;
@@ -103,11 +111,28 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
         alerts: rules.as_ref(),
         interrupted: if args.seeds.is_some() { interrupt::listen() } else { interrupt::stop_at_once(&never) },
     };
-    let Some(range) = args.seeds else {
-        return run_single_seed(&batch, Item::new(&origin, seed)?, args, screen);
+    if let Some(range) = args.seeds {
+        return run_range(&batch, &origin, range, args, screen);
+    }
+    let first = run_alone(&batch, &origin, seed)?;
+    let shown = if choice.has_seed(&origin) || args.until.is_some() {
+        first
+    } else {
+        worst_run(&batch, &origin, first, args.jobs.count())?
     };
+    show(shown, &batch, &origin, args, screen)
+}
+
+/// Runs the seeds of `--seeds`, and prints their summary.
+fn run_range(
+    batch: &Batch<'_>,
+    origin: &Arc<ScenarioSource>,
+    range: SeedRange,
+    args: &RunArgs,
+    screen: &Screen,
+) -> Result<Exit, Failure> {
     screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
-    let items = range.seeds().map(|seed| Item::new(&origin, seed)).collect::<Result<Vec<_>, _>>()?;
+    let items = range.seeds().map(|seed| Item::new(origin, seed)).collect::<Result<Vec<_>, _>>()?;
     let results = batch.run(&items, false)?.into_iter().flatten();
     let (entries, impacts): (Vec<_>, Vec<_>) = results.map(|done| (done.entry, done.impact)).unzip();
     let keys: Vec<String> = items.iter().map(batch::key).collect();
@@ -130,36 +155,103 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     Ok(exit)
 }
 
-fn run_single_seed(batch: &Batch<'_>, item: Item, args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let results = batch.run(std::slice::from_ref(&item), true)?;
-    let Some(Some(RunResult { report: Some(mut report), recording, metrics, candidates, .. })) =
-        results.into_iter().next()
-    else {
-        unreachable!("a single run always completes and keeps its report")
+/// A run with all that the outputs need.
+struct ShownRun {
+    run: SeedRun,
+    candidates: Vec<Candidate>,
+    recording: Option<Recording>,
+    metrics: Option<Metrics>,
+    /// The reports of the other seeds.
+    others: Vec<Report>,
+}
+
+impl ShownRun {
+    fn of(result: RunResult) -> ShownRun {
+        let RunResult { entry, report, recording, metrics, candidates, .. } = result;
+        let run = SeedRun { item: entry.item, report: report.expect("the report was requested") };
+        ShownRun { run, candidates, recording, metrics, others: Vec::new() }
+    }
+}
+
+fn run_alone(batch: &Batch<'_>, origin: &Arc<ScenarioSource>, seed: u64) -> Result<ShownRun, Failure> {
+    let result = batch.run(&[Item::new(origin, seed)?], true)?.pop().flatten();
+    Ok(ShownRun::of(result.expect("a single run always completes")))
+}
+
+/// Runs the seeds after the first, and returns the worst run of all.
+fn worst_run(
+    batch: &Batch<'_>,
+    origin: &Arc<ScenarioSource>,
+    first: ShownRun,
+    workers: usize,
+) -> Result<ShownRun, Failure> {
+    // A trace takes much memory, so these runs record only what their verdicts need.
+    let options = RunOptions {
+        shows_progress: false,
+        trace_until: None,
+        samples_metrics: batch.alerts.is_some(),
+        ..batch.options
     };
+    let untraced = Batch { options, workers, naming: None, ..*batch };
+    let results = Mutex::new(BTreeMap::new());
+    let status = Status::start();
+    let further = FurtherSeeds {
+        event_budget: FurtherSeeds::EVENT_BUDGET,
+        workers,
+        on_progress: &|event| status.show_rerun(event, "further seeds"),
+        cancelled: batch.interrupted,
+    };
+    let runs = further.run(first.run.clone(), |seed| {
+        let result = ShownRun::of(untraced.run_item(&Item::new(origin, seed)?, true)?);
+        let run = result.run.clone();
+        results.lock().expect("the lock is not poisoned").insert(seed, result);
+        Ok::<_, Failure>(run)
+    })?;
+    drop(status);
+    let report = worst_report(&runs);
+    let needs_recording = first.recording.is_some() || first.metrics.is_some();
+    let mut shown = match results.into_inner().expect("the lock is not poisoned").remove(&report.seed.0) {
+        None => first,
+        Some(_) if needs_recording => run_alone(batch, origin, report.seed.0)?,
+        Some(result) => result,
+    };
+    shown.others = runs.into_iter().map(|run| run.report).filter(|other| other.seed != report.seed).collect();
+    shown.run.report = report;
+    Ok(shown)
+}
+
+/// Prints a run, tests its changes, and writes its files.
+fn show(
+    shown: ShownRun,
+    batch: &Batch<'_>,
+    origin: &ScenarioSource,
+    args: &RunArgs,
+    screen: &Screen,
+) -> Result<Exit, Failure> {
+    let ShownRun { run: SeedRun { mut report, .. }, candidates, recording, metrics, others } = shown;
     if let (Some(file), Some(metrics), Some(naming)) = (&args.metrics, &metrics, batch.naming) {
         page::write(file, &open_metrics(metrics, naming, args.alerts.scrape_interval * 1_000_000))?;
     }
-    let (style, directory) = (screen.style(args.verbose), args.out.join(report.key()));
+    let style = screen.style(args.verbose);
+    let directory = args.out.join(report.key());
     let path = directory.join(Report::FILE_NAME).display().to_string();
     if args.format == Format::Human {
         screen.print(&render::run_start(&report, Some(&path), &style))?;
     }
-    let limit = args.reruns.unwrap_or(Reruns::default_limit(&report));
-    if limit > 0 && args.until.is_none() && !args.inert_faults {
-        let status = super::progress::Status::start();
-        let on_progress = &|event| status.show_rerun(event);
-        Reruns {
-            origin: &item.origin,
-            limit,
+    if args.reruns != Some(0) && args.until.is_none() && !args.inert_faults {
+        let status = Status::start();
+        let reruns = Reruns {
+            origin,
+            other_seeds: &others,
+            limit: args.reruns,
             workers: args.jobs.count(),
-            on_progress,
+            on_progress: &|event| status.show_rerun(event, "reruns"),
             cancelled: batch.interrupted,
-        }
-        .add_to(&mut report, candidates);
-        write::write_document(&directory, &report)?;
+        };
+        reruns.add_to(&mut report, candidates);
     }
-    page::write_run(&args.page, &report, recording.as_ref(), &item.origin.parsed.scenario.about)?;
+    write::write_document(&directory, &report)?;
+    page::write_run(&args.page, &report, recording.as_ref(), &origin.parsed.scenario.about)?;
     match args.format {
         Format::Json => screen.print_document(&report)?,
         Format::Human => screen.print(&render::run_rest(&report, Some(&path), &style))?,

@@ -85,6 +85,11 @@ impl RunSelector {
         Ok((origin, seed))
     }
 
+    /// Returns whether the command line or the scenario gives a seed.
+    pub fn has_seed(&self, origin: &ScenarioSource) -> bool {
+        self.seed.is_some() || origin.parsed.scenario.seed.is_some()
+    }
+
     /// Fails if a seed was chosen, because `option` selects the seeds too.
     pub fn reject_seed(&self, option: &str) -> Result<(), Failure> {
         let Some(seed) = self.seed else { return Ok(()) };

@@ -21,7 +21,7 @@ min.insync.replicas, unclean elections, acks and idempotence stay as they are.
 Examples:
   kafkasim shrink kafkasim-out/replaced-disk/seed-1/report.json
   kafkasim shrink museum/swarm-replication --set 'defects=[\"R01\"]' --time 1m
-  kafkasim shrink replaced-disk --save new-disk";
+  kafkasim shrink replaced-disk:1 --save new-disk";
 
 /// The arguments of `shrink`.
 #[derive(Debug, Args)]

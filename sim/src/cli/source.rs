@@ -76,13 +76,17 @@ fn limit_hint(outcome: &RunOutcome, action: &str) -> Option<String> {
     ))
 }
 
-/// Returns the scenario and the seed of the run, and its report if the source is a report.
+/// Returns the scenario and the seed of the run, and its report if the source is a report. Says so if the seed is the
+/// default one.
 pub fn find(args: &RunSelector) -> Result<(ScenarioSource, u64, Option<Report>), Failure> {
     if let Some(old) = read_report(args)? {
         let (origin, seed) = origin_of_report(&old, Path::new(&args.source))?;
         return Ok((origin, seed, Some(old)));
     }
     let (origin, seed) = args.load()?;
+    if !args.has_seed(&origin) {
+        eprintln!("kafkasim: no seed is given: using seed {seed}, which may not be the one that `run` shows");
+    }
     Ok((origin, seed, None))
 }
 

@@ -21,7 +21,7 @@ use crate::run::{
 };
 use crate::seed::Seed;
 use crate::state::run_state::ClusterState;
-use crate::trace::{Blocked, TraceEvent};
+use crate::trace::TraceEvent;
 
 /// Removes the expected results and the limits from a plan, so that its verdict tells what has happened and not whether that was expected.
 pub fn without_expectations(mut plan: Plan) -> Plan {
@@ -149,10 +149,6 @@ impl RunChecker for MeasuringChecker {
 
     fn on_unanswered(&mut self, at: Instant, host: HostId, request: &UnansweredRequest) {
         self.checker.on_unanswered(at, host, request);
-    }
-
-    fn blocked(&self) -> [Blocked; 2] {
-        self.checker.blocked()
     }
 
     fn finish(&mut self, ending: &FinalState) -> (CheckResults, Diagnosis) {

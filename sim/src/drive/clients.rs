@@ -257,6 +257,7 @@ impl Client {
             let (incarnation, seed) =
                 (self.boots, self.seed.derive(&format!("node/{}/{}", self.host.0, self.boots)));
             self.machine = Some(self.program.boot(Boot {
+                timing: Default::default(),
                 wall_clock_lag: Default::default(),
                 now,
                 disk: &mut disk,

@@ -259,7 +259,7 @@ impl<'a> Run<'a> {
     /// Runs until the condition holds or the plan's settle timeout expires. Returns whether the condition
     /// holds.
     fn wait(&mut self, condition: impl Fn(&Run<'_>) -> bool) -> bool {
-        let deadline = self.now_us().saturating_add(self.cluster.plan.max_settle_us());
+        let deadline = self.now_us().saturating_add(self.cluster.plan.settle_within_us);
         while !condition(self) && self.now_us() < deadline {
             self.poll();
         }

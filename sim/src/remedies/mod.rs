@@ -15,9 +15,9 @@ mod editor;
 mod procedures;
 mod table;
 
-use checks::causes::blocked::BlockReason;
 use checks::causes::mirror::{FlowWait, MirrorCause};
 use checks::causes::offsets_reset::{OffsetChange, ResetGroup};
+use checks::causes::stalls::StallCause;
 use reports::effects::anomalies_of;
 use reports::model::{
     AdvisedChange, ChangeStatus, EffectKind, EffectLevel, EffectSubject, Report, RunEffect, WITHIN_LIMITS,
@@ -56,6 +56,7 @@ impl Candidate {
             effects: self.effects.clone(),
             reductions: Vec::new(),
             new_effects: Vec::new(),
+            other_seeds: Vec::new(),
         }
     }
 }
@@ -161,9 +162,7 @@ pub(crate) fn is_requested(cause: &Cause) -> bool {
         Cause::Mirror(MirrorCause::GroupReset { is_rewind, .. }) => !is_rewind,
         _ => matches!(
             cause,
-            Cause::DeletedByRequest(_)
-                | Cause::Repartitioned(_)
-                | Cause::Blocked(BlockReason::OutputDeleted(_))
+            Cause::DeletedByRequest(_) | Cause::Repartitioned(_) | Cause::Stall(StallCause::OutputDeleted(_))
         ),
     }
 }

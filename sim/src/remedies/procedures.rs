@@ -1,29 +1,28 @@
 //! What to try where a scenario cannot express the change: in the application, the hardware or a procedure.
 
 use broker::defects::TieringDefect;
+use broker::io::ExitReason;
 use broker::share::DeadLetterDrop;
-use broker::wire::ErrorCode;
+use broker::wire::{ClientError, ErrorCode};
 use checks::anomaly::QueryRule;
 use checks::causes::Cause;
-use checks::causes::blocked::BlockReason;
-use checks::causes::blocked::exit_cause::ExitCause;
-use checks::causes::blocked::fencing::{FencedBy, Fencing};
-use checks::causes::blocked::permanent::HostLoss;
 use checks::causes::client_setting::ClientSetting;
 use checks::causes::client_setting::aborts::AbortReason;
+use checks::causes::client_setting::fencing::{FencedBy, Fencing};
 use checks::causes::client_setting::library::{LibraryCause, Omission};
 use checks::causes::committed_suffix_lost::{CrashPattern, LossReason};
 use checks::causes::metadata_lost::ReplacedDisks;
-use checks::causes::mirror::{FlowWait, MirrorCause, TaskLimit};
+use checks::causes::mirror::{FlowWait, MirrorCause};
 use checks::causes::send_failed::{Limit, SendFailure};
 use checks::causes::sequence_reset::ResetTrigger;
 use checks::causes::shares::{FailedAttempts, ShareCause};
+use checks::causes::stalls::StallCause;
 use checks::causes::topic_replaced::{Carryover, ReplacedTopic};
 use plan::history::STAYS_PAUSED;
 use plan::{ClientNames, ClientRole, Fix};
 use reports::model::{DelayKind, EffectKind, WaitReason};
+use state::NotIdempotent;
 use state::cluster::MigrationBreakdown;
-use state::{NotIdempotent, PermanentOutage};
 use streams::reference::DifferenceCause;
 
 const CHANGE_LATER: &str = "postponing the config change until the ISR has recovered";
@@ -36,7 +35,7 @@ const NEW_PRODUCER: &str = "creating a new producer after a fencing error";
 /// Returns what to try against a cause.
 pub(super) fn of_cause(cause: &Cause, names: ClientNames) -> Option<String> {
     let text = match cause {
-        Cause::Blocked(reason) => return of_block(reason, names),
+        Cause::Stall(reason) => return of_stall(reason, names),
         Cause::ClientSetting(setting) => return of_client_setting(setting, names),
         Cause::CommittedSuffixLost(reason) => return of_loss(*reason),
         Cause::SequenceReset(ResetTrigger::After(cause)) => return of_cause(cause, names),
@@ -92,37 +91,20 @@ pub(super) fn of_cause(cause: &Cause, names: ClientNames) -> Option<String> {
     Some(text.to_owned())
 }
 
-fn of_block(reason: &BlockReason, names: ClientNames) -> Option<String> {
-    use PermanentOutage::{BelowMinIsr, NoQuorum, Offline, ResentWrite};
-    let text = match reason {
-        BlockReason::Setting(setting) if let Fix::Other(text) = &setting.fix => text,
-        BlockReason::Exited { cause: ExitCause::FailedUpgrade, .. } => {
-            "starting it once the classic members have their assignments"
-        }
-        BlockReason::Exited { cause: ExitCause::RetriedBump, .. } => NEW_PRODUCER,
-        BlockReason::Exited { cause: ExitCause::TopicChange, .. } => {
+fn of_stall(cause: &StallCause, names: ClientNames) -> Option<String> {
+    let text = match cause {
+        StallCause::Setting(setting) if let Fix::Other(text) = &setting.fix => text,
+        StallCause::Exited(ExitReason::InvalidTopics { .. }) => {
             "resetting the application (kafka-streams-application-reset) after a change of its topics"
         }
-        BlockReason::Fenced(fencing) => return of_fencing(fencing, names),
-
-        BlockReason::ExpiredId { .. } => "a new producer after an idle period",
-        BlockReason::PoisonRecord { .. } => DEAD_LETTERS,
-        BlockReason::LeftPaused => STAYS_PAUSED.1,
-        BlockReason::OutOfService(loss) => match loss {
-            HostLoss::Failed(failure) if failure.is_probe_kill() => {
-                "a probe that waits longer, or bounding the work that it interrupts"
-            }
-            HostLoss::Outage(ResentWrite) => MOVE_LEADER,
-            HostLoss::Outage(Offline | BelowMinIsr(_)) => "reassigning the replicas before the brokers stop",
-            HostLoss::Outage(NoQuorum(quorum)) => {
-                &format!("keeping a majority of the {}s", quorum.host_name())
-            }
-            HostLoss::InternalTopic => "a lower replication factor for the coordinator's internal topic",
-            HostLoss::RemoteMetadataTopic => {
-                "a lower rlmm.config.remote.log.metadata.topic.replication.factor"
-            }
-            _ => return None,
-        },
+        StallCause::Exited(reason) => of_error(&reason.to_string())?,
+        StallCause::FailedUpgrade => "starting it once the classic members have their assignments",
+        StallCause::Fenced(fencing) => return of_fencing(fencing, names),
+        StallCause::ExpiredId { .. } => "a new producer after an idle period",
+        StallCause::PoisonRecord { .. } => DEAD_LETTERS,
+        StallCause::Failed(failure) if failure.is_probe_kill() => {
+            "a probe that waits longer, or bounding the work that it interrupts"
+        }
         _ => return None,
     };
     Some(text.to_owned())
@@ -251,7 +233,7 @@ fn of_mirror(cause: &MirrorCause) -> Option<&'static str> {
              a topic itself",
         ),
         OnlyOn(_) => Some("a [[mirror]] from that cluster that includes the topic"),
-        TaskFailed { limit, .. } => of_task_limit(*limit),
+        TaskFailed(error) => of_task_error(error.of_send),
         TargetLost { is_deleted: true, .. } => Some("resetting the connector's offsets"),
         OtherCluster { has_moved: false, .. } => Some("a failover of the groups too"),
         OtherCluster { .. } => {
@@ -271,11 +253,18 @@ fn of_mirror(cause: &MirrorCause) -> Option<&'static str> {
     }
 }
 
-fn of_task_limit(limit: TaskLimit) -> Option<&'static str> {
-    Some(match limit {
-        TaskLimit::RequestSize | TaskLimit::MessageSize | TaskLimit::SegmentSize => return None,
-        TaskLimit::Timestamp => "a higher message.timestamp.before.max.ms or message.timestamp.after.max.ms",
-        TaskLimit::MissingKey => "a copy that is not compacted, because the records have no keys",
+fn of_task_error(error: Option<ClientError>) -> Option<&'static str> {
+    use ErrorCode::{InvalidRecord, InvalidTimestamp, MessageTooLarge, RecordListTooLarge};
+    Some(match error {
+        Some(ClientError::RecordTooLarge | ClientError::Code(MessageTooLarge | RecordListTooLarge)) => {
+            return None;
+        }
+        Some(ClientError::Code(InvalidTimestamp)) => {
+            "a higher message.timestamp.before.max.ms or message.timestamp.after.max.ms"
+        }
+        Some(ClientError::Code(InvalidRecord)) => {
+            "a copy that is not compacted, because the records have no keys"
+        }
         _ => "restarting the node once the target accepts writes",
     })
 }
@@ -285,12 +274,8 @@ pub(super) fn of_wait(reason: WaitReason) -> Option<&'static str> {
     use WaitReason::*;
     Some(match reason {
         NoQuorum => {
-            "keeping a majority of the controllers running and connected, in three racks and on fast disks"
+            "keeping a majority of the controllers or ZooKeeper servers running and connected, in three racks and on fast disks"
         }
-        NoZookeeperQuorum => {
-            "keeping a majority of the ZooKeeper servers running and connected, in three racks"
-        }
-        ZombieLeader => "stopping a broker that cannot reach ZooKeeper",
         ResentWrite => "moving the leadership, or a new controller if no broker leads",
         BelowMinIsr | NoEligibleReplica => {
             "stopping one broker at a time, when no partition is under-replicated"
@@ -301,31 +286,22 @@ pub(super) fn of_wait(reason: WaitReason) -> Option<&'static str> {
         LeaderUnreachable => "moving leadership off a broker that is unreachable and not fenced",
         IdleConnection => "TCP keepalive, with a tcp_keepalive_time below the idle timeout",
         SlowReplication => "faster links between brokers, compression, or a throttle for a reassignment",
-        OfflineFollower => "stopping a broker as soon as one of its disks fails",
         ZookeeperWriteBehind => {
             "keeping ZooKeeper healthy, and restarting the active controller if ZkWriteBehindLag grows"
         }
-        HighQuorumEpoch => "raising /controller_epoch above the quorum's epoch before /controller is deleted",
-        FencedBeforeCopy => {
-            "restarting the last broker into migration mode only while all others are healthy"
-        }
-        UnfencedBeforeCopy => {
-            "a preferred leader election (kafka-leader-election) as soon as the copy is complete"
+        ElectionBlocked => {
+            "raising /controller_epoch above the quorum's epoch in a rollback; otherwise a preferred leader election"
         }
         FailingRecord => DEAD_LETTERS,
-        Reserved => "a faster restart, or the same group.instance.id for a replacement",
         CoordinatorLoading => "smaller internal topics: check that the log cleaner compacts them",
-        CoordinatorUnreachable | StaleCoordinator | StaleLeader | LaggingFollower => "stopping that broker",
-        AwaitedMember | SlowPoll => "shorter polls, or processing in the background",
-        Processing | ProcessingRound => "faster processing, or keys that spread evenly over more partitions",
+        LaggingFollower => "stopping that broker",
+        SlowPoll => "shorter polls, or processing in the background",
+        Processing => "faster processing, or keys that spread evenly over more partitions",
         LeftPaused => STAYS_PAUSED.1,
-        OutOfRange => "resetting the group's offsets",
-        NoStartOffset => "setting the group's offsets before it starts",
         OpenTransaction => {
             "more frequent commits, or restarting a stopped producer with its transactional.id"
         }
-        HangingTransaction => "aborting it with kafka-transactions.sh (KIP-664)",
-        FailedRemoteRead => "a local retention that covers the lag of the consumers",
+        RemoteRead => "a local retention that covers the lag of the consumers",
         _ => return None,
     })
 }
@@ -335,6 +311,7 @@ pub(super) fn of_error(error: &str) -> Option<&'static str> {
     Some(match error {
         "FENCED_INSTANCE_ID" => "a group.instance.id that no two processes use at once",
         "UNRELEASED_INSTANCE_ID" => "closing the consumer first, or restarting after the session timeout",
+        "PRODUCER_FENCED" => NEW_PRODUCER,
         "INCONSISTENT_GROUP_PROTOCOL" => {
             "listing both assignors in a first rolling update; librdkafka cannot, so stop all members first"
         }

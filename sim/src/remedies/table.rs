@@ -6,22 +6,21 @@
 use broker::TRANSACTION_STATE_TOPIC;
 use broker::group::OFFSETS_TOPIC;
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
+use broker::wire::{ClientError, ErrorCode};
 use checks::anomaly::QueryRule;
-use checks::causes::blocked::BlockReason;
-use checks::causes::blocked::fencing::FencedBy;
 use checks::causes::client_setting::aborts::AbortReason;
+use checks::causes::client_setting::fencing::FencedBy;
 use checks::causes::client_setting::library::{LibraryCause, Omission};
 use checks::causes::client_setting::{ClientSetting, ResetOccasion};
 use checks::causes::committed_suffix_lost::{CrashPattern, LossReason};
-use checks::causes::mirror::{MirrorCause, TaskLimit};
+use checks::causes::mirror::MirrorCause;
 use checks::causes::retention::RetentionRule;
 use checks::causes::send_failed::Limit;
 use checks::causes::sequence_reset::ResetTrigger;
 use checks::causes::shares::{FailedAttempts, ShareCause};
-use checks::causes::stale_authority::StaleRole;
+use checks::causes::stalls::StallCause;
 use checks::causes::state_expired::Expiry;
 use checks::causes::topic_replaced::{Carryover, ReplacedTopic};
-use checks::causes::write_wait::WriteWait;
 use diagnosis::Overload;
 use reports::model::{
     DelayKind, EffectKind, EffectSubject, EffectUnit, NoticeKind, ProcessExit, Report, RunEffect, WaitReason,
@@ -50,6 +49,7 @@ const ASSIGNORS: &str = "partition.assignment.strategy";
 const SHORT_REQUESTS: Setting<'static> = Affected("request.timeout.ms", AtMost(10_000));
 /// The default before Kafka 2.5.
 const SHORT_LAG: Setting<'static> = Brokers("replica.lag.time.max.ms", AtMost(10_000));
+const FRESH_METADATA: Setting<'static> = Affected("metadata.max.age.ms", AtMost(5_000));
 const EARLIEST: Setting<'static> = Clients("auto.offset.reset", Is("earliest"));
 const APPEND_TIME: Setting<'static> = Topic("message.timestamp.type", Is("LogAppendTime"));
 const NO_AUTO_CREATION: Setting<'static> = Brokers("auto.create.topics.enable", OFF);
@@ -127,14 +127,11 @@ impl<'a> Table<'a> {
             plan.quorum().session_config(),
             AtMost(if plan.is_zookeeper_mode() { 6_000 } else { 9_000 }),
         );
-        let fresh_metadata = Affected("metadata.max.age.ms", AtMost(5_000));
         match reason {
-            NoQuorum | NoZookeeperQuorum => {
-                any([AwaitReady, Quorum(if plan.quorum_members().len() < 3 { 3 } else { 5 })])
-            }
-            NoEligibleReplica | BelowMinIsr | NoLeader | UnavailableOutput => self.more_replicas(self.topic),
-            NoCoordinator => self.more_replicas(Some(OFFSETS_TOPIC)),
-            NoTransactionCoordinator => self.more_replicas(Some(TRANSACTION_STATE_TOPIC)),
+            NoQuorum => any([AwaitReady, Quorum(if plan.quorum_members().len() < 3 { 3 } else { 5 })]),
+            NoEligibleReplica => self.more_replicas(self.topic),
+            BelowMinIsr => [self.more_replicas(self.topic), Self::no_replication_throttle()].concat(),
+            NoCoordinator => self.more_coordinator_replicas(),
             LeaderUnreachable
                 if self.effect.unit == EffectUnit::Microseconds && self.effect.size < 15_000_000 =>
             {
@@ -147,54 +144,43 @@ impl<'a> Table<'a> {
             ]
             .concat(),
             FollowerUnreachable => any([broker_session, SHORT_LAG]),
-            OfflineFollower | OffsetsNotReplicated | SlowDisk => any([SHORT_LAG]),
-            FormerLeader | ZombieLeader | FormerCoordinator | StaleCoordinator | LostFetch | Unanswered => {
-                any([SHORT_REQUESTS])
-            }
+            SlowDisk => any([SHORT_LAG]),
+            Unanswered => any([SHORT_REQUESTS]),
             SlowReplication => Self::larger_batches(),
-            LostJoin => any([Affected("max.poll.interval.ms", AtMost(60_000))]),
             DiskFull => self.size_limit(),
             Throttled => self.higher_quotas(),
-            ReplicationThrottled => {
-                any([Existing(".throttled.rate", Some(UNLIMITED)), Existing(".reassign.throttle", None)])
-            }
             IdleConnection => self.shorter_idle_time(),
-            NoBootstrapBroker => {
-                any([Existing(".bootstrap.servers", None), Existing(".metadata.broker.list", None)])
-            }
-            NoKnownBroker => any([Affected("metadata.recovery.strategy", Is("rebootstrap"))]),
-            SequenceGap => any([Writers(IN_FLIGHT, AtMost(1))]),
+            NoKnownBroker => any([
+                Existing(".bootstrap.servers", None),
+                Existing(".metadata.broker.list", None),
+                Affected("metadata.recovery.strategy", Is("rebootstrap")),
+            ]),
             NotRunning if !self.report.operations.exits.is_empty() => any([RestartPolicy]),
             OwnerDown => {
-                [self.session(AtMost(10_000)), any([Key("stream", "leaves_group", "false", ON)])].concat()
+                let leave = any([Key("stream", "leaves_group", "false", ON), DYNAMIC_MEMBERS]);
+                [self.session(AtMost(10_000)), leave].concat()
             }
-            OwnerPaused | OwnerIsolated | Unassigned => self.session(AtMost(10_000)),
-            Reserved => [self.session(AtMost(10_000)), any([DYNAMIC_MEMBERS])].concat(),
-            SessionExpired => self.session(AtLeast(self.longest_wait_ms())),
-            AwaitedMember => {
-                any([Affected(ASSIGNORS, Is("cooperative-sticky")), Affected("max.poll.records", AtMost(1))])
+            Unassigned => self.shorter_rebalances(),
+            Fault if self.group.is_some() => self.session(AtMost(10_000)),
+            SessionExpired => [self.session(AtLeast(self.longest_wait_ms())), any([SHORT_REQUESTS])].concat(),
+            LaggingFollower => any([FRESH_METADATA, Existing(".client.rack", None)]),
+            Restoring => [self.standby_replica(), self.shorter_member_transactions()].concat(),
+            OpenTransaction => {
+                let of_writers = any([FrequentCommits, Writers("transaction.timeout.ms", AtMost(10_000))]);
+                [of_writers, self.shorter_member_transactions()].concat()
             }
-            Undiscovered | StaleLeader => any([fresh_metadata]),
-            LaggingFollower => any([fresh_metadata, Existing(".client.rack", None)]),
-            Restoring => self.standby_replica(),
-            // The default of Kafka Streams with exactly-once.
-            OpenChangelogTransaction | UnstableOffsets => {
-                any([Affected("transaction.timeout.ms", AtMost(10_000))])
-            }
-            OpenTransaction => any([FrequentCommits, Writers("transaction.timeout.ms", AtMost(10_000))]),
-            OutOfRange | NoStartOffset => any([EARLIEST]),
             Acquired if self.effect.kind == EffectKind::Redelivered => self.longer_locks(),
-            Acquired | LockLimit => any([
+            Acquired => any([
                 Affected("max.poll.records", AtMost(10)),
                 Brokers("group.share.partition.max.record.locks", AtLeast(4_000)),
             ]),
-            OffsetsGone => {
+            NoValidOffset if self.effect.kind == EffectKind::Redelivered => {
                 [self.longer_offsets_retention(), self.more_replicas(Some(OFFSETS_TOPIC))].concat()
             }
+            NoValidOffset => any([EARLIEST]),
             SlowPoll | Redelivery => self.longer_polls(),
-            Processing | ProcessingRound => self.more_capacity(),
-            SlowRemoteRead | RemoteRead => any([Brokers("remote.fetch.max.wait.ms", AtLeast(20_000))]),
-            FetchWait => any([Affected("fetch.max.wait.ms", AtMost(500))]),
+            Processing => self.more_capacity(),
+            RemoteRead => any([Brokers("remote.fetch.max.wait.ms", AtLeast(20_000))]),
             _ => Vec::new(),
         }
     }
@@ -228,9 +214,7 @@ impl<'a> Table<'a> {
             EffectKind::Delay(DelayKind::LogRecovery) => {
                 any([Brokers("num.recovery.threads.per.data.dir", AtLeast(8))])
             }
-            EffectKind::Delay(DelayKind::ReplicationThrottle) => {
-                self.of_wait(WaitReason::ReplicationThrottled)
-            }
+            EffectKind::Delay(DelayKind::ReplicationThrottle) => Self::no_replication_throttle(),
             EffectKind::Notice(NoticeKind::MisalignedJoin) => any([JAVA_PARTITIONER]),
             EffectKind::Notice(NoticeKind::CommitsTooLate | NoticeKind::TransactionTimedOut) => {
                 self.longer_transactions(0)
@@ -275,9 +259,10 @@ impl<'a> Table<'a> {
             Cause::Library(LibraryCause(_, Omission::SharedSequence { .. })) => {
                 any([Writers("enable.idempotence", OFF)])
             }
-            Cause::Blocked(reason) => self.of_block(reason),
+            Cause::Stall(reason) => self.of_stall(reason),
             Cause::Mirror(cause) => self.of_mirror(cause),
             Cause::OffsetsReset(_) if !super::is_requested(cause) => any([EARLIEST]),
+            Cause::Compaction(_) => any([Existing(".cleanup.policy", Some(Is("delete")))]),
             Cause::Retention(rule) => {
                 let longer = match rule {
                     RetentionRule::Bytes(_) => Topic("retention.bytes", Is("-1")),
@@ -302,12 +287,6 @@ impl<'a> Table<'a> {
                 Brokers("log.cleaner.delete.retention.ms", days(1)),
             ]),
             Cause::TopicReplaced(ReplacedTopic(_, Carryover::PartitionCount)) => any([NO_AUTO_CREATION]),
-            Cause::TopicReplaced(ReplacedTopic(_, Carryover::Assignment)) => {
-                any([Clients("group.protocol", Is("classic"))])
-            }
-            Cause::StaleAuthority(StaleRole::LateJoin | StaleRole::UnpersistedMember) => {
-                any([DYNAMIC_MEMBERS])
-            }
             // Timestamps from the future close windows early. Those from the past are right, and need a grace period.
             Cause::QuerySemantics(QueryRule::Row(DifferenceCause::Late)) => {
                 let producers = self.run.plan.producers.iter();
@@ -448,29 +427,26 @@ impl<'a> Table<'a> {
         }
     }
 
-    fn of_block(&self, reason: &'a BlockReason) -> Options<'a> {
+    fn of_stall(&self, reason: &'a StallCause) -> Options<'a> {
         match reason {
-            BlockReason::Setting(setting) => match &setting.fix {
+            StallCause::Setting(setting) => match &setting.fix {
                 Fix::Client(name, value) => {
                     any([Clients(scenarios::catalogue::librdkafka::java_name(name), Is(value))])
                 }
                 Fix::Broker(name, value) => any([Brokers(name, Is(value))]),
                 Fix::Other(_) => Vec::new(),
             },
-            BlockReason::StaticAssignment => any([DYNAMIC_MEMBERS]),
-            BlockReason::Fenced(fencing) if matches!(fencing.by, FencedBy::Producer(_)) => {
+            StallCause::Fenced(fencing) if matches!(fencing.by, FencedBy::Producer(_)) => {
                 any([OwnTransactionalIds])
             }
-            BlockReason::InvalidTimestamps(output) => together([On(output), APPEND_TIME]),
-            BlockReason::NoListedBroker(list, _) => self.of_wait(WriteWait::from(*list).reason()),
-            BlockReason::FeatureOff(name) => any([Feature(name)]),
-            BlockReason::ReplicationThrottle { .. } => self.of_wait(WaitReason::ReplicationThrottled),
-            BlockReason::Quota(..) => self.higher_quotas(),
-            BlockReason::OversizedBatch { .. } => any([Brokers("message.max.bytes", AtLeast(8 * MIB))]),
-            BlockReason::ExpiredId { .. } => {
+            StallCause::FeatureOff(name) => any([Feature(name)]),
+            StallCause::ReplicationThrottle { .. } => Self::no_replication_throttle(),
+            StallCause::OversizedBatch { .. } => any([Brokers("message.max.bytes", AtLeast(8 * MIB))]),
+            StallCause::ExpiredId { .. } => {
                 any([Brokers("transactional.id.expiration.ms", AtLeast(self.beyond_run_ms(7 * DAY_MS)))])
             }
-            BlockReason::OutOfService(_) | BlockReason::Exited { .. } => self.against_exit(),
+            StallCause::Failed(_) => self.against_exit(),
+            StallCause::Exited(reason) => [Self::of_error(&reason.to_string()), self.against_exit()].concat(),
             _ => Vec::new(),
         }
     }
@@ -500,24 +476,69 @@ impl<'a> Table<'a> {
                 Mirrors("replication.factor", AtLeast(3)),
                 Targets("min.insync.replicas", AtLeast(2)),
             ]),
-            MirrorCause::TaskFailed { limit, .. } => match limit {
-                TaskLimit::RequestSize => any([Mirrors("producer.max.request.size", size)]),
-                TaskLimit::MessageSize => {
+            MirrorCause::TaskFailed(error) => match error.of_send {
+                Some(ClientError::RecordTooLarge) => any([Mirrors("producer.max.request.size", size)]),
+                Some(ClientError::Code(ErrorCode::MessageTooLarge)) => {
                     any([Targets("message.max.bytes", size), Topic("max.message.bytes", size)])
                 }
-                TaskLimit::SegmentSize => any([Mirrors("producer.batch.size", AtMost(16_384))]),
-                TaskLimit::Retries => any([Mirrors("producer.retries", UNLIMITED)]),
-                TaskLimit::Timeout => missing([
+                Some(ClientError::Code(ErrorCode::RecordListTooLarge)) => {
+                    any([Mirrors("producer.batch.size", AtMost(16_384))])
+                }
+                Some(ClientError::Timeout) => missing([
                     Mirrors("producer.delivery.timeout.ms", UNLIMITED),
                     Mirrors("producer.max.block.ms", UNLIMITED),
                 ]),
-                TaskLimit::TransactionTimeout => {
-                    any([Mirrors("producer.transaction.timeout.ms", AtLeast(900_000))])
-                }
-                _ => Vec::new(),
+                Some(error) if error.is_retriable() => any([Mirrors("producer.retries", UNLIMITED)]),
+                _ => any([Mirrors("producer.transaction.timeout.ms", AtLeast(900_000))]),
             },
             _ => Vec::new(),
         }
+    }
+
+    fn no_replication_throttle() -> Options<'a> {
+        any([Existing(".throttled.rate", Some(UNLIMITED)), Existing(".reassign.throttle", None)])
+    }
+
+    /// Returns more replicas for the internal topics of the coordinators that the scenario uses.
+    fn more_coordinator_replicas(&self) -> Options<'a> {
+        let mut all = Vec::new();
+        if self.group.is_some() {
+            all.extend(self.more_replicas(Some(OFFSETS_TOPIC)));
+        }
+        if self.report.availability.keys().any(|partition| partition.starts_with(TRANSACTION_STATE_TOPIC)) {
+            all.extend(self.more_replicas(Some(TRANSACTION_STATE_TOPIC)));
+        }
+        all
+    }
+
+    /// Returns the options against a rebalance that waits for a member that is processing records.
+    fn against_busy_members() -> Options<'a> {
+        any([Affected(ASSIGNORS, Is("cooperative-sticky")), Affected("max.poll.records", AtMost(1))])
+    }
+
+    /// Returns the options against what a rebalance can wait for: new metadata, a busy member, a session or a JoinGroup response.
+    fn shorter_rebalances(&self) -> Options<'a> {
+        let mut all = Vec::new();
+
+        if self.run.plan.operations().any(|operation| operation.expanded_topic().is_some()) {
+            all.push(vec![FRESH_METADATA]);
+        }
+        if self.members().any(|member| member.processing.is_some()) {
+            all.extend(Self::against_busy_members());
+        }
+        all.extend(self.session(AtMost(10_000)));
+        if self.effect.size > 60_000_000 {
+            all.push(vec![Affected("max.poll.interval.ms", AtMost(60_000))]);
+        }
+        all
+    }
+
+    /// Returns the default timeout of Kafka Streams with exactly-once, if the members write in transactions.
+    fn shorter_member_transactions(&self) -> Options<'a> {
+        if self.members().all(|member| member.transactional_id().is_none()) {
+            return Vec::new();
+        }
+        any([Affected("transaction.timeout.ms", AtMost(10_000))])
     }
 
     fn larger_batches() -> Options<'a> {
@@ -655,7 +676,7 @@ impl<'a> Table<'a> {
     fn more_capacity(&self) -> Options<'a> {
         let mut all = self.more_members();
         if self.effect.kind == EffectKind::NoProgress && self.members().count() > 1 {
-            all.extend(self.of_wait(WaitReason::AwaitedMember));
+            all.extend(Self::against_busy_members());
         }
         // The range assignor divides each topic separately.
         if self.members().any(|member| member.topics.len() > 1) {

@@ -11,9 +11,11 @@
 //! | `trace.rs` | [`TracePrinter`]: one line for each trace event |
 //! | `external.rs` | the trace lines of external clients |
 //! | `librdkafka.rs` | librdkafka's names for the configs and errors that a report mentions |
-//! | `reruns.rs` | [`Reruns`]: tests the advised changes, and tries further seeds |
+//! | `reruns.rs` | [`Reruns`]: tests the advised changes |
+//! | `comparison.rs` | compares a rerun with the original run |
 //! | `warnings.rs` | warnings for the user |
 
+mod comparison;
 mod events;
 mod external;
 mod findings;
@@ -31,6 +33,7 @@ use reports::model::{Anomaly, Check, Clients, Config, Expected, Report, Seed, To
 use scenarios::catalogue::Section;
 use scenarios::model::{Bound, ExpectedAlert, ExpectedVerdict, Micros};
 
+pub use crate::remedies::Candidate;
 pub(crate) use findings::node;
 pub(crate) use origin::relative;
 pub use origin::{ScenarioSource, quoted};
@@ -39,7 +42,7 @@ pub use trace::{TraceLevel, TracePrinter};
 
 use crate::checks::Measurements;
 use crate::plan::Plan;
-use crate::remedies::{self, Candidate};
+use crate::remedies;
 use crate::run::RunOutcome;
 
 /// Returns the name, version and source digest of this build.

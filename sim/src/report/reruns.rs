@@ -1,18 +1,14 @@
-//! Tests the changes that a report advises, and tries further seeds after a run that may have been lucky.
+//! Tests the changes that a report advises: with its own seed, and then with other seeds.
 //!
-//! Which reruns happen depends only on the report and their limit, so the number of workers changes no result.
+//! Which reruns happen depends only on the reports and the limit, so the number of workers changes no result.
 
-use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 
-use reports::effects::{copy_advice, rank};
-use reports::model::{
-    AdvisedChange, Anomaly, ChangeStatus, EffectKind, EffectLevel, EffectUnit, EndReason, OtherSeeds,
-    ProcessExit, Reduction, Report, RunEffect, Verdict, WITHIN_LIMITS,
-};
-use scenarios::Parsed;
+use reports::effects::copy_advice;
+use reports::model::{AdvisedChange, ChangeStatus, EffectUnit, Report, RerunResult, SeedRerun};
 use scenarios::draft::Draft;
 
+use super::comparison::{compare, compare_other_seed, index_of_row, is_comparable};
 use super::{ScenarioSource, report_with_candidates, without_alerts};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
@@ -21,21 +17,23 @@ use crate::run::suite::parallel_map;
 use crate::run::{RunOptions, RunSetup, simulate_cancellable};
 use crate::seed::Seed;
 
-/// The most reruns by default.
-const DEFAULT_RUNS: u64 = 20;
-/// The simulated events that they may take together by default: about half a CPU-minute.
+/// The most changes that are tested by default.
+const DEFAULT_CHANGES: u64 = 20;
+/// The simulated events that their reruns with the seed of the report may take by default: about half a CPU-minute.
 const DEFAULT_EVENTS: u64 = 6_000_000;
-/// The number of further seeds after a run that has passed its faults.
-const OTHER_SEEDS: usize = 9;
-/// The share of an effect that a remedy may leave. A smaller difference can come from the timing of a rerun.
-const MAX_REMAINING_PERCENT: u64 = 80;
+/// The simulated events that their reruns with other seeds may take by default.
+const OTHER_SEED_EVENTS: u64 = 12_000_000;
+/// The number of seeds without its effect on which a remedy is rerun.
+const UNAFFECTED_SEEDS: usize = 2;
 
 /// The further runs after one report.
 pub struct Reruns<'a> {
     /// The scenario of the report.
     pub origin: &'a ScenarioSource,
-    /// The most runs.
-    pub limit: usize,
+    /// The reports of the scenario's other seeds, on which a remedy must hold too.
+    pub other_seeds: &'a [Report],
+    /// The most changes to test. Without it, the events of the runs decide.
+    pub limit: Option<usize>,
     /// The number of threads.
     pub workers: usize,
     /// Receives the progress.
@@ -44,7 +42,7 @@ pub struct Reruns<'a> {
     pub cancelled: &'a AtomicBool,
 }
 
-/// A step in the progress of [`Reruns`].
+/// A step in the progress of the runs after the first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RerunEvent {
     /// This many further runs begin.
@@ -54,50 +52,28 @@ pub enum RerunEvent {
 }
 
 impl Reruns<'_> {
-    /// Returns the number of reruns for a report without `--reruns`.
-    pub fn default_limit(report: &Report) -> usize {
-        (DEFAULT_EVENTS / report.fingerprint.events.max(1)).min(DEFAULT_RUNS) as usize
-    }
-
     /// Adds the results of reruns to a report with these candidates. Returns every change that the report then lists.
-    pub fn add_to(&self, report: &mut Report, candidates: Vec<Candidate>) -> Vec<Change> {
-        let wanted_seeds = if report.has_passed_faults() { OTHER_SEEDS } else { 0 };
-        let kept = wanted_seeds.min(self.limit / 3);
-        let (used, changes) = self.try_changes(report, candidates, self.limit - kept);
-        let seeds = wanted_seeds.min(self.limit - used);
-        if seeds > 0 {
-            report.other_seeds = Some(self.try_seeds(report, seeds));
-        }
-        copy_advice(report);
-        changes
-    }
-
-    /// Tries the next candidate of each effect in rounds, until every effect has a remedy. Returns the number of runs
-    /// and all changes.
-    fn try_changes(
-        &self,
-        report: &mut Report,
-        mut open: Vec<Candidate>,
-        limit: usize,
-    ) -> (usize, Vec<Change>) {
+    ///
+    /// It tries the next candidate of each effect in rounds, until every effect has a remedy.
+    pub fn add_to(&self, report: &mut Report, mut open: Vec<Candidate>) -> Vec<Change> {
         let mut tried: Vec<AdvisedChange> = Vec::new();
         let mut known = Vec::from_iter(open.iter().map(|candidate| candidate.change.clone()));
         loop {
-            let round = next_round(&mut open, &tried, report, limit - tried.len());
+            let round = next_round(&mut open, &tried, report, self.affordable_changes(&tried, report));
             if round.is_empty() {
                 break;
             }
-            for (result, further) in self.in_parallel(round.len(), |index| self.test(&round[index], report)) {
-                tried.push(result);
-                if let Some(next) =
-                    further.filter(|next| !known.iter().any(|change| change.is_same(&next.change)))
-                {
+            let tests = self.in_parallel(round.len(), |index| self.test(&round[index], report));
+            let (mut results, further): (Vec<_>, Vec<_>) = tests.into_iter().unzip();
+            self.test_other_seeds(&round, &mut results, report);
+            tried.extend(results);
+            for next in further.into_iter().flatten() {
+                if !known.iter().any(|change| change.is_same(&next.change)) {
                     known.push(next.change.clone());
                     open.push(next);
                 }
             }
         }
-        let count = tried.len();
         tried.extend(open.iter().map(Candidate::untested));
         // Of equally good remedies, the one that reduces most effects comes first, and then the simplest.
         tried.sort_by_key(|change| {
@@ -113,16 +89,33 @@ impl Reruns<'_> {
             None => (change.effects[0], change.status, false, 0, 0),
         });
         report.changes = tried;
-        (count, known)
+        copy_advice(report);
+        known
+    }
+
+    /// Returns the number of changes that may still be tested.
+    fn affordable_changes(&self, tried: &[AdvisedChange], report: &Report) -> usize {
+        if let Some(limit) = self.limit {
+            return limit - tried.len();
+        }
+        let limit = (DEFAULT_EVENTS / report.fingerprint.events.max(1)).min(DEFAULT_CHANGES);
+        let mut spent = 0;
+        let mut events_per_change = 0;
+        for other in self.other_seeds {
+            let reruns = tried.iter().flat_map(|change| &change.other_seeds);
+            spent +=
+                other.fingerprint.events * reruns.filter(|rerun| rerun.seed == other.seed).count() as u64;
+            events_per_change += other.fingerprint.events;
+        }
+        let affordable = OTHER_SEED_EVENTS.saturating_sub(spent) / events_per_change.max(1);
+        affordable.min(limit - tried.len() as u64) as usize
     }
 
     /// Reruns one candidate. One cause can hide another, so it also returns the combination with the rerun's own
     /// first candidate for what remains.
     fn test(&self, candidate: &Candidate, report: &Report) -> (AdvisedChange, Option<Candidate>) {
         let with = |status| AdvisedChange { status, ..candidate.untested() };
-        let draft = candidate.change.apply(Draft::of(&self.origin.parsed));
-        let changed = LANGUAGE.parse("changed.toml", &draft.to_string()).ok();
-        let Some((rerun, next)) = changed.and_then(|parsed| self.run(parsed, report.seed.0, report)) else {
+        let Some((rerun, next)) = self.run(&candidate.change, report) else {
             return (with(ChangeStatus::Invalid), None);
         };
         if !is_comparable(&rerun, report) {
@@ -145,33 +138,72 @@ impl Reruns<'_> {
         (result, further.map(|change| Candidate { change, effects: candidate.effects.clone() }))
     }
 
-    /// Runs the scenario with the `count` seeds that follow that of the report.
-    fn try_seeds(&self, report: &Report, count: usize) -> OtherSeeds {
-        let seed = |index: usize| report.seed.0.wrapping_add(index as u64 + 1);
-        let runs = self.in_parallel(count, |index| self.run(self.origin.parsed.clone(), seed(index), report));
-        let others: Vec<Report> = runs.into_iter().flatten().map(|(other, _)| other).collect();
-        let seeds_with = |is_selected: &dyn Fn(&Report) -> bool| {
-            others.iter().filter(|other| is_selected(other)).map(|other| other.seed).collect()
-        };
-        let new_anomalies = others
-            .iter()
-            .flat_map(|other| &other.effects)
-            .filter(|effect| matches!(effect.kind, EffectKind::Anomaly(_)) && !has_similar(report, effect));
-        let worst = new_anomalies.min_by_key(|effect| rank(effect));
-        OtherSeeds {
-            seeds: others.len() as u32 + 1,
-            effect: worst.cloned(),
-            affected_seeds: seeds_with(&|other| worst.is_some_and(|worst| has_similar(other, worst))),
-            violating_seeds: seeds_with(&|other| other.verdict == Verdict::Violation),
-            inconclusive_seeds: seeds_with(&|other| other.verdict == Verdict::Inconclusive),
+    /// Reruns the remedies among the results of a round with other seeds, and keeps what holds on all of them.
+    fn test_other_seeds(&self, round: &[Candidate], results: &mut [AdvisedChange], report: &Report) {
+        let mut tests = Vec::new();
+        for (index, result) in results.iter().enumerate() {
+            if result.status == ChangeStatus::Remedy {
+                tests.extend(self.seeds_for(result, report).into_iter().map(|other| (index, other)));
+            }
+        }
+        let reruns = self.in_parallel(tests.len(), |number| {
+            let (index, other) = tests[number];
+            let rerun = self.run(&round[index].change, other).map(|(rerun, _)| rerun);
+            compare_other_seed(&results[index], report, other, rerun.as_ref())
+        });
+        for ((index, _), rerun) in tests.iter().zip(reruns) {
+            results[*index].other_seeds.push(rerun);
+        }
+        for result in results {
+            self.revise(result, report);
         }
     }
 
-    /// Runs a scenario for at most a few times the events of the original run.
-    fn run(&self, parsed: Parsed, seed: u64, original: &Report) -> Option<(Report, Vec<Candidate>)> {
-        let plan = without_alerts(Plan::build(&parsed, Seed(seed)).ok()?);
-        let until =
-            Some(crate::run::Until::Event(original.fingerprint.events * 5 + DEFAULT_EVENTS / DEFAULT_RUNS));
+    /// Returns the other seeds that have an effect that a remedy reduces, and the first few that lack the main one.
+    fn seeds_for(&self, remedy: &AdvisedChange, report: &Report) -> Vec<&Report> {
+        let mut seeds = Vec::new();
+        let mut unaffected = 0;
+        for other in self.other_seeds {
+            let has_effect = |row: usize| index_of_row(row, report, other).is_some();
+            // The rerun of a seed that has failed by itself would prove nothing.
+            let is_unaffected = !has_effect(remedy.reductions[0].effect) && is_comparable(other, other);
+            if remedy.reductions.iter().any(|rest| has_effect(rest.effect))
+                || is_unaffected && unaffected < UNAFFECTED_SEEDS
+            {
+                seeds.push(other);
+                unaffected += usize::from(is_unaffected);
+            }
+        }
+        seeds
+    }
+
+    /// Lowers the status of a change that other seeds do not confirm, or else drops the lesser reductions that they do not.
+    fn revise(&self, change: &mut AdvisedChange, report: &Report) {
+        let is_confirmed = |row: usize, rerun: &SeedRerun| {
+            let mut others = self.other_seeds.iter().filter(|other| other.seed == rerun.seed);
+            rerun.reductions.iter().any(|rest| rest.effect == row)
+                || others.all(|other| index_of_row(row, report, other).is_none())
+        };
+        match change.other_seeds.iter().map(|rerun| rerun.result).min() {
+            Some(RerunResult::Harmed) => change.status = ChangeStatus::Harmful,
+            Some(RerunResult::NotHelped | RerunResult::Inconclusive) => {
+                change.status = ChangeStatus::Unconfirmed;
+            }
+            Some(RerunResult::Unharmed | RerunResult::Helped) | None => {
+                let reruns = &change.other_seeds;
+                change.reductions.retain(|rest| reruns.iter().all(|rerun| is_confirmed(rest.effect, rerun)));
+            }
+        }
+    }
+
+    /// Runs the changed scenario with the seed of the original run, for at most a few times its events.
+    fn run(&self, change: &Change, original: &Report) -> Option<(Report, Vec<Candidate>)> {
+        let draft = change.apply(Draft::of(&self.origin.parsed));
+        let parsed = LANGUAGE.parse("changed.toml", &draft.to_string()).ok()?;
+        let plan = without_alerts(Plan::build(&parsed, Seed(original.seed.0)).ok()?);
+        let until = Some(crate::run::Until::Event(
+            original.fingerprint.events * 5 + DEFAULT_EVENTS / DEFAULT_CHANGES,
+        ));
         let options = RunOptions { until, ..RunOptions::default() };
         let outcome = simulate_cancellable(&plan, &RunSetup::kafka(), options, self.cancelled, &drop)?;
         Some(report_with_candidates(
@@ -189,48 +221,6 @@ impl Reruns<'_> {
         };
         parallel_map(count, self.workers, self.cancelled, counted).into_iter().flatten().collect()
     }
-}
-
-/// Returns whether a run has an effect of this kind and with this cause. `[expect] accept` tells no others apart.
-fn has_similar(report: &Report, effect: &RunEffect) -> bool {
-    report.effects.iter().any(|other| other.kind == effect.kind && other.cause == effect.cause)
-}
-
-/// Returns what a candidate has achieved in its rerun.
-fn compare(candidate: &Candidate, report: &Report, rerun: &Report) -> AdvisedChange {
-    let mut result = candidate.untested();
-    for &index in &candidate.effects {
-        let (effect, rest) = (&report.effects[index], remainder(index, report, rerun));
-        let is_narrower = is_smaller(rest.partitions.into(), effect.partitions.into());
-        if is_smaller(rest.size, effect.size) || is_narrower && !is_smaller(effect.size, rest.size) {
-            result.reductions.push(rest);
-        }
-    }
-    // Sends that have expired during an outage are saved by what ends the outage.
-    for (index, effect) in report.effects.iter().enumerate() {
-        let rest = remainder(index, report, rerun);
-        if effect.kind == EffectKind::Anomaly(Anomaly::Failed)
-            && rest.size == 0
-            && !result.reductions.is_empty()
-            && !result.effects.contains(&index)
-        {
-            result.effects.push(index);
-            result.reductions.push(rest);
-        }
-    }
-    result.effects.sort_unstable();
-    result.reductions.sort_by_key(|rest| rest.effect);
-    result.new_effects =
-        rerun.effects.iter().filter(|effect| is_new(effect, report, rerun)).cloned().collect();
-    let is_loss = |effect: &RunEffect| effect.kind == EffectKind::Anomaly(Anomaly::Lost);
-    result.status = match result.reductions.first() {
-        None => ChangeStatus::Ineffective,
-        Some(rest) if result.new_effects.iter().any(is_loss) && !is_loss(&report.effects[rest.effect]) => {
-            ChangeStatus::Harmful
-        }
-        Some(_) => ChangeStatus::Remedy,
-    };
-    result
 }
 
 /// Removes and returns up to `limit` candidates: the next two for the worst effect without a remedy, and the next one for
@@ -263,57 +253,8 @@ fn next_round(
 fn is_sufficient(change: &AdvisedChange, index: usize, report: &Report) -> bool {
     let effect = &report.effects[index];
     let tolerated = if effect.unit == EffectUnit::Microseconds { effect.size / 2 } else { 0 };
-    !change.has_new_anomaly()
+    change.status == ChangeStatus::Remedy
+        && !change.has_new_anomaly()
         && change.new_effects.iter().all(|new| new.subject != effect.subject)
-        && change.reductions.iter().any(|rest| rest.effect == index && rest.size <= tolerated)
-}
-
-fn is_smaller(size: u64, other: u64) -> bool {
-    size < other && size.saturating_mul(100) <= other.saturating_mul(MAX_REMAINING_PERCENT)
-}
-
-/// Returns whether a rerun had the scripted faults of the original, and came to a sound end. Otherwise it proves nothing
-/// by lacking an effect.
-fn is_comparable(rerun: &Report, original: &Report) -> bool {
-    let fired = BTreeSet::from_iter(rerun.faults.iter().map(|fault| &fault.id));
-    let lacks = |id: &String| {
-        id != ProcessExit::PROBE
-            && !fired.contains(id)
-            && rerun.unfired_faults.iter().any(|fault| fault.id == *id)
-    };
-    rerun.end_reason == EndReason::Settled
-        && rerun.panics.is_empty()
-        && rerun.violated().all(|check| check.name == WITHIN_LIMITS)
-        && (rerun.clients.produced > 0 || original.clients.produced == 0)
-        && !original.faults.iter().any(|fault| lacks(&fault.id))
-}
-
-/// Returns what a rerun has of an effect, for whatever reason. It leaves out what the original run had beside that effect.
-fn remainder(index: usize, original: &Report, rerun: &Report) -> Reduction {
-    let (effect, mut rest) = (&original.effects[index], Reduction { effect: index, ..Reduction::default() });
-    for own in rerun.effects.iter().filter(|own| own.measures_same(effect)) {
-        let beside = original.effects.iter().find(|other| other.is_same(own) && !other.is_same(effect));
-        let size = match beside {
-            Some(other) if effect.unit != EffectUnit::Microseconds => own.size.saturating_sub(other.size),
-            Some(other) if !is_smaller(other.size, effect.size) => continue,
-            _ => own.size,
-        };
-        rest.size = effect.unit.combine(rest.size, size);
-        rest.partitions = rest.partitions.max(own.partitions);
-    }
-    rest
-}
-
-/// Returns whether an effect of a rerun matters, and is clearly larger than in the original run.
-fn is_new(effect: &RunEffect, original: &Report, rerun: &Report) -> bool {
-    let total = |report: &Report| {
-        // An outage of writes stands for that of reads too.
-        let implies = |other: &RunEffect| {
-            (other.kind, effect.kind) == (EffectKind::NoWrites, EffectKind::NoReads)
-                && other.subject == effect.subject
-        };
-        let same = report.effects.iter().filter(|other| other.measures_same(effect) || implies(other));
-        same.fold(0, |total, other| effect.unit.combine(total, other.size))
-    };
-    effect.level < EffectLevel::Minor && is_smaller(total(original), total(rerun))
+        && change.largest_remainder(index).is_some_and(|size| size <= tolerated)
 }

@@ -102,7 +102,8 @@ impl FaultGenerator<'_> {
     /// Generates an operation that deletes records: DeleteRecords, or re-creating the topic.
     pub fn delete(&mut self) -> Operation {
         let (topic, partition, before) = (self.topic(), self.partitions(), self.rng.pick(&[1, 20, 100]));
-        match self.rng.between(0, 3) {
+        // A re-created topic is not safe: stream applications exit, and groups can wait for its old leader epoch for good.
+        match self.rng.between(u32::from(self.base.has.safety), 3) {
             0 => Operation::RecreateTopic { topic },
             1 => Operation::DeleteRecords { partition, before },
             _ => Operation::DeleteRecords { partition, before: -1 },

@@ -35,8 +35,6 @@ pub(super) struct BaseScenario {
     pub topics: Vec<Topic>,
     /// The groups that commit offsets: those of consumers, of the transform and of the stream application.
     pub groups: Vec<&'static str>,
-    /// Whether a classic group has static members, one of which computes the assignment.
-    pub has_static_leader: bool,
     /// Whether the group `billing` has the members `v2`, which a rolling update starts.
     pub has_new_members: bool,
     /// The names of all clients.

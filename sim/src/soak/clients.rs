@@ -73,13 +73,23 @@ impl BaseScenario {
     }
 
     fn deployment(&mut self, rng: &mut SimRng) {
-        self.causes.extend([CauseKind::Blocked, CauseKind::ClientSetting]);
         self.client_id = rng.one_in(5).then_some("shop");
         for target in ["clients", "brokers"] {
             if rng.one_in(3) {
                 self.add(&format!("[[restart_policy]] \n target = '{target}' \n {RESTART_POLICY}"), rng);
             }
         }
+    }
+
+    /// Returns whether clients may have settings with which a fault can make them exit. A static member exits when it
+    /// restarts before its previous session is over, and a transactional client when its transaction times out.
+    fn allows_exits(&self) -> bool {
+        !self.has.safety
+    }
+
+    fn transaction_timeout(&mut self, rng: &mut SimRng) {
+        let timeout_ms = if self.allows_exits() { 10_000 } else { 120_000 };
+        self.add(&format!("config.transaction.timeout.ms = {timeout_ms}"), rng);
     }
 
     fn name_clients(&mut self, prefix: &str, count: u32) {
@@ -132,11 +142,11 @@ impl BaseScenario {
     fn guarantees(&mut self, rng: &mut SimRng) {
         let (kind, keys) = if self.has.transactional_producer {
             // The application does not send the records of an aborted transaction again.
-            self.causes.extend([CauseKind::ClientSetting, CauseKind::Blocked]);
+            self.causes.insert(CauseKind::ClientSetting);
             let keys = "checkpoints = <true|false>
                 commit_interval = '2s'
                 config.transactional.id = 'job'";
-            self.add("config.transaction.timeout.ms = 10000", rng);
+            self.transaction_timeout(rng);
             ("transactional", keys)
         } else if self.has.safety || rng.one_in(3) {
             ("idempotent", "config.max.in.flight.requests.per.connection = <1|5>")
@@ -160,7 +170,9 @@ impl BaseScenario {
     }
 
     fn group(&mut self, id: &'static str, rng: &mut SimRng) {
-        let (members, is_static, commits_automatically) = (rng.between(1, 3), rng.one_in(5), rng.one_in(2));
+        let members = rng.between(1, 3);
+        let is_static = rng.one_in(5) && self.allows_exits();
+        let commits_automatically = rng.one_in(2);
         let topics = if self.topics.len() > 1 { "'orders'<, 'copies'||>" } else { "'orders'" };
         let (reset, isolation) = match self.has.safety {
             true => ("earliest", "config.isolation.level = 'read_committed'"),
@@ -179,7 +191,7 @@ impl BaseScenario {
             config.max.poll.interval.ms = 20000"
         ));
         let strategy = rng.pick(&["range", "roundrobin", "sticky", "cooperative-sticky"]);
-        self.members(&table, strategy, is_static, commits_automatically, rng);
+        self.members(&table, strategy, commits_automatically, rng);
         self.groups.push(id);
         self.name_clients(id, members);
         if id == "billing" && self.has.deployment && rng.one_in(3) {
@@ -187,7 +199,6 @@ impl BaseScenario {
             self.members(
                 &format!("{table} \n name = 'v2' \n {instances}"),
                 strategy,
-                is_static,
                 commits_automatically,
                 rng,
             );
@@ -196,18 +207,11 @@ impl BaseScenario {
     }
 
     /// Adds a `[[group]]` table with a library, a protocol and an application of its own.
-    fn members(
-        &mut self,
-        table: &str,
-        strategy: &str,
-        is_static: bool,
-        commits_automatically: bool,
-        rng: &mut SimRng,
-    ) {
+    fn members(&mut self, table: &str, strategy: &str, commits_automatically: bool, rng: &mut SimRng) {
         self.add(&format!("{table} \n processing = '<0|20|300>ms'"), rng);
         let is_java = self.library(5_000, rng);
         if rng.one_in(2) && self.has.enables(broker::metadata::GROUP_VERSION) {
-            self.assign_by_broker("consumer", is_static, rng);
+            self.assign_by_broker("consumer", rng);
             self.client_kinds.push("consumer");
         } else {
             let strategy = if !is_java && strategy == "sticky" { "range" } else { strategy };
@@ -216,7 +220,6 @@ impl BaseScenario {
                 rng,
             );
             self.client_kinds.push("classic");
-            self.has_static_leader |= is_static;
         }
         if self.has.mirror {
             self.add("config.metadata.max.age.ms = 10000", rng);
@@ -230,12 +233,8 @@ impl BaseScenario {
         self.bad_record(rng);
     }
 
-    fn assign_by_broker(&mut self, protocol: &str, is_static: bool, rng: &mut SimRng) {
+    fn assign_by_broker(&mut self, protocol: &str, rng: &mut SimRng) {
         self.add(&format!("config.group.protocol = '{protocol}'"), rng);
-        // A static member gets a fatal error if it restarts before its old session expires (KIP-848).
-        if is_static {
-            self.causes.insert(CauseKind::Blocked);
-        }
     }
 
     fn bad_record(&mut self, rng: &mut SimRng) {
@@ -255,10 +254,10 @@ impl BaseScenario {
             processing = '<20|200>ms'
             config.auto.offset.reset = 'earliest'
             config.max.poll.interval.ms = 20000
-            config.transaction.timeout.ms = 10000
             {CLASSIC_SESSION}"
         );
         self.add(&table, rng);
+        self.transaction_timeout(rng);
         self.library(3_000, rng);
         self.bad_record(rng);
         self.groups.push("copy");
@@ -300,10 +299,9 @@ impl BaseScenario {
             );
             self.add("<config.share.partition.max.record.locks = 100||>", rng);
         }
-        if rng.one_in(4) {
+        if rng.one_in(4) && !self.has.safety {
             let reaction = if is_explicit { "<release|release_all|reject|crash>" } else { "crash" };
             self.add(&format!("poison = {{ at = '2s', on_failure = '{reaction}' }}"), rng);
-            self.causes.insert(CauseKind::Blocked);
         }
         if rng.one_in(2) {
             let (replicas, _) = self.internal_replication();
@@ -345,8 +343,9 @@ impl BaseScenario {
     fn stream(&mut self, rng: &mut SimRng) {
         let script = queries::generate(rng);
         let sql = self.stream_sources(&script.sources, rng) + &script.queries;
-        let (instances, is_static, (replicas, _)) =
-            (rng.between(1, 3), rng.one_in(4), self.internal_replication());
+        let instances = rng.between(1, 3);
+        let is_static = rng.one_in(4) && self.allows_exits();
+        let (replicas, _) = self.internal_replication();
         let guarantee = if self.has.safety { "exactly_once_v2" } else { "<exactly_once_v2|at_least_once>" };
         self.text += &format!("\n[[stream]]\nname = 'app'\nsql = \"\"\"\n{sql}\"\"\"\n");
         let keys = format!(
@@ -373,13 +372,16 @@ impl BaseScenario {
             self.add("pull_queries = { rate = '2/s', standby_reads = <true|false> }", rng);
         }
         if rng.one_in(2) && self.has.enables(broker::metadata::STREAMS_VERSION) {
-            self.assign_by_broker("streams", is_static, rng);
+            self.assign_by_broker("streams", rng);
         } else {
             self.add(&format!("config.num.standby.replicas = <0|1> \n {CLASSIC_SESSION}"), rng);
             self.client_kinds.push("classic");
         }
         if self.has.deployment && rng.one_in(2) {
             self.add(STREAM_TIMEOUTS, rng);
+        }
+        if self.is_compacted {
+            self.causes.insert(CauseKind::Compaction);
         }
         if script.may_differ {
             self.causes.insert(CauseKind::QuerySemantics);

@@ -109,6 +109,12 @@ impl Features {
             release,
             upgrade_to,
         };
+        // A deployment has permanent faults, poison records and injected errors.
+        has.deployment &= kind == Kind::Deployments || !has.safety;
+        has.safety &= !has.deployment;
+        // A stream application does not survive the defect `resent-write` in one of its topics.
+        has.stream &= kind == Kind::Queries || !(has.safety && zookeeper);
+        has.safety &= !(has.stream && zookeeper);
         // The clusters share their configs, and ZooKeeper mode refuses those of a migration and of share groups.
         has.zookeeper_target = has.mirror
             && !migration

@@ -54,9 +54,11 @@ pub use trial::{Problem, Trial, permitted};
 pub fn file(kind: Kind, seed: u64) -> String {
     let rng = |part: &str| SimRng::new(Seed(seed), &format!("soak/{kind}/{part}"));
     let base = BaseScenario::generate(Features::sample(kind, &mut rng("features")), &mut rng("base"));
+    // Batching steady load can hide a bug.
+    let steady = if rng("batching").one_in(2) { "skip_steady_state = false\n" } else { "" };
     let script = script::generate(&base, &mut rng("script"));
     format!(
-        "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"30m\"\nallow = {ALLOWED}\n{}\n{script}",
+        "format = 1\nname = \"soak/{kind}-{seed}\"\nseed = \"{seed}\"\ntime_limit = \"30m\"\nallow = {ALLOWED}\n{steady}{}\n{script}",
         base.text
     )
 }

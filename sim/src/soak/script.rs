@@ -55,7 +55,8 @@ const ACTIONS: &[ActionRow] = &[
     (3, ALWAYS, |s| admin(s.reassign())),
     (2, ALWAYS, |s| admin(s.alter())),
     (3, ALWAYS, |s| admin(s.delete())),
-    (1, ALWAYS, |s| admin(s.add_partitions())),
+    // A stream application exits when the partitions of its input and of its internal topics differ.
+    (1, |base| !(base.has.safety && base.has.stream), |s| admin(s.add_partitions())),
     (1, ALWAYS, |s| admin(s.quota())),
     (8, |base| !base.groups.is_empty(), |s| s.stop_member()),
     (2, |base| !base.has.zookeeper, |s| admin(s.membership())),
@@ -107,13 +108,22 @@ pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> String {
             elsewhere = script.fault_of_second_cluster();
         }
     }
+    let mut limits = String::new();
+    // A fault can last for a whole migration, which exceeds the timeouts at which applications exit.
+    if has.safety && !has.migration {
+        limits += "max_exits = 0\n";
+    }
+    // The defect `resent-write` can leave a partition without a leader for good.
+    if has.safety && !has.zookeeper && !has.zookeeper_target {
+        limits += "max_stuck = 0\n";
+    }
     let chaos_ms = script.clock_ms.max(script.migration_ms.unwrap_or(upgrade_ms))
         + if needs_time { 8_000 } else { 3_000 };
     format!(
         "{}\n{elsewhere}\n[[phase]]\nname = \"chaos\"\nfor = \"{chaos_ms}ms\"\n\n\
          [[phase]]\nname = \"settle\"\nheal = \"all\"\nuntil = \"drained && all_isr_full\"\nwithin = \"3m\"\n\n\
          [checks]\ndefault = \"error\"\nliveness = {{ level = \"error\", settle_within = \"3m\" }}\n\n\
-         [expect]\nunfired = \"accepted\"\naccept = {:?}\n",
+         [expect]\nunfired = \"accepted\"\naccept = {:?}\n{limits}",
         Vec::from_iter(script.faults.iter().map(Fault::to_string)).join("\n"),
         accepted(base, &script.faults),
     )
@@ -143,19 +153,11 @@ fn safe_causes(base: &BaseScenario, faults: &[Fault]) -> BTreeSet<CauseKind> {
     if has.zookeeper || has.zookeeper_target {
         causes.extend([ResentWrite, PartialMetadata]);
     }
-    // A migration can block elections in any configuration, as KAFKA-20488 does.
-    if has.migration {
-        causes.insert(Blocked);
-    }
     for fault in faults {
         let FaultAction::Operate { operation, .. } = &fault.action else { continue };
         causes.extend(match operation {
-            Operation::RecreateTopic { .. } => &[DeletedByRequest, TopicReplaced, Blocked][..],
-            Operation::DeleteRecords { .. } => &[DeletedByRequest],
-            Operation::AddPartitions { .. } if has.stream => &[Repartitioned, Blocked, QuerySemantics],
-            Operation::AddPartitions { .. } if base.has_static_leader => &[Repartitioned, Blocked],
+            Operation::DeleteRecords { .. } => &[DeletedByRequest][..],
             Operation::AddPartitions { .. } => &[Repartitioned],
-            Operation::Quota { .. } => &[Blocked],
             Operation::ResetOffsets { .. } | Operation::DeleteGroup { .. } => &[OffsetsReset],
             _ => &[],
         });

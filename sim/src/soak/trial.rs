@@ -1,15 +1,11 @@
 //! Runs a random plan and extracts its notable result.
-//!
-//! Limit (checks): about one random scenario in 1,000 fails although no bug is planted. Those that were examined
-//! combine several features in a way that no recorded cause covers. `sim/tests/plans/open/` has the
-//! unresolved ones.
 
 use broker::collections::sort;
 use reports::model::{CauseKind, Verdict};
 use serde::{Deserialize, Serialize};
 
 use super::{Kind, file};
-use crate::checks::{Cause, Level, PermittedLoss};
+use crate::checks::{Cause, PermittedLoss};
 use crate::language::{LANGUAGE, ScenarioError};
 use crate::plan::Plan;
 use crate::run::{RunOptions, RunOutcome, RunSetup, simulate};
@@ -101,7 +97,7 @@ fn has_stopped_early(outcome: &RunOutcome) -> bool {
 /// Returns the anomalies that a plan does not accept, each with its check.
 fn unaccepted(outcome: &RunOutcome) -> impl Iterator<Item = (&str, &PermittedLoss)> {
     // Not `RunOutcome::losses`, which omits a loss that another check reports with another cause.
-    let findings = outcome.check_results.findings.iter().filter(|finding| finding.level == Level::Error);
+    let findings = outcome.check_results.findings.iter();
     let all = findings.flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
     all.filter(|(_, loss)| !loss.is_accepted(&outcome.plan.expect.accept))
 }

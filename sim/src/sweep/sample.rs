@@ -32,9 +32,18 @@ impl Sample {
             Err(error) => return Sample::without_plan(seed, error.to_string()),
         };
         let accept = Anomaly::ALL.iter().map(Anomaly::to_string).collect();
-        let Expect { accepts_unfired, max_unavailable, max_lag, max_dropped, .. } = plan.expect;
-        plan.expect =
-            Expect { accept, accepts_unfired, max_unavailable, max_lag, max_dropped, ..Expect::default() };
+        let Expect { accepts_unfired, max_unavailable, max_lag, max_dropped, max_exits, max_stuck, .. } =
+            plan.expect;
+        plan.expect = Expect {
+            accept,
+            accepts_unfired,
+            max_unavailable,
+            max_lag,
+            max_dropped,
+            max_exits,
+            max_stuck,
+            ..Expect::default()
+        };
         plan.checks.named.retain(|name| name == ExpectedAlert::CHECK);
         let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
         let report = report(&outcome, origin);

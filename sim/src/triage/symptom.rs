@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use broker::collections::sort_by_key;
 use broker::time::Instant;
-use reports::model::{Anomaly, Verdict};
-use scenarios::model::{Level, Scenario};
+use reports::model::{Anomaly, CheckResult, Verdict};
+use scenarios::model::Scenario;
 
 use crate::checks::{CHECKS, CheckKind, Finding, PermittedLoss, Violation};
 use crate::diagnosis::ExplainQuery;
@@ -33,7 +33,9 @@ impl Symptom {
     /// to clients, other violations in time order, permitted anomalies that are not accepted, and accepted
     /// ones. Among anomalies, losses come first.
     pub fn all(outcome: &RunOutcome) -> Vec<Symptom> {
-        let deciding = outcome.check_results.findings.iter().filter(|finding| finding.level == Level::Error);
+        let findings = outcome.check_results.findings.iter();
+        let deciding =
+            findings.filter(|finding| finding.is_violated() || finding.result == CheckResult::Harm);
         let mut all: Vec<Symptom> = deciding.flat_map(Symptom::of_finding).collect();
         sort_by_key(&mut all, |symptom| {
             let anomaly = symptom.anomaly();

@@ -150,6 +150,14 @@ class App {
         results.show(event.run, document);
         toolbar.showStatus('Testing remedies', null);
         return false;
+      case 'seed':
+        results.addSeed(event.run);
+        toolbar.showStatus('Running other seeds', null);
+        return false;
+      case 'worst_seed':
+        results.showWorstSeed(event.run);
+        toolbar.showStatus('Testing remedies', null);
+        return false;
       case 'reruns':
         toolbar.showStatus('Testing remedies', event.finished / event.planned);
         return false;

@@ -10,7 +10,7 @@
 //! | `action.rs` | [`Action`]: what a click does to a scenario |
 //! | `patch.rs` | writes a changed scenario into its text, and keeps the comments |
 //! | `form.rs` | the settings, faults and targets that the page offers |
-//! | `run.rs` | runs a text, and reports diagnostics, progress, the result and the remedies |
+//! | `run.rs` | runs a text, and reports diagnostics, progress, the result, the other seeds and the remedies |
 //! | `app.js` | the page: its history of texts, and the requests |
 //! | `start.js`, `panel.js`, `results.js`, `inject.js` | its start screen, side panel, comparison and fault editing |
 //! | `ui.css` | its additions to the style sheet of a run |

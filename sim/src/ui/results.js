@@ -1,11 +1,12 @@
 /** The number of effects and of changes that are shown before the rest is folded. */
 const FIRST_ROWS = 3;
 
-/** The result of the current text beside the previous one, its remedies, and the page of its run. */
+/** The result of the current text beside the previous one, its other seeds, its remedies, and the page of its run. */
 class Results {
   constructor(app) {
     this.app = app;
     this.element = make('div', { class: 'results' });
+    this.seeds = make('div', { class: 'seeds' });
     this.advice = make('div', { class: 'advice' });
   }
 
@@ -17,7 +18,7 @@ class Results {
   /** Marks the result as that of an earlier text. */
   setStale(isStale) {
     this.element.classList.toggle('is-stale', isStale);
-    for (const button of this.advice.querySelectorAll('button')) button.disabled = isStale;
+    for (const button of [...this.seeds.querySelectorAll('button'), ...this.advice.querySelectorAll('button')]) button.disabled = isStale;
   }
 
   show(data, document) {
@@ -29,10 +30,12 @@ class Results {
     this.run = new Run(data, new Injector(this.app), isSameScenario ? this.run : undefined);
     const current = make('div', { class: 'current', 'aria-live': 'polite' },
       header(verdict, summary, runDetails(data)), effectList(effects));
+    this.seeds.replaceChildren();
     keepingFocus(() => {
       this.element.replaceChildren(...[
         unmodelledNotice(data),
         make('div', { class: 'comparison' }, current, this.previous && previousCard(this.previous, document.text)),
+        this.seeds,
         this.advice,
         data.about && document.text === document.original ? make('p', { class: 'about' }, data.about) : null,
         document.remarks?.length > 0 ? folded(`${counted(document.remarks.length, 'note')} on the imported configuration`, document.remarks) : null,
@@ -42,6 +45,27 @@ class Results {
       this.run.timeline.draw();
     });
     this.setStale(false);
+  }
+
+  /** Adds the verdict of a seed to the list, which is sorted by seed. */
+  addSeed({ seed, verdict, summary }) {
+    const button = this.seedButton(seed, { title: summary, 'data-seed': seed }, `seed ${seed} `, verdictLabel(verdict));
+    const next = [...this.seeds.children].find(other => Number(other.dataset.seed) > Number(seed));
+    this.seeds.insertBefore(button, next ?? null);
+  }
+
+  /** Shows the result over all seeds. */
+  showWorstSeed({ seed, verdict, summary, notes }) {
+    const isShown = seed === this.seeds.firstChild.dataset.seed;
+    this.seeds.append(
+      make('p', {}, verdictLabel(verdict), ` ${summary} `, isShown ? '' : this.seedButton(seed, {}, `Show the worst: seed ${seed}`)),
+      ...notes.map(note => make('p', { class: 'note' }, note)));
+  }
+
+  /** Creates a button that writes a seed into the text, and so shows its run. */
+  seedButton(seed, attributes, ...content) {
+    const click = () => this.app.act(null, { action: 'set', path: 'seed', value: seed });
+    return make('button', { type: 'button', click, ...attributes }, ...content);
   }
 
   /** Shows the changes. `texts` has the text with each of them; it is null while they are being tested. */

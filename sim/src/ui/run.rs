@@ -1,4 +1,4 @@
-//! Runs the text of a scenario as `kafkasim run` does, and reports each stage.
+//! Runs the text of a scenario with the seeds of `kafkasim run`, and reports each stage. The page shows the first seed.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use broker::time::Instant;
 use reports::Report;
 use reports::model::ChangeStatus;
-use reports::page::{Advice, RunData};
+use reports::page::{Advice, Headline, RunData};
 use scenarios::draft::Draft;
 use scenarios::{Diagnostic, Severity};
 use serde::{Deserialize, Serialize};
@@ -18,8 +18,10 @@ use crate::language::LANGUAGE;
 use crate::plan::Plan;
 use crate::remedies::{Candidate, Change};
 use crate::report::{RerunEvent, Reruns, ScenarioSource, report_with_candidates};
-use crate::run::{RunOptions, RunSetup, planned_length, simulate_cancellable};
+use crate::run::{RunOptions, RunOutcome, RunSetup, planned_length, simulate_cancellable};
 use crate::seed::Seed;
+use crate::suite;
+use crate::worst_seed::{FurtherSeeds, SeedRun, worst_report};
 
 /// What to run.
 #[derive(Deserialize)]
@@ -39,11 +41,15 @@ pub(super) enum Event<'a> {
     Progress { time_us: u64, planned_us: u64 },
     /// The run has ended. Its changes are not tested yet.
     Result { run: Box<RunData<'a>> },
+    /// The run of one seed has ended, the first included. It is sent only if the text has no `seed`.
+    Seed { run: Headline },
+    /// All seeds have ended, and this run is the worst.
+    WorstSeed { run: Headline },
     /// The progress of the reruns that test the changes.
     Reruns { finished: usize, planned: usize },
     /// The tested changes, and the text with each that may help, by its description.
     Advice { advice: Advice, texts: BTreeMap<String, String> },
-    /// The run has no result, because of a bug in kafkasim.
+    /// A run has no result, because of a bug in kafkasim, or because the scenario is invalid with a further seed.
     Failed { message: String },
 }
 
@@ -82,21 +88,70 @@ pub(super) fn run(request: &Request, cancelled: &AtomicBool, send: &(dyn Fn(Even
     else {
         return;
     };
-    let (mut report, candidates) = report_with_candidates(&outcome, &origin);
-    if let Some(contradiction) = report.contradictions().first() {
-        return send(Event::Failed {
-            message: format!("internal error, the report is inconsistent: {contradiction}"),
-        });
-    }
+    let (first, candidates) = match seed_run(&outcome, &origin) {
+        Ok(result) => result,
+        Err(message) => return send(Event::Failed { message }),
+    };
+    let mut report = first.report.clone();
     let recording = crate::page::recording(&outcome).unwrap_or_default();
     send(Event::Result { run: Box::new(RunData::new(&report, &recording, &origin.parsed.scenario.about)) });
     drop((outcome, recording));
 
-    let mut changes = rerun(&origin, &mut report, candidates, cancelled, send);
+    let others = match other_seeds(&origin, first, cancelled, send) {
+        Ok(others) => others,
+        Err(message) => return send(Event::Failed { message }),
+    };
+    let mut changes = rerun(&origin, &mut report, &others, candidates, cancelled, send);
     let mut useful = report.changes.clone();
-    useful.retain(|change| matches!(change.status, ChangeStatus::Remedy | ChangeStatus::Untested));
+    useful.retain(|change| change.status <= ChangeStatus::Untested);
     changes.retain(|change| useful.iter().any(|advised| advised.description == change.to_string()));
     send(Event::Advice { advice: Advice::new(&report), texts: changed_texts(document, &origin, &changes) });
+}
+
+/// Builds the report of a run and its candidates, or describes why the report is inconsistent.
+fn seed_run(outcome: &RunOutcome, origin: &ScenarioSource) -> Result<(SeedRun, Vec<Candidate>), String> {
+    let (report, candidates) = report_with_candidates(outcome, origin);
+    if let Some(contradiction) = report.contradictions().first() {
+        return Err(format!(
+            "internal error, the report of seed {} is inconsistent: {contradiction}",
+            report.seed
+        ));
+    }
+    // No report is written, so there is no digest.
+    let item = suite::item(&origin.parsed, outcome, &report, String::new());
+    Ok((SeedRun { item, report }, candidates))
+}
+
+/// Runs the seeds after the first, unless the text names a seed. Sends each result as it comes, and returns the reports.
+fn other_seeds(
+    origin: &ScenarioSource,
+    first: SeedRun,
+    cancelled: &AtomicBool,
+    send: &(dyn Fn(Event<'_>) + Sync),
+) -> Result<Vec<Report>, String> {
+    if origin.parsed.scenario.seed.is_some() {
+        return Ok(Vec::new());
+    }
+    send(Event::Seed { run: Headline::new(&first.report) });
+    let run_seed = |seed| {
+        let plan =
+            Plan::build(&origin.parsed, Seed(seed)).map_err(|error| format!("seed {seed}: {error}"))?;
+        let outcome =
+            simulate_cancellable(&plan, &RunSetup::kafka(), RunOptions::default(), cancelled, &drop);
+        let (run, _) = seed_run(&outcome.ok_or("the run was cancelled")?, origin)?;
+        send(Event::Seed { run: Headline::new(&run.report) });
+        Ok::<_, String>(run)
+    };
+    let event_budget = FurtherSeeds::EVENT_BUDGET;
+    let further = FurtherSeeds { event_budget, workers: workers(), on_progress: &drop, cancelled };
+    let runs = further.run(first, run_seed)?;
+    send(Event::WorstSeed { run: Headline::new(&worst_report(&runs)) });
+    Ok(runs.into_iter().skip(1).map(|run| run.report).collect())
+}
+
+/// Returns the number of threads for further runs. One core is left for the browser.
+fn workers() -> usize {
+    std::thread::available_parallelism().map_or(1, |cores| (cores.get() - 1).max(1))
 }
 
 /// Parses and plans a document.
@@ -129,6 +184,7 @@ fn by_line(report: &scenarios::Report) -> Vec<LineDiagnostic> {
 fn rerun(
     origin: &ScenarioSource,
     report: &mut Report,
+    other_seeds: &[Report],
     candidates: Vec<Candidate>,
     cancelled: &AtomicBool,
     send: &(dyn Fn(Event<'_>) + Sync),
@@ -144,9 +200,7 @@ fn rerun(
             planned: planned.load(Ordering::Relaxed),
         });
     };
-    // One core is left for the browser.
-    let workers = std::thread::available_parallelism().map_or(1, |cores| (cores.get() - 1).max(1));
-    Reruns { origin, limit: Reruns::default_limit(report), workers, on_progress, cancelled }
+    Reruns { origin, other_seeds, limit: None, workers: workers(), on_progress, cancelled }
         .add_to(report, candidates)
 }
 

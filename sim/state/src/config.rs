@@ -1,6 +1,6 @@
 //! The static configuration of a run that the checker needs in addition to the trace.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
@@ -14,7 +14,7 @@ use plan::trace::TraceEvent;
 use plan::{
     HostId, HostKind, KeyHash, MetadataQuorum, Misconfiguration, Plan, PlannedShareGroup, PlannedTransactions,
 };
-use scenarios::model::{ClientBehaviour, ClientLibrary, ConfigMap, OnFailure, Operation};
+use scenarios::model::{ClientBehaviour, ClientLibrary, ConfigMap, Operation};
 
 /// The settings and record properties that can make a send fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -27,10 +27,6 @@ pub struct SendLimits {
     pub linger: Duration,
     /// `request.timeout.ms`, or librdkafka's `socket.timeout.ms`.
     pub request_timeout: Duration,
-    /// How long the leader may wait for its followers: `request.timeout.ms`, also in librdkafka.
-    pub replication_timeout: Duration,
-    /// The longest that the producer needs to reach a working leader after a fault.
-    pub max_recovery_time: Duration,
     /// `retries`.
     pub retries: u32,
     /// `batch.size`, in bytes.
@@ -71,9 +67,7 @@ impl SendLimits {
     pub fn may_have_appended(&self, error: ClientError) -> bool {
         !self.is_failed_connection(error) && error != ErrorCode::NotEnoughReplicas
     }
-}
 
-impl SendLimits {
     /// Returns how far apart the timestamps in one batch can be, in milliseconds.
     pub fn timestamp_spread_ms(&self) -> i64 {
         let spread = self
@@ -178,17 +172,6 @@ impl ConsumerSpec {
     }
 }
 
-/// A record that a group member always fails to process.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct PoisonSpec {
-    /// The member's host.
-    pub host: HostId,
-    /// The id of the record; `None` if every record fails (`failures = 1`).
-    pub record: Option<Value>,
-    /// What the member does after the failure.
-    pub reaction: OnFailure,
-}
-
 /// How the application of a consumer group processes the records that it polls.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ProcessingSpec {
@@ -218,8 +201,6 @@ pub struct TransformSpec {
     pub output_topic: Option<String>,
     /// Whether EndTxn leaves the epoch of its members' producers unchanged, as below `transaction.version` 2.
     pub keeps_producer_epoch: bool,
-    /// Whether its members exit when their producer is fenced, as with librdkafka.
-    pub exits_when_fenced: bool,
     /// The members whose processing of the same records can exceed `transaction.timeout.ms` every time.
     pub slow_transactions: Vec<plan::SlowPoll>,
 }
@@ -233,14 +214,10 @@ pub struct GroupSpec {
     pub libraries: VecMap<HostId, ClientLibrary>,
     /// The topics that at least one member subscribes to.
     pub topics: Vec<String>,
-    /// The subset of `topics` that at least one member does not subscribe to.
-    pub partial_topics: Vec<String>,
     /// Each member with the topics that it subscribes to.
     pub subscriptions: Vec<(HostId, Vec<String>)>,
     /// The copies that are added to `topics` when a failback returns the group to this cluster.
     pub failback_topics: Vec<String>,
-    /// Whether some members start only when a fault starts them, possibly to replace others.
-    pub has_standby_members: bool,
     /// Whether any member uses the classic protocol.
     pub has_classic_members: bool,
     /// Whether its members subscribe by name and use the `uniform` assignor (KIP-848).
@@ -251,8 +228,8 @@ pub struct GroupSpec {
     pub feature: Option<&'static str>,
     /// How its members process records.
     pub processing: ProcessingSpec,
-    /// The records that its members cannot process.
-    pub poison: Vec<PoisonSpec>,
+    /// Whether the plan names a record that its members cannot process.
+    pub has_poison_record: bool,
     /// `enable.auto.commit`.
     pub auto_commits: bool,
     /// `auto.commit.interval.ms`. Members that commit manually do so without delay.
@@ -261,36 +238,19 @@ pub struct GroupSpec {
     pub stream_commit_interval: Option<Duration>,
     /// `auto.offset.reset` with its value, if that policy can skip records.
     pub skipping_reset_policy: Option<String>,
-    /// The duration of `auto.offset.reset=by_duration:...`.
-    pub reset_duration: Option<Duration>,
     /// `isolation.level=read_committed`.
     pub is_read_committed: bool,
     /// The name and value of the group's session timeout setting.
     pub session_timeout: (String, Duration),
-    /// The longest session timeout and heartbeat interval of each protocol that a member uses, by the name of
-    /// the timeout.
-    pub sessions: BTreeMap<String, (Duration, Duration)>,
-    /// The shortest time from a fault until a member's session can expire: the session timeout less two
-    /// heartbeat intervals.
-    pub min_session_duration: Duration,
     /// `max.poll.interval.ms`: how long the group waits for a member to rejoin, and how long a member waits
     /// for the response.
     pub rebalance_timeout: Duration,
-    /// The longest time until the group notices added partitions: `metadata.max.age.ms`, unless the
-    /// coordinator computes the assignment.
-    pub partition_discovery_time: Duration,
     /// A setting that stops the group from ever finishing a record, and the change that would fix it.
     pub blocking_setting: Option<Misconfiguration>,
     /// The members that such a setting stops, even if it does not stop the others.
     pub blocked_members: VecMap<HostId, Misconfiguration>,
-    /// The errors with which a coordinator may refuse each member because of a config.
-    pub refusals: Vec<(HostId, ErrorCode)>,
-    /// The highest number of members that the coordinator allows, unless the group is a classic one.
-    pub max_size: usize,
     /// How its members write in transactions, if they do.
     pub transform: TransformSpec,
-    /// The members that exit when an offset commit fails.
-    pub exit_on_failed_commit: Vec<HostId>,
 }
 
 impl GroupSpec {
@@ -312,14 +272,6 @@ impl GroupSpec {
     /// Adds a member that subscribes to these topics.
     pub fn add_member(&mut self, host: HostId, topics: &[String]) {
         let new: Vec<String> = topics.iter().filter(|topic| !self.subscribes_to(topic)).cloned().collect();
-        if !self.members.is_empty() {
-            let missing = self.topics.iter().filter(|topic| !topics.contains(topic));
-            for topic in missing.chain(&new) {
-                if !self.partial_topics.contains(topic) {
-                    self.partial_topics.push(topic.clone());
-                }
-            }
-        }
         self.topics.extend(new);
         self.members.push(host);
         self.subscriptions.push((host, topics.to_vec()));
@@ -327,7 +279,8 @@ impl GroupSpec {
 
     /// Returns whether every member subscribes to this topic.
     pub fn all_subscribe_to(&self, topic: &str) -> bool {
-        self.subscribes_to(topic) && self.partial_topics.iter().all(|partial| partial != topic)
+        self.subscribes_to(topic)
+            && self.subscriptions.iter().all(|(_, topics)| topics.iter().any(|name| name == topic))
     }
 
     /// Returns whether any member subscribes to this topic.
@@ -363,8 +316,6 @@ pub struct CheckerConfig {
     pub quorum_blocking_setting: Option<Misconfiguration>,
     /// Whether any log may be compacted.
     pub has_compaction: bool,
-    /// [`plan::Plan::harmless_delay`].
-    pub harmless_delay: Duration,
     /// The names of client configs in texts.
     pub names: plan::ClientNames,
     /// Whether any producer writes tombstones.
@@ -377,12 +328,8 @@ pub struct CheckerConfig {
     pub has_lossy_network: bool,
     /// The longest usual round-trip time of the network, without faults.
     pub round_trip: Duration,
-    /// For each consumer, how long its own settings can delay its first records.
-    pub first_fetch_delays: BTreeMap<HostId, Duration>,
     /// The brokers in `bootstrap.servers`, for each client that omits some.
     pub bootstrap_lists: BTreeMap<HostId, Vec<HostId>>,
-    /// The `client.id` of each client that sets one.
-    pub client_ids: BTreeMap<HostId, String>,
     /// How many of the newest records of each partition are always tracked individually. Older ones may be
     /// summarised as ranges. `None` disables summarising.
     pub recent_records: Option<Offset>,
@@ -496,7 +443,7 @@ impl CheckerConfig {
     }
 
     /// Describes an open transaction that has delayed reads for `time`, with its producer's commit interval if that
-    /// accounts for it, or else its timeout.
+    /// accounts for it, or with its timeout if that has passed.
     pub fn describe_open_transaction(&self, producer: Option<&ProducerSpec>, time: Duration) -> String {
         let Some(producer) = producer else {
             return "read_committed waited for an open transaction".to_owned();
@@ -507,7 +454,10 @@ impl CheckerConfig {
         let what = match (interval, self.shared_id(producer)) {
             (Some(interval), _) => format!("{name}, which commits every {} ms", interval.as_millis()),
             (None, Some(id)) => format!("producers that share transactional.id={id}"),
-            (None, None) => format!("{name}: transaction.timeout.ms={}", timeout.as_millis()),
+            (None, None) if time >= timeout => {
+                format!("{name}: transaction.timeout.ms={}", timeout.as_millis())
+            }
+            (None, None) => name.to_owned(),
         };
         format!("read_committed waited for an open transaction of {what}")
     }
@@ -517,38 +467,9 @@ impl CheckerConfig {
         self.consumers.iter().any(|consumer| !consumer.is_verifier && consumer.topic == topic)
     }
 
-    /// Returns the rates, by name, that the operator ever sets for a client or as the default.
-    pub fn quotas_of(&self, client: HostId) -> impl Iterator<Item = (&String, &u64)> {
-        let id = self.client_id(client);
-        let own = self.quotas().filter(move |(of, _)| of.as_deref().is_none_or(|of| of == id));
-        own.flat_map(|(_, rates)| rates)
-    }
-
-    /// Returns the `client.id` of a client.
-    pub fn client_id(&self, client: HostId) -> &str {
-        self.client_ids.get(&client).map_or(self.plan.host_name(client), String::as_str)
-    }
-
-    /// Returns the producers that have the `client.id` of this client, and so share a `producer_byte_rate`.
-    pub fn producers_sharing_quota(&self, client: HostId) -> BTreeSet<HostId> {
-        let hosts = self.producers.iter().map(|producer| producer.host);
-        hosts.filter(|host| self.client_id(*host) == self.client_id(client)).collect()
-    }
-
-    /// Returns the consumers that have the `client.id` of this client, and so share a `consumer_byte_rate`.
-    pub fn consumers_sharing_quota(&self, client: HostId) -> BTreeSet<HostId> {
-        let hosts = self.plan.consumer_configs().map(|(host, _)| host);
-        hosts.filter(|host| self.client_id(*host) == self.client_id(client)).collect()
-    }
-
     /// Returns whether the operator sets a quota.
     pub fn has_quotas(&self) -> bool {
         self.quotas().next().is_some()
-    }
-
-    /// Returns whether some group has `enable.auto.commit`.
-    pub fn has_auto_commits(&self) -> bool {
-        self.groups.values().any(|group| group.auto_commits)
     }
 
     /// Returns whether the scenario has any producer.

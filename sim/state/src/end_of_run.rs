@@ -110,6 +110,18 @@ impl FromIterator<FinalRecord> for FinalLog {
 /// The contents of the leaders' logs at the end of the run. Partitions without a leader are omitted.
 pub type FinalLogs = VecMap<TopicPartition, FinalLog>;
 
+/// How the settle phase ended.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum SettleEnd {
+    /// The cluster had recovered, and every running client had finished its work.
+    Settled,
+    /// Work was left, and nothing had advanced for the settle timeout.
+    Stuck,
+    /// The run ended before either was known.
+    #[default]
+    CutShort,
+}
+
 /// How a run ended.
 #[derive(Debug, Clone)]
 pub struct EndOfRun {
@@ -117,22 +129,16 @@ pub struct EndOfRun {
     pub event: u64,
     /// The simulated time at which the run ended.
     pub at: broker::time::Instant,
-    /// The start of the settle phase, in which all faults are healed and the cluster recovers. `None` if the
-    /// run never reached it, ended while a client was still making progress, or was stopped.
+    /// The start of the settle phase; `None` if the run never reached it.
     pub settle_started: Option<broker::time::Instant>,
-    /// Whether the cluster recovered fully within the time limit after all faults were healed.
-    pub settled: bool,
-    /// Whether a failure to recover after the faults is not a violation: a documented behaviour of Kafka
-    /// explains it, or the run ended too early.
-    pub is_unsettled_by_cause: bool,
-    /// Whether every client that is not blocked had finished writing and reading.
-    pub is_drained: bool,
+    /// How the settle phase ended.
+    pub settle: SettleEnd,
     /// Whether the run ended for this cluster with the loss of its site.
     pub is_site_lost: bool,
     /// The ids of the records of which no site that is left has a copy.
     pub lost_with_site: RangeSet,
-    /// A description of what kept the cluster from settling, or else of why the run ended.
-    pub reason: String,
+    /// What was [stuck](SettleEnd::Stuck), one line each.
+    pub unsettled: Vec<String>,
     /// The records in the logs at the end of the run, whether acknowledged or not.
     pub logs: Arc<FinalLogs>,
     /// The final records, with keys and values, of the topics that stream applications use.
@@ -142,6 +148,11 @@ pub struct EndOfRun {
 }
 
 impl EndOfRun {
+    /// Returns whether the run has lasted until nothing advanced any more, so that what is left undone stays undone.
+    pub fn is_final(&self) -> bool {
+        self.settle != SettleEnd::CutShort
+    }
+
     /// Returns the end of the run as an event, at which the last anomalies are detected.
     pub fn as_event(&self) -> TraceEvent {
         let data = EventData::World(WorldEvent::PhaseStarted { name: "end".to_owned() });

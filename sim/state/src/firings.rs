@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use broker::time::{Duration, Instant};
+use broker::time::Instant;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use plan::{HostId, Plan, PlannedFault};
-use scenarios::model::{FaultAction, FaultType, Milli, Operation, PartitionShape};
+use scenarios::model::{FaultAction, FaultType, Milli, Operation};
 
 use crate::ContributingEvent;
 use crate::Traffic;
@@ -30,8 +30,6 @@ pub struct Firing {
     pub end: Option<u64>,
     /// When it was healed, or has affected its only message.
     pub healed_at: Option<Instant>,
-    /// The most that it delays one message, if it is an [active](crate::Model::active_faults) minor fault.
-    pub size: Option<Duration>,
 }
 
 impl Firing {
@@ -62,22 +60,9 @@ impl Firing {
         }
     }
 
-    /// Returns the hosts whose links, disks or clocks it affects; none if it can affect any.
-    pub fn reach(&self) -> &[HostId] {
-        match self.action() {
-            Some(FaultAction::Partition { shape: PartitionShape::Bridge { .. }, .. }) => &[],
-            _ => &self.targets,
-        }
-    }
-
     /// Returns whether it can affect this traffic, if it is a network fault.
     pub fn may_affect(&self, traffic: Traffic) -> bool {
         self.action().and_then(Traffic::of).is_none_or(|only| only == traffic)
-    }
-
-    /// Returns whether it can keep one of the selected hosts from working in time.
-    pub fn disturbs(&self, is_needed: impl Fn(HostId) -> bool) -> bool {
-        self.size.is_none() && (self.reach().is_empty() || self.reach().iter().any(|host| is_needed(*host)))
     }
 }
 
@@ -99,7 +84,6 @@ impl Firings {
                     start: ContributingEvent::fault(event, id, *n, what),
                     end: None,
                     healed_at: None,
-                    size: None,
                 });
                 return self.0.last();
             }
@@ -144,11 +128,6 @@ impl Firings {
         let firing = self.0.iter_mut().rfind(|firing| firing.id == id && firing.n == n)?;
         firing.end.get_or_insert(event.event);
         Some(firing)
-    }
-
-    /// Returns the firing that an event has healed.
-    pub fn healed_by(&self, event: &TraceEvent) -> Option<&Firing> {
-        self.0.iter().rfind(|firing| firing.end == Some(event.event) && firing.healed_at == Some(event.at))
     }
 
     /// Returns those that have hit a host.

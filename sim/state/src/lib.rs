@@ -36,11 +36,11 @@ mod stream_spec;
 mod traffic;
 
 pub use config::{
-    CheckerConfig, ConsumerSpec, GroupSpec, NotIdempotent, PoisonSpec, ProcessingSpec, ProducerSpec,
-    SendLimits, TransformSpec,
+    CheckerConfig, ConsumerSpec, GroupSpec, NotIdempotent, ProcessingSpec, ProducerSpec, SendLimits,
+    TransformSpec,
 };
 pub use coverage::Coverage;
-pub use end_of_run::{EndOfRun, FinalLog, FinalLogs, FinalRecord};
+pub use end_of_run::{EndOfRun, FinalLog, FinalLogs, FinalRecord, SettleEnd};
 pub use firings::{Firing, Firings};
 pub use model::sites::{FinalCluster, SiteModel};
 pub use model::*;

@@ -1,14 +1,17 @@
 //! Sets and maps of offsets or record numbers, stored as ranges.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use broker::collections::VecMap;
+use plan::history::Value;
+use plan::trace::offset_runs;
 
 /// A set of integers whose memory grows with the number of gaps, not with the number of members.
 #[derive(Debug, Clone, Default)]
 pub struct RangeSet {
     /// Start to end (exclusive). Ranges neither overlap nor touch.
-    ranges: VecMap<i64, i64>,
+    ranges: BTreeMap<i64, i64>,
 }
 
 impl RangeSet {
@@ -20,18 +23,26 @@ impl RangeSet {
     }
 
     /// Adds every number of `from..to`.
-    pub fn insert_range(&mut self, mut from: i64, mut to: i64) {
+    pub fn insert_range(&mut self, from: i64, mut to: i64) {
         if from >= to {
             return;
         }
-        if let Some((_, end)) = self.ranges.iter_mut().next_back().filter(|(_, end)| **end == from) {
-            *end = to;
+        // Offsets mostly arrive in order.
+        if let Some(mut last) = self.ranges.last_entry()
+            && *last.get() == from
+        {
+            last.insert(to);
             return;
         }
-        let touching = self.ranges.range(..=to).rev().take_while(|(_, end)| **end >= from);
-        for (start, end) in touching.map(|(start, end)| (*start, *end)).collect::<Vec<_>>() {
+        while let Some((&start, end)) = self.ranges.range_mut(..=to).next_back()
+            && *end >= from
+        {
+            to = to.max(*end);
+            if start <= from {
+                *end = to;
+                return;
+            }
             self.ranges.remove(&start);
-            (from, to) = (from.min(start), to.max(end));
         }
         self.ranges.insert(from, to);
     }
@@ -52,15 +63,19 @@ impl RangeSet {
     }
 
     /// Adds the offsets of the records that one poll returned, which are in ascending order.
-    pub fn insert_polled<T>(&mut self, records: &[(i64, T)]) {
-        for run in records.chunk_by(|record, next| record.0 + 1 == next.0) {
-            self.insert_range(run[0].0, run[run.len() - 1].0 + 1);
-        }
+    pub fn insert_polled(&mut self, records: &[(i64, Value)]) {
+        self.extend(offset_runs(records));
     }
 
     /// Returns whether the number is a member.
     pub fn contains(&self, number: i64) -> bool {
-        self.ranges.range(..=number).next_back().is_some_and(|(_, end)| number < *end)
+        self.range_of(number).is_some()
+    }
+
+    /// Returns the consecutive members that include this number.
+    pub fn range_of(&self, number: i64) -> Option<Range<i64>> {
+        let (start, end) = self.ranges.range(..=number).next_back()?;
+        (number < *end).then_some(*start..*end)
     }
 
     /// Returns whether every number of `from..to` is a member.
@@ -85,76 +100,39 @@ impl RangeSet {
 
     /// Returns the parts of `from..to` that are members, as pairs of start and end.
     pub fn overlaps(&self, from: i64, to: i64) -> Vec<(i64, i64)> {
-        let gaps = RangeSet { ranges: self.gaps(from, to).into_iter().collect() };
-        gaps.gaps(from, to)
+        let first = self.range_of(from).map_or(from, |range| range.start);
+        let ranges = self.ranges.range(first..).take_while(|(start, _)| from.max(**start) < to);
+        ranges.map(|(start, end)| (from.max(*start), to.min(*end))).collect()
     }
 
     /// Returns the parts of `from..to` that are not members, as pairs of start and end.
     pub fn gaps(&self, from: i64, to: i64) -> Vec<(i64, i64)> {
-        let mut next = from;
-        let mut gaps = Vec::new();
-        let first = self.ranges.range(..=from).next_back().map_or(from, |(start, _)| *start);
-        for (&start, &end) in self.ranges.range(first..).take_while(|(start, _)| **start < to) {
-            gaps.push((next, start.min(to)));
-            next = next.max(end);
+        self.iter_gaps(from, to).collect()
+    }
+
+    /// Like [`RangeSet::gaps`], but looks for each gap only when it is needed.
+    pub fn iter_gaps(&self, from: i64, to: i64) -> impl Iterator<Item = (i64, i64)> {
+        let next_gap = move |from: i64| {
+            let first = self.range_of(from).map_or(from, |range| range.end);
+            (first < to).then(|| (first, self.ranges.range(first..to).next().map_or(to, |(next, _)| *next)))
+        };
+        std::iter::successors(next_gap(from), move |(_, end)| next_gap(*end))
+    }
+}
+
+impl Extend<Range<i64>> for RangeSet {
+    fn extend<I: IntoIterator<Item = Range<i64>>>(&mut self, ranges: I) {
+        for range in ranges {
+            self.insert_range(range.start, range.end);
         }
-        gaps.push((next, to));
-        gaps.retain(|(from, to)| from < to);
-        gaps
     }
 }
 
 impl FromIterator<Range<i64>> for RangeSet {
     fn from_iter<I: IntoIterator<Item = Range<i64>>>(ranges: I) -> RangeSet {
-        let mut union = RangeUnion::default();
-        union.extend(ranges);
-        union.merge();
         let mut set = RangeSet::default();
-        for (from, to) in union.ranges {
-            set.insert_range(from, to);
-        }
+        set.extend(ranges);
         set
-    }
-}
-
-/// Collects ranges in any order. It merges them whenever their number has doubled, to save memory.
-#[derive(Debug, Clone, Default)]
-pub struct RangeUnion {
-    ranges: Vec<(i64, i64)>,
-    /// Their number after the last merge.
-    merged: usize,
-}
-
-impl RangeUnion {
-    /// The fewest ranges that are worth merging.
-    const MIN_MERGED: usize = 16_384;
-
-    /// Returns ranges that cover the union, in any order. They may overlap.
-    pub fn ranges(&self) -> impl Iterator<Item = Range<i64>> {
-        self.ranges.iter().map(|(from, to)| *from..*to)
-    }
-
-    fn merge(&mut self) {
-        self.ranges.sort_unstable();
-        self.ranges.dedup_by(|(from, to), (_, end)| {
-            let is_joined = from <= end;
-            if is_joined {
-                *end = (*end).max(*to);
-            }
-            is_joined
-        });
-        self.merged = self.ranges.len();
-    }
-}
-
-impl Extend<Range<i64>> for RangeUnion {
-    fn extend<I: IntoIterator<Item = Range<i64>>>(&mut self, ranges: I) {
-        for range in ranges.into_iter().filter(|range| !range.is_empty()) {
-            self.ranges.push((range.start, range.end));
-            if self.ranges.len() >= 2 * self.merged.max(Self::MIN_MERGED) {
-                self.merge();
-            }
-        }
     }
 }
 
@@ -233,17 +211,13 @@ mod tests {
 
     #[test]
     fn interleaved_ranges_are_merged_while_they_are_collected() {
-        let mut union = RangeUnion::default();
+        let mut union = RangeSet::default();
         for start in (0..100_000).step_by(1_000) {
             let [even, odd] = [0, 1].map(|first| (start + first..start + 1_000).step_by(2));
             union.extend(even.chain(odd).map(|number| number..number + 1));
         }
         union.extend([5..7, 200_000..200_000, 100_001..100_002]);
-        assert!(union.ranges().count() < 2 * RangeUnion::MIN_MERGED);
-        assert_eq!(
-            Vec::from_iter(RangeSet::from_iter(union.ranges()).ranges()),
-            [0..100_000, 100_001..100_002]
-        );
+        assert_eq!(union.ranges().collect::<Vec<_>>(), [0..100_000, 100_001..100_002]);
     }
 
     proptest! {

@@ -25,7 +25,7 @@ use budget::Budget;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The fields that only reruns fill in. A case that expects one gets up to [`RERUNS`] of them.
-const RERUN_FIELDS: [&str; 4] = ["status", "prevented_by", "reductions", "affected_seeds"];
+const RERUN_FIELDS: [&str; 3] = ["status", "prevented_by", "reductions"];
 const RERUNS: usize = 4;
 
 /// A scenario file, or one of its variants.
@@ -106,7 +106,8 @@ impl Case {
         if self.expectations.iter().any(|(_, line)| RERUN_FIELDS.iter().any(|field| line.contains(field))) {
             Reruns {
                 origin: &origin,
-                limit: RERUNS,
+                other_seeds: &[],
+                limit: Some(RERUNS),
                 workers: 1,
                 on_progress: &drop,
                 cancelled: &false.into(),

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, PoisonError};
 
+use kafkasim::cli::select::RunSelector;
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::report::{Reruns, ScenarioSource, report_with_candidates};
 use kafkasim::run::{RunOptions, RunSetup, simulate};
 use kafkasim::seed::Seed;
-use kafkasim::soak::{Kind, Trial};
 use reports::model::{ChangeStatus, Report};
 use tempfile::TempDir;
 
@@ -87,15 +87,28 @@ pub fn command(directory: &Path, arguments: &[&str]) -> Command {
 const NEED_A_PROCESS: [&str; 9] =
     ["certify", "explore", "serve", "ctl", "drive", "--step", "merge", "--shard", "--changed-since"];
 
-/// Runs a command, without reruns. It starts the binary only if the command needs its own process.
+/// Runs a command, without reruns and further seeds. It starts the binary only if the command needs its own process.
 pub fn kafkasim(directory: &Path, arguments: &[&str]) -> CommandOutput {
     if arguments.iter().any(|argument| NEED_A_PROCESS.contains(argument)) {
         return command(directory, arguments).output().expect("the binary starts").into();
     }
     match arguments {
-        ["run", _, ..] => execute(directory, &[arguments, &["--reruns=0"]].concat()),
+        ["run", _, ..] => execute_one_seed(directory, &[arguments, &["--reruns=0"]].concat()),
         _ => execute(directory, arguments),
     }
+}
+
+/// Executes `run SCENARIO ...` in this process, with seed 1 unless the arguments or the scenario give a seed.
+pub fn execute_one_seed(directory: &Path, arguments: &[&str]) -> CommandOutput {
+    let lacks_seed = || {
+        let Ok(selector) = RunSelector::parse(arguments[1], &Default::default()) else { return false };
+        selector.load().is_ok_and(|(origin, _)| !selector.has_seed(&origin))
+    };
+    let (lacks_seed, _) = kafkasim::console::capture(directory, lacks_seed).expect("the directory exists");
+    if lacks_seed && !arguments.iter().any(|argument| argument.starts_with("--seed")) {
+        return execute(directory, &[arguments, &["--seed=1"]].concat());
+    }
+    execute(directory, arguments)
 }
 
 /// Runs a command in this process.
@@ -185,19 +198,9 @@ pub fn assert_caught(text: &str, bug: &str, check: &str) {
     assert_has(&run(&text, 1), &["FAIL", check]);
 }
 
-/// Returns the text of a random scenario in `sim/tests/plans`.
-pub fn saved_plan(kind: Kind, seed: u64) -> String {
-    read(&root(), &format!("sim/tests/plans/{kind}-{seed}.toml"))
-}
-
-/// Runs a random scenario in `sim/tests/plans` as `explore` does.
-pub fn saved_trial(kind: Kind, seed: u64) -> Trial {
-    Trial::of_file(kind, seed, &saved_plan(kind, seed)).unwrap_or_else(|error| panic!("{error}"))
-}
-
-/// Runs a scenario with up to this many reruns, and returns its report.
+/// Runs one seed of a scenario with up to this many reruns, and returns its report.
 pub fn rerun(text: &str, limit: usize) -> Report {
-    let ended = execute(
+    let ended = execute_one_seed(
         directory(&[("a.toml", text)]).path(),
         &["run", "a.toml", "--format=json", &format!("--reruns={limit}")],
     );
@@ -216,8 +219,15 @@ pub fn assert_remedy(text: &str, change: &str) -> Report {
     let (mut report, mut candidates) = report_with_candidates(&outcome, &origin);
     let advised = Vec::from_iter(candidates.iter().map(|own| own.change.to_string()));
     candidates.retain(|own| own.change.to_string().ends_with(change));
-    Reruns { origin: &origin, limit: 1, workers: 1, on_progress: &drop, cancelled: &false.into() }
-        .add_to(&mut report, candidates);
+    Reruns {
+        origin: &origin,
+        other_seeds: &[],
+        limit: Some(1),
+        workers: 1,
+        on_progress: &drop,
+        cancelled: &false.into(),
+    }
+    .add_to(&mut report, candidates);
     let summary = reports::render::run(&report, &Default::default());
     assert!(
         report.changes.iter().any(|own| own.status == ChangeStatus::Remedy),

@@ -8,6 +8,7 @@ use crate::defects::DefectSet;
 use crate::group::record::StoredGroup;
 use crate::rpc::Outbox;
 use crate::time::{Duration, Instant, TimerQueue};
+use crate::timing::ProcessTiming;
 use crate::wire::messages::ConsumerProtocolSubscription;
 use crate::wire::{ErrorCode, decode_versioned};
 
@@ -62,6 +63,8 @@ pub struct GroupContext<'a> {
     pub out: &'a mut Outbox,
     /// The known Kafka bugs that are deliberately enabled in this run.
     pub defects: &'a DefectSet,
+    /// Decides which member succeeds a leader.
+    pub timing: ProcessTiming,
 }
 
 /// The reason, if any, to persist a group after an operation. See [`ClassicGroup::to_stored`].

@@ -284,7 +284,7 @@ impl ClassicGroup {
             self.remove_member(&id, ErrorCode::UnknownMemberId, context);
         }
         let join_timer = GroupTimer::Join(self.id.clone());
-        if !self.members.is_empty() && !self.elect_joined_leader() {
+        if !self.members.is_empty() && !self.elect_joined_leader(context) {
             // Only static members that have not rejoined remain, so keep waiting for them.
             context.timers.schedule(join_timer, context.now + self.rebalance_timeout());
             return Persist::No;
@@ -309,11 +309,12 @@ impl ClassicGroup {
 
     /// Picks a new leader if the current one has not rejoined. Returns whether the group has a leader that
     /// has joined.
-    fn elect_joined_leader(&mut self) -> bool {
+    fn elect_joined_leader(&mut self, context: &GroupContext<'_>) -> bool {
         let has_joined =
             |id: &Arc<str>| self.members.get(id).is_some_and(|member| member.awaiting_join.is_some());
         if !self.leader.as_ref().is_some_and(has_joined) {
-            self.leader = self.members.keys().find(|id| has_joined(id)).cloned();
+            let joined = self.members.keys().filter(|id| has_joined(id));
+            self.leader = joined.min_by_key(|id| context.timing.rank(id)).cloned();
         }
         self.leader.is_some()
     }

@@ -100,13 +100,14 @@ impl ClassicGroup {
         }
     }
 
-    /// Removes a member and fails its pending requests. The caller must start a rebalance if one is needed.
+    /// Removes a member and fails its pending requests. The caller must start a rebalance if one is needed. The first
+    /// member in a hash table succeeds a leader (`ClassicGroup.remove`).
     pub(super) fn remove_member(&mut self, id: &Arc<str>, error: ErrorCode, context: &mut GroupContext<'_>) {
         let Some(mut member) = self.members.remove(id) else { return };
         member.fail_pending(id, error, context);
         context.timers.cancel(&GroupTimer::Session(self.id.clone(), id.clone()));
         if self.leader.as_ref() == Some(id) {
-            self.leader = self.members.keys().next().cloned();
+            self.leader = self.members.keys().min_by_key(|id| context.timing.rank(id)).cloned();
         }
     }
 }

@@ -5,11 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::*;
+use crate::collections::VecSet;
 use crate::defects::DefectSet;
 use crate::io::{ConnectionId, Listener};
 use crate::rpc::{Outbox, Outgoing, ReplyTo};
 use crate::testing::text;
 use crate::time::{Duration, Instant, TimerQueue};
+use crate::timing::ProcessTiming;
 use crate::trace::Observation;
 use crate::wire::messages::join_group_request::JoinGroupRequestProtocol;
 use crate::wire::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -33,6 +35,7 @@ struct GroupHarness {
     emptied: usize,
     stored: Vec<Persist>,
     defects: DefectSet,
+    timing: ProcessTiming,
 }
 
 impl GroupHarness {
@@ -48,14 +51,21 @@ impl GroupHarness {
             emptied: 0,
             stored: Vec::new(),
             defects: DefectSet::none(),
+            timing: ProcessTiming::REGULAR,
         }
     }
 
     fn context<T>(&mut self, act: impl FnOnce(&mut ClassicGroup, &mut GroupContext<'_>) -> T) -> T {
         let mut out = Outbox::default();
         let (timers, defects) = (&mut self.timers, &self.defects);
-        let mut context =
-            GroupContext { now: self.now, initial_delay: DELAY, timers, out: &mut out, defects };
+        let mut context = GroupContext {
+            now: self.now,
+            initial_delay: DELAY,
+            timers,
+            out: &mut out,
+            defects,
+            timing: self.timing,
+        };
         let done = act(&mut self.group, &mut context);
         for outgoing in out.list {
             match outgoing {
@@ -403,4 +413,31 @@ fn the_next_coordinator_restores_the_group_from_the_log() {
     assert_eq!((harness.heartbeat("m1", 1), harness.heartbeat("m2", 1)), (Ok(()), Ok(())));
     let again = harness.sync("m2", 1, &[]);
     assert_eq!(harness.synced(again), (NO_ERROR, &b"b"[..]));
+}
+
+#[test]
+fn the_seed_decides_which_member_succeeds_a_leader() {
+    let successor = |timing, leaves: bool| {
+        let mut harness = GroupHarness { timing, ..GroupHarness::new() };
+        harness.join_as("", Some("leader"), &["range"], 5);
+        harness.join("");
+        harness.join("");
+        harness.advance(DELAY * 2);
+        let second = harness.join_as("m2", None, &["range", "sticky"], 3);
+        harness.join("m3");
+        if leaves {
+            assert!(harness.context(|group, context| group.leave("m1", None, context)).is_ok());
+        }
+        // A static leader that does not rejoin stays a member.
+        while !harness.has_response(second) {
+            assert_eq!(harness.heartbeat("m1", 1), Err(ErrorCode::RebalanceInProgress));
+            harness.advance(DELAY);
+        }
+        harness.joined(second).leader.to_string()
+    };
+    for leaves in [true, false] {
+        assert_eq!(successor(ProcessTiming::REGULAR, leaves), "m2");
+        let seen: VecSet<_> = (0..20).map(|seed| successor(ProcessTiming::started(seed), leaves)).collect();
+        assert_eq!(seen, ["m2", "m3"].map(String::from).into_iter().collect());
+    }
 }

@@ -24,12 +24,13 @@ use super::assignor::{self, MemberSpec};
 use super::group::ConsumerGroup;
 use super::member::{Assignment, ConsumerMember, CurrentAssignment, Subscription};
 use super::record::{ConsumerRecord, GroupEpoch, ResolvedRegex, TargetEpoch};
-use crate::collections::VecMap;
+use crate::collections::{VecMap, sort_by_key};
 use crate::ids::{Offset, TopicId};
 use crate::metadata::{MetadataImage, digest};
 use crate::security::Access;
 use crate::security::acl::ResourceKind;
 use crate::time::{Duration, Instant};
+use crate::timing::ProcessTiming;
 use crate::wire::ApiKey;
 use crate::wire::messages::ConsumerGroupHeartbeatRequest;
 use crate::wire::{ErrorCode, StrBytes};
@@ -323,6 +324,7 @@ impl ConsumerGroup {
         image: &MetadataImage,
         known: &[String],
         interval: Duration,
+        timing: ProcessTiming,
         now: Instant,
     ) -> Vec<ConsumerRecord> {
         let target_epoch = TargetEpoch { epoch: self.epoch.epoch, timestamp_ms: now.as_unix_ms() };
@@ -341,15 +343,22 @@ impl ConsumerGroup {
             let existing = || self.topics_of(subscription).filter_map(topic).collect();
             wanted.entry((&subscription.topics, &subscription.regex)).or_insert_with(existing);
         }
-        let candidates = self.members.iter().map(|(id, member)| MemberSpec {
+        let assignor = self.assignor(known);
+        let mut members: Vec<_> = self.members.iter().collect();
+        // `uniform` follows a hash table of member ids. Those of classic members begin with a name, so their order is
+        // not random. `range` sorts them in Kafka too.
+        if assignor != "range" && self.members.values().any(ConsumerMember::is_classic) {
+            sort_by_key(&mut members, |(id, _)| timing.rank(id));
+        }
+        let candidates = members.iter().map(|&(id, member)| MemberSpec {
             topics: &wanted[&(&member.subscription.topics, &member.subscription.regex)],
             target: self.targets.get(id).unwrap_or(&empty),
             instance_id: member.subscription.instance_id.as_deref(),
         });
         let candidates: Vec<MemberSpec<'_>> = candidates.collect();
-        let targets = assignor::assign(self.assignor(known), &candidates);
+        let targets = assignor::assign(assignor, &candidates);
         let changed =
-            self.members.keys().zip(&candidates).zip(targets).filter_map(|((id, before), target)| {
+            members.iter().zip(&candidates).zip(targets).filter_map(|((&(id, _), before), target)| {
                 let Cow::Owned(target) = target else { return None };
                 if target != *before.target { Some((id, target)) } else { None }
             });

@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::collections::VecSet;
 use crate::config::MigrationPolicy;
 use crate::group::GroupCoordinator;
 use crate::group::consumer::tests::{heartbeat_request, join};
 use crate::group::consumer::{LEAVE_EPOCH, assignment_by_topic_id, encode_assignment};
 use crate::group::tests::Harness;
 use crate::testing::text;
+use crate::timing::ProcessTiming;
 use crate::trace::Observation;
 use crate::wire::messages::consumer_protocol_subscription::TopicPartition as OwnedTopic;
 use crate::wire::messages::join_group_request::JoinGroupRequestProtocol;
@@ -360,4 +362,23 @@ fn a_new_coordinator_continues_the_migration() {
     let names: Vec<Arc<str>> = harness.coordinator.groups.classic.keys().cloned().collect();
     assert_eq!(names, [Arc::from("g")]);
     harness.call(GroupCoordinator::handle_timer);
+}
+
+#[test]
+fn the_seed_decides_which_classic_member_gets_a_free_partition() {
+    let owners = |timing| {
+        let mut harness = Harness::new();
+        harness.coordinator.groups.timing = timing;
+        harness.send_heartbeat(&join("a")).unwrap();
+        harness.send_heartbeat(&join("b")).unwrap();
+        let classic = [(); 3].map(|()| harness.send_join(&join_request("", &[]), 3).unwrap().unwrap().0);
+        harness.send_heartbeat(&heartbeat_request("a", LEAVE_EPOCH, None)).unwrap();
+        harness.rejoin(&classic[0], &[]).unwrap();
+        let groups = &harness.coordinator.groups;
+        let partition = groups.coordinator_partition("g", &harness.image).unwrap();
+        let targets = &groups.consumer_group(partition, "g").unwrap().targets;
+        classic.map(|id| targets.get(id.as_str()).is_some_and(|target| !target.is_empty()))
+    };
+    let seen: VecSet<_> = (0..30).map(|seed| owners(ProcessTiming::started(seed))).collect();
+    assert!((0..3).all(|member| seen.iter().any(|owners| owners[member])), "{seen:?}");
 }

@@ -3,15 +3,16 @@
 //! Each partition gets the same number of members, the least with which every member has a partition. Members keep their
 //! partitions as far as the balance allows.
 //!
-//! Differs from Kafka: where several assignments of a share group are equally balanced, the choice is fixed.
-//! Kafka chooses by the order of a hash table.
+//! Differs from Kafka: where several assignments of a share group are equally balanced, each coordinator chooses by
+//! its own order of the members. Kafka's hash table has the same order on every coordinator.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use crate::collections::{VecMap, VecSet};
+use crate::collections::{VecMap, VecSet, sort_by_key};
 use crate::group::consumer::Assignment;
 use crate::ids::TopicId;
+use crate::timing::ProcessTiming;
 
 type Targets = VecMap<Arc<str>, Assignment>;
 
@@ -20,6 +21,7 @@ pub(super) fn assign(
     subscriptions: &VecMap<Arc<str>, VecSet<TopicId>>,
     partitions: &Assignment,
     current: &Targets,
+    timing: ProcessTiming,
 ) -> Targets {
     let mut targets: Targets =
         subscriptions.keys().map(|member| (member.clone(), Assignment::new())).collect();
@@ -27,9 +29,9 @@ pub(super) fn assign(
         subscriptions.values().zip(subscriptions.values().skip(1)).all(|(previous, next)| previous == next);
     let partitions = Vec::from_iter(partitions.iter().copied());
     for pool in partitions.chunk_by(|previous, next| is_homogeneous || previous.0 == next.0) {
-        let members = Vec::from_iter(
-            subscriptions.iter().filter(|(_, topics)| topics.contains(&pool[0].0)).map(|(id, _)| id),
-        );
+        let subscribed = subscriptions.iter().filter(|(_, topics)| topics.contains(&pool[0].0));
+        let mut members: Vec<_> = subscribed.map(|(id, _)| id).collect();
+        sort_by_key(&mut members, |id| timing.rank(id));
         let owned = |member: usize, partition: usize| {
             current.get(members[member]).is_some_and(|all| all.contains(&pool[partition]))
         };
@@ -101,6 +103,21 @@ mod tests {
     }
 
     #[test]
+    fn the_seed_decides_which_member_gets_a_partition() {
+        let topic = TopicId::from_u128(1);
+        let subscriptions =
+            ["x", "y"].into_iter().map(|id| (id.into(), [topic].into_iter().collect())).collect();
+        let partitions = [(topic, 0), (topic, 1)].into_iter().collect();
+        let x_has_first = |timing| {
+            let targets = assign(&subscriptions, &partitions, &Targets::new(), timing);
+            targets.get("x").is_some_and(|target| target.contains(&(topic, 0)))
+        };
+        assert!(x_has_first(ProcessTiming::REGULAR));
+        let seen: VecSet<_> = (0..20).map(|seed| x_has_first(ProcessTiming::started(seed))).collect();
+        assert_eq!(seen.len(), 2);
+    }
+
+    #[test]
     fn a_member_gets_only_the_topics_to_which_it_subscribes() {
         let (a, b) = (TopicId::from_u128(1), TopicId::from_u128(2));
         let subscriptions =
@@ -109,6 +126,7 @@ mod tests {
             &subscriptions.into_iter().collect(),
             &[(a, 0), (b, 0)].into_iter().collect(),
             &Targets::new(),
+            ProcessTiming::REGULAR,
         );
         let lists = targets.values().map(|target| Vec::from_iter(target.iter().copied()));
         assert_eq!(Vec::from_iter(lists), [vec![(a, 0)], vec![(a, 0), (b, 0)]]);

@@ -9,6 +9,7 @@ use crate::group::consumer::{Assignment, TargetEpoch, topics_hash};
 use crate::ids::TopicId;
 use crate::metadata::MetadataImage;
 use crate::time::{Duration, Instant};
+use crate::timing::ProcessTiming;
 use crate::wire::share::{NamedPartitions, by_topic};
 
 /// A member of a share group.
@@ -147,7 +148,13 @@ impl ShareGroup {
     }
 
     /// Returns the records of a new target assignment, if the current one is stale and at least `interval` old.
-    pub(super) fn assign(&self, interval: Duration, image: &MetadataImage, now: Instant) -> Vec<ShareRecord> {
+    pub(super) fn assign(
+        &self,
+        interval: Duration,
+        image: &MetadataImage,
+        timing: ProcessTiming,
+        now: Instant,
+    ) -> Vec<ShareRecord> {
         if self.target_epoch.epoch == self.epoch.epoch || self.target_epoch.is_within(interval, now) {
             return Vec::new();
         }
@@ -155,7 +162,7 @@ impl ShareGroup {
             member.subscription.topics.iter().filter_map(|name| image.topic_id(name)).collect()
         };
         let subscriptions = self.members.iter().map(|(id, member)| (id.clone(), topic_ids(member))).collect();
-        let targets = assign(&subscriptions, &self.assignable_partitions(image), &self.targets);
+        let targets = assign(&subscriptions, &self.assignable_partitions(image), &self.targets, timing);
         let changed = targets.into_iter().filter(|(member, target)| self.targets.get(member) != Some(target));
         let epoch = TargetEpoch { epoch: self.epoch.epoch, timestamp_ms: now.as_unix_ms() };
         let records = changed.map(|(member, target)| ShareRecord::Target { member, value: Some(target) });

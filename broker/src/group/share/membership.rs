@@ -163,7 +163,8 @@ fn update_member(
     })?;
     let duration = |name, default| group_duration_config(id, name, image).unwrap_or(default);
     let interval = duration("share.assignment.interval.ms", groups.config.group_share_assignment_interval);
-    groups.update_share(at, context, |group| group.assign(interval, image, now))?;
+    let timing = groups.timing;
+    groups.update_share(at, context, |group| group.assign(interval, image, timing, now))?;
     groups.update_share(at, context, |group| Vec::from_iter(group.reconcile(member, image)))?;
     initialize_new_partitions(groups, at, context)?;
     let group = groups.share_group(partition, id).ok_or(ErrorCode::GroupIdNotFound)?;

@@ -8,6 +8,7 @@
 use std::cmp::{Ordering, Reverse};
 
 use crate::collections::{VecMap, sort, sort_by_key};
+use crate::timing::ProcessTiming;
 use crate::wire::streams::{Task, TaskAssignment, TaskOffset};
 
 /// The input to the assignor for one member.
@@ -23,12 +24,19 @@ pub struct MemberSpec<'a> {
 
 /// Computes the tasks of each member, in the order of `members`. `tasks` pairs each task with whether it is
 /// stateful. Each stateful task gets `standbys` standby replicas, as far as there are enough processes.
-pub fn assign(tasks: &[(Task, bool)], members: &[MemberSpec<'_>], standbys: usize) -> Vec<TaskAssignment> {
+pub fn assign(
+    tasks: &[(Task, bool)],
+    members: &[MemberSpec<'_>],
+    standbys: usize,
+    timing: ProcessTiming,
+) -> Vec<TaskAssignment> {
     let mut by_partition: Vec<_> = tasks.iter().collect();
     sort_by_key(&mut by_partition, |((id, partition), _)| (*partition, id));
     let stateful = by_partition.iter().rev().filter(|(_, has_stores)| *has_stores);
     let stateful: Vec<&Task> = stateful.map(|(task, _)| task).collect();
     let mut assignor = StickyAssignor::new(members, tasks.len(), stateful.len().saturating_mul(standbys));
+    // Kafka starts from a hash table of random process ids. Ours are the names of the instances.
+    sort_by_key(&mut assignor.queue, |process| timing.rank(process));
     assignor.assign_active(by_partition.into_iter().map(|(task, _)| task).collect());
     assignor.assign_standbys(&stateful, standbys);
     assignor.assignments

@@ -19,6 +19,7 @@ use crate::group::consumer::{JOIN_EPOCH, LEAVE_STATIC_EPOCH, TargetEpoch};
 use crate::ids::topic_name_error;
 use crate::metadata::MetadataImage;
 use crate::time::Instant;
+use crate::timing::ProcessTiming;
 use crate::wire::ErrorCode;
 use crate::wire::streams::{
     StreamsGroupHeartbeatRequest, Subtopology, TaskAssignment, TaskOffset, Tasks, Topology,
@@ -272,6 +273,7 @@ impl StreamsGroup {
         configured: &ConfiguredTopology,
         standbys: usize,
         offsets: impl Fn(&str) -> &'a [TaskOffset],
+        timing: ProcessTiming,
         now: Instant,
     ) -> Vec<StreamsRecord> {
         let tasks = self.subtopologies().flat_map(|subtopology| {
@@ -284,7 +286,7 @@ impl StreamsGroup {
             offsets: offsets(id),
         });
         let assignments =
-            assignor::assign(&tasks.collect::<Vec<_>>(), &candidates.collect::<Vec<_>>(), standbys);
+            assignor::assign(&tasks.collect::<Vec<_>>(), &candidates.collect::<Vec<_>>(), standbys, timing);
         let changed = self
             .members
             .keys()

@@ -3,9 +3,11 @@
 use proptest::prelude::*;
 
 use super::assignor::{MemberSpec, assign};
+use crate::collections::VecSet;
 use crate::group::tests::{Harness, topic};
 use crate::metadata::{FeatureLevelRecord, STREAMS_VERSION};
 use crate::time::Duration;
+use crate::timing::ProcessTiming;
 use crate::wire::streams::*;
 use crate::wire::{ApiKey, ErrorCode, Response};
 
@@ -218,7 +220,21 @@ fn a_lost_task_is_assigned_to_a_member_that_has_its_state() {
         assigned,
         offsets: &[],
     });
-    assert_eq!(assign(&all, &members, 0), [assignment(&[0], &[]), assignment(&[1, 2], &[])]);
+    assert_eq!(
+        assign(&all, &members, 0, ProcessTiming::REGULAR),
+        [assignment(&[0], &[]), assignment(&[1, 2], &[])]
+    );
+}
+
+#[test]
+fn the_seed_decides_which_process_gets_a_new_task() {
+    let all: Vec<_> = tasks(&[0]).into_iter().map(|task| (task, true)).collect();
+    let assigned = &TaskAssignment::default();
+    let members = ["a", "b", "c"].map(|process| MemberSpec { process, assigned, offsets: &[] });
+    let owner = |timing| assign(&all, &members, 0, timing).iter().position(|own| !own.active.is_empty());
+    assert_eq!(owner(ProcessTiming::REGULAR), Some(0));
+    let seen: VecSet<_> = (0..20).filter_map(|seed| owner(ProcessTiming::started(seed))).collect();
+    assert_eq!(seen.len(), 3);
 }
 
 proptest! {
@@ -227,6 +243,7 @@ proptest! {
         processes in prop::collection::vec("[abc]", 1..6),
         owners in prop::collection::vec((0..8_usize, 0..8_usize), 0..12),
         standbys in 0..3_usize,
+        seed: u64,
     ) {
         let all: Vec<(Task, bool)> = (0..owners.len() as i32).map(|n| (("0".into(), n), true)).collect();
         let mut assigned = vec![TaskAssignment::default(); 8];
@@ -235,7 +252,7 @@ proptest! {
             assigned[*keeper].standby.insert(task.clone());
         }
         let members: Vec<_> = processes.iter().zip(&assigned).map(|(process, assigned)| MemberSpec { process, assigned, offsets: &[] }).collect();
-        let assignments = assign(&all, &members, standbys);
+        let assignments = assign(&all, &members, standbys, ProcessTiming::started(seed));
         let distinct = |names: Vec<&String>| names.into_iter().collect::<std::collections::BTreeSet<_>>().len();
         let wanted = (1 + standbys).min(distinct(processes.iter().collect()));
         for (task, _) in &all {

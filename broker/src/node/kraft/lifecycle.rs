@@ -21,6 +21,7 @@ use crate::release::Release;
 use crate::replica::LogDirIds;
 use crate::rpc::{Call, CallResult, Caller, Outbox};
 use crate::time::{Duration, Instant, earliest};
+use crate::timing::{Periodic, ProcessTiming};
 use crate::trace::Observation;
 use crate::wire::messages::broker_registration_request::{
     BrokerRegistrationRequest, Feature, Listener as WireListener,
@@ -86,6 +87,7 @@ pub struct LifecycleManager {
     release: Release,
     rack: Option<StrBytes>,
     heartbeat_interval: Duration,
+    timing: ProcessTiming,
     request_timeout: Duration,
     previous_broker_epoch: BrokerEpoch,
     state: State,
@@ -132,6 +134,7 @@ impl LifecycleManager {
             release: config.broker.release,
             rack: config.rack.clone().map(StrBytes::from_string),
             heartbeat_interval: config.broker.heartbeat_interval,
+            timing: config.timing,
             request_timeout: config.broker.session_timeout / 2,
             previous_broker_epoch,
             state: State::Starting,
@@ -264,7 +267,7 @@ impl LifecycleManager {
             return LifecycleEvent::None;
         }
         self.in_flight = None;
-        self.next_at = now + self.heartbeat_interval;
+        self.next_at = self.timing.next(Periodic::BrokerHeartbeat, self.heartbeat_interval, now);
         match result {
             Ok(Response::BrokerRegistration(response)) if response.error_code == NO_ERROR => {
                 self.broker_epoch = response.broker_epoch;

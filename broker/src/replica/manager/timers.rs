@@ -1,11 +1,13 @@
 //! The replica manager's deadlines: periodic tasks, backoffs, and the expiry of delayed requests.
 
 use super::{ReplicaManager, WRITEBACK_INTERVAL};
+use crate::config::NodeConfig;
 use crate::idle::IdleTimers;
 use crate::ids::NodeId;
 use crate::replica::Scope;
 use crate::replica::flushing::write_log_starts;
-use crate::time::{Duration, Instant, earliest};
+use crate::time::{Duration, Instant, TimerQueue, earliest};
+use crate::timing::Periodic;
 
 /// The replica manager's timers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +30,38 @@ pub(super) enum Timer {
     Retention,
     /// The broker has received its epoch: check whether the metadata is recent enough to apply.
     CatchUp,
+}
+
+/// Returns the first run of each periodic task of a broker that boots at `now`.
+///
+/// Differs from Kafka (affects results): the first retention check after a restart comes after at most
+/// `log.retention.check.interval.ms`, even if `log.initial.task.delay.ms` is longer.
+pub(super) fn periodic_tasks(node: &NodeConfig, now: Instant) -> TimerQueue<Timer> {
+    let config = &node.broker;
+    let mut timers = TimerQueue::default();
+    for (timer, periodic, period) in [
+        (Timer::IsrShrink, Periodic::IsrShrink, config.replica_lag_time_max / 2),
+        (
+            Timer::HighWatermarkCheckpoint,
+            Periodic::HighWatermarkCheckpoint,
+            config.high_watermark_checkpoint_interval,
+        ),
+        (
+            Timer::RecoveryPointCheckpoint,
+            Periodic::RecoveryPointCheckpoint,
+            config.flush_offset_checkpoint_interval,
+        ),
+        (Timer::Writeback, Periodic::Writeback, WRITEBACK_INTERVAL),
+    ] {
+        timers.schedule(timer, node.timing.next(periodic, period, now));
+    }
+    let checkpoint =
+        node.timing.in_startup(Periodic::LogStartCheckpoint, config.start_offset_checkpoint_interval, now);
+    timers.schedule(Timer::LogStartCheckpoint, checkpoint.unwrap_or(now + config.initial_task_delay));
+    let retention = node.timing.in_startup(Periodic::Retention, config.retention_check_interval, now);
+    let delay = config.retention_check_interval.min(config.initial_task_delay);
+    timers.schedule(Timer::Retention, retention.unwrap_or(now + delay));
+    timers
 }
 
 impl ReplicaManager {

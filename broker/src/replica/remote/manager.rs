@@ -17,6 +17,7 @@ use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outgoing;
 use crate::tiered::{LocalUsage, REMOTE_METADATA_TOPIC, RemoteSegment, TieredChange};
 use crate::time::{Duration, Instant, earliest};
+use crate::timing::Periodic;
 
 /// The pause between two attempts to create the metadata topic.
 const CREATION_BACKOFF: Duration = Duration::from_millis(500);
@@ -304,7 +305,8 @@ impl LeaderTasks {
 }
 
 fn next_run(partitions: &Partitions, scope: &Scope<'_>) -> Instant {
-    scope.now + partitions.config().remote_task_interval.max(Duration::from_millis(1))
+    let period = partitions.config().remote_task_interval.max(Duration::from_millis(1));
+    partitions.timing.next(Periodic::RemoteLogTask, period, scope.now)
 }
 
 /// Updates a replica's highest uploaded offset, which in Kafka 4.4.0 only rises.

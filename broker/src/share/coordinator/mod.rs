@@ -22,6 +22,7 @@ use crate::records;
 use crate::replica::PartitionKey;
 use crate::rpc::{Outbox, Outgoing, ReplyTo};
 use crate::time::{Duration, Instant, earliest};
+use crate::timing::{Periodic, ProcessTiming};
 use crate::wire::{ErrorCode, Request};
 use shard::ShareShard;
 
@@ -48,6 +49,7 @@ pub struct ShareCoordinator {
     write_timeout: Duration,
     updates_per_snapshot: u32,
     defects: DefectSet,
+    timing: ProcessTiming,
     /// When the next maintenance is due, once a partition has been loaded.
     maintenance_due: Option<Instant>,
 }
@@ -61,6 +63,7 @@ impl ShareCoordinator {
             write_timeout: config.broker.share_write_timeout,
             updates_per_snapshot: config.broker.share_updates_per_snapshot.unsigned_abs(),
             defects: config.defects.clone(),
+            timing: config.timing,
             maintenance_due: None,
         }
     }
@@ -173,7 +176,9 @@ impl ShareCoordinator {
                 tracing::error!(partition, %error, "failed to load a partition of {SHARE_STATE_TOPIC}")
             }
         }
-        self.maintenance_due.get_or_insert(context.now + MAINTENANCE_INTERVAL);
+        let due =
+            self.timing.next_on_demand(Periodic::ShareStateMaintenance, MAINTENANCE_INTERVAL, context.now);
+        self.maintenance_due.get_or_insert(due);
         let completed = self.runtime.on_high_watermark(partition, high_watermark);
         self.finish(completed, Ok(()), context.out);
     }

@@ -16,6 +16,7 @@ use crate::io::Address;
 use crate::metadata::{MetadataImage, ResourceType};
 use crate::rpc::{CallResult, Outbox, Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
+use crate::timing::{Periodic, ProcessTiming};
 use crate::trace::Observation;
 use crate::wire::control::ControlledShutdownResponse;
 use crate::wire::{ErrorCode, Request, Response};
@@ -41,6 +42,7 @@ pub struct ZkController {
     epoch: Option<i32>,
     channels: BrokerChannels,
     rebalance_at: Option<Instant>,
+    timing: ProcessTiming,
     /// The topics whose own config enables unclean elections.
     unclean_topics: VecSet<Arc<str>>,
     /// Whether the controller continues in a new session without an election (only with the known bug Z04).
@@ -69,6 +71,7 @@ impl ZkController {
             epoch: None,
             channels: BrokerChannels::new(config.broker.request_timeout),
             rebalance_at: None,
+            timing: config.timing,
             unclean_topics: VecSet::new(),
             skips_election: false,
             is_shut_down: false,
@@ -259,7 +262,11 @@ impl ZkController {
                     out.reply(waiting.to, response);
                 }
             }
-            Output::ScheduleRebalance(delay) => self.rebalance_at = Some(now + delay),
+            Output::ScheduleRebalance(delay) => {
+                let period = self.host.settings.leader_imbalance_check_interval;
+                let in_startup = self.timing.in_startup(Periodic::LeaderImbalanceCheck, period, now);
+                self.rebalance_at = Some(in_startup.unwrap_or(now + delay));
+            }
             Output::Emit(event) => out.emit(Observation::ZkMode(event)),
         }
     }

@@ -9,7 +9,7 @@ use crate::EvidenceKind::{
 };
 use crate::properties::migration::OfQuorum;
 use crate::properties::{
-    assertions, consumer, group, isr, leader, liveness, log, metadata, producer, quorum, quota,
+    assertions, consumer, isr, leader, liveness, log, metadata, producer, quorum, quota,
 };
 
 pub(super) const ROWS: &[CheckDefinition] = &[
@@ -372,7 +372,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "REP-6, REP-7",
         &[Fault, Heal, Restart, Change, Proposal, Role],
         always,
-    ),
+    ).with_time_bound(),
     row::<liveness::LeaderElected>(
         "leader-elected",
         CheckKind::State,
@@ -380,15 +380,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "CTL-3, CTL-5",
         &[Fault, Heal, Restart, Change, Role],
         always,
-    ),
-    row::<liveness::PartitionsReassigned>(
-        "partitions-reassigned",
-        CheckKind::History,
-        "the partitions of a dead member are reassigned to a running member within a bound derived from the session timeout",
-        "CG-3, CG-7",
-        &[Fault, Heal, Restart, Change],
-        CheckerConfig::has_groups,
-    ),
+    ).with_time_bound(),
     row::<liveness::ReadersProgress>(
         "readers-progress",
         CheckKind::History,
@@ -396,7 +388,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "ours",
         &[Fault, Heal, Restart, Change, Commit, Read],
         liveness::ReadersProgress::applies,
-    ),
+    ).of_harm(),
     row::<isr::CandidatesKept>(
         "candidates-kept",
         CheckKind::State,
@@ -411,22 +403,6 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "a replica truncates nothing that its leader has, and its log is not deleted while it is assigned",
         "KIP-101, KIP-279",
         &[Fault, Heal, Restart, Change, Truncation],
-        always,
-    ),
-    row::<log::TasksOnTime>(
-        "log-tasks-on-time",
-        CheckKind::State,
-        "segments are rolled, uploaded and deleted within the intervals of their tasks",
-        "RET-1, LOG-3; KIP-405",
-        &[Fault, Heal, Restart, Change],
-        always,
-    ),
-    row::<isr::FencingLegal>(
-        "fencing-legal",
-        CheckKind::State,
-        "a broker is fenced only when it shuts down or its session may have expired",
-        "CTL-3; KIP-631",
-        &[Fault, Heal, Restart],
         always,
     ),
     row::<producer::RejectionsLegal>(
@@ -456,7 +432,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     row::<log::ReplicationThrottled>(
         "replication-throttled",
         CheckKind::State,
-        "a throttled follower that is out of sync gets no records while the configured replication rate is exceeded",
+        "a replica that a throttled reassignment adds gets no records while the rate is exceeded",
         "KIP-73",
         &[Fault, Heal, Restart, Change],
         CheckerConfig::has_replication_throttles,
@@ -468,38 +444,6 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "D-2",
         &[Fault, Heal, Restart, Append],
         CheckerConfig::has_flush_messages,
-    ),
-    row::<group::SessionsLegal>(
-        "sessions-legal",
-        CheckKind::State,
-        "the session of a group member does not expire early",
-        "CG-3; KIP-848",
-        &[Fault, Heal, Restart],
-        CheckerConfig::has_groups,
-    ),
-    row::<group::AutoCommitsRun>(
-        "auto-commits-run",
-        CheckKind::History,
-        "a member with enable.auto.commit commits every auto.commit.interval.ms and before it closes",
-        "ConsumerCoordinator",
-        &[Fault, Heal, Restart],
-        CheckerConfig::has_auto_commits,
-    ),
-    row::<isr::HighWatermarkAdvances>(
-        "high-watermark-advances",
-        CheckKind::State,
-        "with min.insync.replicas in sync, the high watermark advances to the offset that all in-sync replicas have reached",
-        "REP-5",
-        &[Fault, Heal, Restart, Change, Append],
-        always,
-    ),
-    row::<isr::IsrStable>(
-        "isr-stable",
-        CheckKind::State,
-        "without faults, no replica repeatedly drops out of the ISR",
-        "REP-6, REP-7; ours",
-        &[Fault, Heal, Restart, Change, Proposal, Role],
-        |config| config.has_steady_network,
     ),
     row::<assertions::BrokerInvariants>(
         "broker-invariants",

@@ -43,5 +43,6 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "migration-driver-works",
         "the migration does not break down, and without faults its driver keeps writing to ZooKeeper",
         "KAFKA-16171, KAFKA-17146",
-    ),
+    )
+    .with_time_bound(),
 ];

@@ -23,6 +23,14 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         |config| config.has_mirrors,
     )
     .of_harm(),
+    row::<mirror::SourceTasks>(
+        "mirror-tasks",
+        CheckKind::History,
+        "a source task changes no record, and stores its position after the target's acknowledgement",
+        "KIP-382",
+        &[Fault],
+        |config| config.has_mirrors,
+    ),
     row::<mirror::OffsetSyncs>(
         "mirror-offset-syncs",
         CheckKind::History,

@@ -56,6 +56,9 @@ pub struct CheckDefinition {
     /// Whether it is a check of harm: it counts what applications experience, and so reports harm to records as harm
     /// also if no cause was recorded. For the other checks, that is a violation.
     pub reports_harm: bool,
+    /// Whether it requires something within a time. That time counts only while no network, disk or clock fault is
+    /// active, and the hosts concerned run.
+    pub is_time_bound: bool,
 }
 
 type ExternalCheck = fn(&EndOfRun, &Model, &mut Findings);
@@ -63,6 +66,10 @@ type ExternalCheck = fn(&EndOfRun, &Model, &mut Findings);
 impl CheckDefinition {
     const fn of_harm(self) -> CheckDefinition {
         CheckDefinition { reports_harm: true, ..self }
+    }
+
+    const fn with_time_bound(self) -> CheckDefinition {
+        CheckDefinition { is_time_bound: true, ..self }
     }
 
     const fn with_external(self, external: ExternalCheck) -> CheckDefinition {
@@ -89,6 +96,7 @@ const fn row<C: Check + Default + 'static>(
         bounds: &[],
         external: None,
         reports_harm: false,
+        is_time_bound: false,
     }
 }
 

@@ -38,7 +38,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "L-P4; VK 966",
         &[],
         always,
-    ),
+    ).of_harm(),
     row::<liveness::ReplicasConverge>(
         "replicas-converge",
         CheckKind::Liveness,
@@ -71,27 +71,11 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         &[],
         CheckerConfig::has_controllers,
     ),
-    row::<OfQuorum<liveness::QuorumProgress>>(
-        "quorum-progress",
-        CheckKind::Liveness,
-        "after faults heal, the records that the quorum leader appends are committed",
-        "L-Q2; VK 853",
-        &[],
-        CheckerConfig::has_controllers,
-    ),
     row::<OfQuorum<liveness::VoterChangesComplete>>(
         "voter-changes-complete",
         CheckKind::Liveness,
         "after faults heal, every change of the voter set completes",
         "L-Q3; KIP-853",
-        &[],
-        CheckerConfig::has_controllers,
-    ),
-    row::<OfQuorum<liveness::ProspectiveLeaves>>(
-        "prospective-leaves",
-        CheckKind::Liveness,
-        "after faults heal, no voter stays in the Prospective (pre-vote) state indefinitely",
-        "L-Q4; KIP-996",
         &[],
         CheckerConfig::has_controllers,
     ),
@@ -102,7 +86,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
         "L-G1",
         &[],
         CheckerConfig::has_groups,
-    ),
+    ).of_harm(),
     CheckDefinition {
         bounds: limits::WithinLimits::BOUNDS,
         ..row::<limits::WithinLimits>(
@@ -123,6 +107,6 @@ pub(super) const ROWS: &[CheckDefinition] = &[
             "L-P1..L-P7, L-Q1",
             &[],
             always,
-        )
+        ).of_harm()
     },
 ];

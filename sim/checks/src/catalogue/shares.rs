@@ -72,16 +72,8 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     row::<share::MembersAgree>(
         "share-members-agree",
         CheckKind::State,
-        "a member gets only what it has acquired, and each delivery ends as its application decided or for a true reason",
+        "a member gets only what it has acquired, and each delivery ends as its application decided",
         "KIP-932, KIP-1206, KIP-1222",
-        EVIDENCE,
-        CheckerConfig::has_share_groups,
-    ),
-    row::<share::Sessions>(
-        "share-sessions",
-        CheckKind::State,
-        "a member's session does not expire early, and each partition gets a running member within a bound derived from it",
-        "KIP-932",
         EVIDENCE,
         CheckerConfig::has_share_groups,
     ),

@@ -62,7 +62,7 @@ pub(super) const ROWS: &[CheckDefinition] = &[
     ),
     zk_row::<OfZkController<zk_mode::ControllerActs>>(
         "controller-acts",
-        "the ZooKeeper controller shrinks ISRs, ends reassignments and elects preferred leaders when that is due, and not before",
+        "the ZooKeeper controller ends no reassignment early, and replaces a working leader only on request",
         "KafkaController, KIP-455",
     ),
     zk_row::<Converges<zk_mode::BrokerViews>>(

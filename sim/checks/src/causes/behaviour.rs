@@ -1,18 +1,16 @@
 //! What every cause declares about itself.
 
-use std::mem::discriminant;
-
 use reports::model::{Anomaly as Harm, CauseKind};
 
 use crate::anomaly::AnomalyKind;
 use crate::anomaly::AnomalyKind::*;
 
 /// A documented behaviour of Kafka. A value has the details of one occurrence.
-pub trait Behaviour: PartialEq {
+pub trait Behaviour {
     /// The situations in which it occurs, for `kafkasim list causes` and the reference page.
     const SITUATIONS: &[CauseRow];
 
-    /// Where a recorded scope is wider than the harm, so that a bug inside it is reported as permitted.
+    /// Where a recorded scope is wider than the harm, so that a bug inside it is reported with this cause.
     const LIMITS: &[&str] = &[];
 
     /// Returns the name under which reports and scenarios know it.
@@ -26,12 +24,6 @@ pub trait Behaviour: PartialEq {
 
     /// Describes the setting or event that allows the anomaly.
     fn text(&self) -> String;
-
-    /// Returns whether an occurrence in another run is the same behaviour. Hosts, partitions, counts and the values of
-    /// limits may differ.
-    fn is_similar_to(&self, other: &Self) -> bool {
-        self == other
-    }
 }
 
 /// One situation in which Kafka may lose, duplicate, reorder or withhold records by design.
@@ -41,20 +33,8 @@ pub struct CauseRow {
     pub kind: CauseKind,
     /// The condition on which the checker records that this situation has occurred.
     pub recorded_when: &'static str,
-    /// The records, offsets or clients that one occurrence of this situation can affect.
-    pub scope: &'static str,
-    /// The condition after which an occurrence of this situation explains no further anomaly.
-    pub closes: &'static str,
-    /// The kinds of anomaly, such as lost or duplicated records, that the checker can attribute to this situation
-    /// instead of reporting a violation.
-    pub explains: &'static str,
     /// The KIPs, issues or classes of Kafka that document the behaviour; may be empty.
     pub source: &'static str,
-}
-
-/// Returns whether two values of an enum are the same variant.
-pub fn same_variant<T>(a: &T, b: &T) -> bool {
-    discriminant(a) == discriminant(b)
 }
 
 /// The anomalies that a cause can explain, in groups.
@@ -71,9 +51,15 @@ pub const UNREAD: Option<Harm> = Some(Harm::Unread);
 pub const ABORTED: Option<Harm> = Some(Harm::Aborted);
 pub const FAILED: Option<Harm> = Some(Harm::Failed);
 
-/// The kinds of anomaly that can result when a client stops making progress.
-pub const NO_PROGRESS: &[Entry] =
-    &[(Stalled, None), (Unassigned, None), (Unread, UNREAD), (OutputNotProduced, None)];
+/// The work that is left when a client or a partition stops making progress.
+pub const NO_PROGRESS: &[Entry] = &[
+    (Stalled, None),
+    (Exited, None),
+    (Unread, UNREAD),
+    (OutputNotProduced, None),
+    (Unresolved, FAILED),
+    (Unavailable, Some(Harm::Unavailable)),
+];
 
 /// The ways in which the state or the results of a stream application can be wrong.
 pub const WRONG_RESULTS: &[Entry] = &[
@@ -101,10 +87,4 @@ pub const OFFSETS_REMOVED: &[Entry] = &[
     (Rewind, None),
     (Duplicate, DUPLICATED),
     (ChangedResult, LOST),
-];
-
-/// What follows when a partition or a host does not recover.
-pub const OUT_OF_SERVICE: Explains = &[
-    &[(Unavailable, Some(Harm::Unavailable)), (Unresolved, FAILED), (OutputNotDelivered, None)],
-    NO_PROGRESS,
 ];

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::ids::{Offset, ProducerId, TopicPartition};
+use broker::ids::Offset;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::history::HistoryEvent;
@@ -13,8 +13,7 @@ use scenarios::model::{Operation, PartitionIndex};
 use state::{ContributingEvent, Firing, LogModel, LogStartAdvance, Model, TopicDeletion};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{Explains, LOST, same_variant};
-use crate::causes::client_setting::resets::RECOVERY_TIME;
+use crate::causes::behaviour::{Explains, LOST};
 use crate::causes::retention::record_retention;
 use crate::causes::shares::ShareCause;
 use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
@@ -125,21 +124,8 @@ fn delete_topic(
     }
 }
 
-/// Returns whether a producer has written to a partition only before its topic was deleted. The new leader
-/// then rejects its next sequence number, also after a transaction marker.
-pub fn has_deleted_sequence(partition: &TopicPartition, producer: ProducerId, model: &Model) -> bool {
-    let has_batch = |log: &LogModel| {
-        log.appends_by_epoch
-            .values()
-            .flat_map(|line| &line.batches)
-            .any(|batch| batch.producer_id == producer && !batch.is_control)
-    };
-    model.deleted_logs(partition).any(has_batch)
-        && model.log_of(partition).is_some_and(|log| !has_batch(model.log(log)))
-}
-
-/// The longest that a coordinator takes to learn of a topic's deletion in a fault-free cluster. Source: ours.
-const PROPAGATION_TIME: Duration = Duration::from_secs(30);
+/// The time without faults within which a coordinator learns of a deletion, also if a request must time out. Source: ours.
+const PROPAGATION_TIME: Duration = Duration::from_secs(150);
 
 /// The last deletion of a topic that an operator has requested.
 #[derive(Debug)]
@@ -153,8 +139,7 @@ pub struct DeletedTopic {
 impl DeletedTopic {
     /// Returns whether every coordinator must already have applied the deletion.
     fn is_applied(&self, model: &Model) -> bool {
-        let age = model.now() - self.at;
-        age > PROPAGATION_TIME && model.is_fault_free_for(age + RECOVERY_TIME, &[])
+        model.now() - self.at > PROPAGATION_TIME && model.is_fault_free_for(PROPAGATION_TIME)
     }
 }
 
@@ -176,18 +161,11 @@ impl Behaviour for DeletionTarget {
         CauseRow {
             kind: CauseKind::DeletedByRequest,
             recorded_when: "The log start offset advances after `DeleteRecords`, or an operator deletes a topic.",
-            scope: "The offsets below both the requested offset and the high watermark; or the deleted \
-                topic and the earlier commits for it.",
-            closes: "Never.",
-            explains: "The removal; records that are lost, unread, skipped or not copied; missing commits",
             source: "KIP-107",
         },
         CauseRow {
             kind: CauseKind::DeletedByRequest,
             recorded_when: "An operator turns tiered storage off.",
-            scope: "The remote segments, and the offsets that a replica had only there.",
-            closes: "Never.",
-            explains: "The removal; records that are lost or unread",
             source: "KIP-950",
         },
     ];
@@ -217,9 +195,5 @@ impl Behaviour for DeletionTarget {
                 "an operator turned tiered storage off with remote.log.delete.on.disable=true".to_owned()
             }
         }
-    }
-
-    fn is_similar_to(&self, other: &Self) -> bool {
-        same_variant(self, other)
     }
 }

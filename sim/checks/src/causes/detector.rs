@@ -5,15 +5,13 @@ use broker::ids::Offset;
 use plan::trace::TraceEvent;
 use state::{CheckerConfig, EndOfRun, GroupPartition, Model, ModelStep};
 
-use crate::causes::blocked::fencing::Fencings;
-use crate::causes::blocked::quotas::Quotas;
-use crate::causes::blocked::refused_members::Refusals;
+use crate::causes::client_setting::fencing::Fencings;
 use crate::causes::committed_suffix_lost::forks::Forks;
 use crate::causes::deleted_by_request::DeletedTopic;
 use crate::causes::outages::Outages;
-use crate::causes::send_failed::Sends;
+use crate::causes::send_failed;
 use crate::causes::taint::TaintId;
-use crate::causes::{Blocking, Cause, Taints};
+use crate::causes::{Cause, Taints};
 
 /// One event, with what it changed and the model after it.
 #[derive(Clone, Copy)]
@@ -31,11 +29,6 @@ pub trait Detector: Default {
     /// Processes one event, before the checks do. Events of the metadata log's replication are left out.
     fn observe(&mut self, _observed: Observed<'_>, _context: &Context, _taints: &mut Taints) {}
 
-    /// Returns what cannot make progress now.
-    fn blocks(&self, _taints: &Taints, _model: &Model) -> Vec<Blocking> {
-        Vec::new()
-    }
-
     /// Records what depends on the state in which the run ends.
     fn finish(&self, _end: &EndOfRun, _context: &Context, _model: &Model, _taints: &mut Taints) {}
 }
@@ -47,13 +40,10 @@ pub struct Context {
     pub forks: Forks,
     /// The recorded cause, if the current event has discarded committed records.
     pub branch: Option<TaintId>,
-    pub sends: Sends,
     /// The cause, if the current event is a failed send.
     pub failure: Option<Cause>,
     pub outages: Outages,
-    pub quotas: Quotas,
     pub fencings: Fencings,
-    pub refusals: Refusals,
     /// The topics that an operator has deleted, by name.
     pub deleted_topics: VecMap<String, DeletedTopic>,
 }
@@ -62,11 +52,9 @@ impl Context {
     /// Processes one event.
     pub fn observe(&mut self, observed: Observed<'_>, taints: &mut Taints) {
         let Observed { event, step, .. } = observed;
-        self.quotas.observe(observed);
         self.fencings.observe(observed);
-        self.refusals.observe(observed);
         self.branch = self.forks.observe(observed, taints);
-        self.failure = self.sends.observe(observed, &self.quotas, &self.outages, taints);
+        self.failure = send_failed::observe(observed, &self.outages, taints);
         if let Some(deletion) = &step.topic_deletion
             && let Some(request) = deletion.request.clone()
         {

@@ -5,12 +5,11 @@ use broker::trace::Observation;
 use plan::HostId;
 use plan::trace::{EventData, WorldEvent};
 use reports::model::{Anomaly as Harm, CauseKind};
-use state::Model;
+use state::{EndOfRun, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{Explains, FAILED, LOST, NO_PROGRESS};
-use crate::causes::blocked::unreadable::{block_readers_below, has_follower_below};
-use crate::causes::{Behaviour, Blocking, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::behaviour::{Explains, LOST, NO_PROGRESS};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// A batch was damaged in a closed segment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -20,18 +19,12 @@ impl Behaviour for DamagedBatch {
     const SITUATIONS: &[CauseRow] = &[CauseRow {
         kind: CauseKind::DiskDamaged,
         recorded_when: "A fault damages a batch in a closed segment.",
-        scope: "That batch. While its replica leads: the readers and followers that have not passed it.",
-        closes: "When the replica no longer has the batch.",
-        explains: "The damaged batch, unread records, readers that stall, followers that stay out of the ISR",
         source: "`LogLoader`",
     }];
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
-        &[
-            &[(Damaged, Some(Harm::Damaged)), (Lost, LOST), (LostAfterRead, None), (Unresolved, FAILED)],
-            NO_PROGRESS,
-        ]
+        &[&[(Damaged, Some(Harm::Damaged)), (Lost, LOST), (LostAfterRead, None)], NO_PROGRESS]
     }
 
     fn text(&self) -> String {
@@ -68,26 +61,13 @@ impl Detector for DamagedBatches {
         }
     }
 
-    fn blocks(&self, _: &Taints, model: &Model) -> Vec<Blocking> {
-        let mut all = Vec::new();
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
         for (index, holder, taint) in &self.0 {
-            let (log, batch) = (model.log(*index), taint.scope.range.clone());
-            if model.leader_of(log) != Some(*holder) {
-                continue;
+            if model.leader_of(model.log(*index)) == Some(*holder) {
+                taints.add(taint.derive(Subject::Log(*index).over(taint.scope.range.clone())));
+                taints.add(taint.derive(Subject::Log(*index).whole()).stalling());
+                taints.add(taint.derive(Subject::Isr(*index).whole()).stalling());
             }
-            let block = Blocking::permanent(taint.derive(Subject::Log(*index).over(batch.clone())));
-            for mut reader in block_readers_below(&block, *index, batch.end, model) {
-                reader.taint.scope.range.start = batch.start;
-                all.push(reader);
-            }
-            if has_follower_below(log, batch.end, model) {
-                all.extend(
-                    [Subject::Isr(*index), Subject::Remote(*index)]
-                        .map(|subject| block.derive(subject.whole())),
-                );
-            }
-            all.push(block);
         }
-        all
     }
 }

@@ -34,9 +34,6 @@ impl Behaviour for ReportedFailure {
     const SITUATIONS: &[CauseRow] = &[CauseRow {
         kind: CauseKind::SendFailed,
         recorded_when: "An application reports a failed send with `POST /sent`. Its client's limits are unknown.",
-        scope: "That send.",
-        closes: "Never.",
-        explains: "The failed send",
         source: "",
     }];
 

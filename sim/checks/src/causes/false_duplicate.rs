@@ -19,9 +19,6 @@ impl Behaviour for FalseDuplicate {
     const SITUATIONS: &[CauseRow] = &[CauseRow {
         kind: CauseKind::SendFailed,
         recorded_when: "A fault answers a Produce request with `DUPLICATE_SEQUENCE_NUMBER` instead of the broker.",
-        scope: "The records of that request that the producer reports as acknowledged without an offset.",
-        closes: "Never.",
-        explains: "Lost records",
         source: "`Sender.completeBatch`",
     }];
 

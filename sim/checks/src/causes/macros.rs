@@ -41,10 +41,11 @@ macro_rules! causes {
                 match self { $(Cause::$variant(details) => details.text(),)+ }
             }
 
-            /// See [`Behaviour::is_similar_to`].
+            /// Returns whether another run shows the same behaviour: the same variant of the same cause, after the same
+            /// kind of outage. Hosts, partitions, counts and the values of limits may differ.
             pub fn is_similar_to(&self, other: &Cause) -> bool {
-                match (self, other) {
-                    $((Cause::$variant(own), Cause::$variant(other)) => own.is_similar_to(other),)+
+                self.outage() == other.outage() && match (self, other) {
+                    $((Cause::$variant(own), Cause::$variant(other)) => same_variant(own, other),)+
                     _ => false,
                 }
             }
@@ -68,9 +69,6 @@ macro_rules! detectors {
                 $(self.$name.observe(observed, context, taints);)+
             }
 
-            fn blocks(&self, taints: &Taints, model: &Model) -> Vec<Blocking> {
-                [$(Detector::blocks(&self.$name, taints, model)),+].into_iter().flatten().collect()
-            }
 
             fn finish(&self, end: &EndOfRun, context: &Context, model: &Model, taints: &mut Taints) {
                 $(self.$name.finish(end, context, model, taints);)+

@@ -23,9 +23,6 @@ impl Behaviour for ReplacedDisks {
         kind: CauseKind::MetadataLost,
         recorded_when: "The disk of a voter or ZooKeeper server was replaced or restored, and it has not fetched \
                 the committed metadata again.",
-        scope: "The metadata log.",
-        closes: "When no voter lacks what it lost.",
-        explains: "Loss of committed metadata",
         source: "KIP-853",
     }];
 
@@ -44,10 +41,6 @@ impl Behaviour for ReplacedDisks {
                 format!("the disks of {lost} of {controllers} controllers were replaced")
             }
         }
-    }
-
-    fn is_similar_to(&self, _: &Self) -> bool {
-        true
     }
 }
 
@@ -86,9 +79,6 @@ impl Behaviour for MigrationBreakdown {
                 the quorum runs, or rolled back while ZooKeeper lacked changes; the controller changed between \
                 committing the copy and recording it; or the copy has a topic whose deletion a broker accepted \
                 after the takeover.",
-        scope: "The metadata as a whole.",
-        closes: "Never; all checks stop.",
-        explains: "The breakdown",
         source: "KIP-866, KAFKA-17146",
     }];
 

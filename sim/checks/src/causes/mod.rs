@@ -4,31 +4,36 @@
 //! explain, its text and its limits, and [`Detector`], which records each occurrence as a [`Taint`] with an exact scope.
 //! [`Taints::explain`] alone decides whether a taint explains an anomaly. What it does not explain is harm with the cause
 //! [`unknown`] for a check of harm, and otherwise a violation.
-//! `mirror/`, `shares/`, `tiered.rs`, `streams.rs` and `external.rs` have the causes of one feature each.
+//! `mirror/`, `shares/`, `tiered.rs` and `external.rs` have the causes of one feature each.
 //!
-//! A false alarm is fixed by correcting a scope or a derivation, never by widening a scope beyond what the cause can
-//! affect. A new cause needs its module, its lines in the two lists below, and its name in [`CauseKind`].
+//! A cause is a label, and a best effort. Only the fault budget, the deletions and the causes that safe random scenarios
+//! accept need exact scopes. A new cause needs its module, its lines in the two lists below, and its name in
+//! [`CauseKind`].
 
 #[macro_use]
 mod macros;
 
 pub mod behaviour;
-pub mod blocked;
+pub mod bootstrap_waits;
 pub mod client_setting;
 pub mod committed_suffix_lost;
+pub mod compaction;
 pub mod deleted_by_request;
 pub mod detector;
 pub mod disk_damaged;
 pub mod external;
 pub mod false_duplicate;
+pub mod lost_state;
 pub mod metadata_lost;
 pub mod mirror;
 pub mod no_eligible_leader;
 pub mod offsets_reset;
 pub mod outages;
 pub mod partial_metadata;
+pub mod poison;
 pub mod query_semantics;
 pub mod repartitioned;
+pub mod reprocessing;
 pub mod resent_write;
 pub mod retention;
 pub mod scopes;
@@ -36,8 +41,8 @@ pub mod send_failed;
 pub mod sequence_reset;
 pub mod shares;
 pub mod stale_authority;
+pub mod stalls;
 pub mod state_expired;
-pub mod streams;
 pub mod taint;
 #[cfg(test)]
 mod tests;
@@ -49,29 +54,26 @@ pub mod write_wait;
 
 use broker::defects::TieringDefect;
 use plan::history::Acks;
-use plan::trace::{Blocked, EventData, TraceEvent};
+use plan::trace::TraceEvent;
 use reports::model::{CauseKind, WaitReason};
 use state::cluster::MigrationBreakdown;
 use state::{CheckerConfig, EndOfRun, Model, ModelStep};
 
 use crate::anomaly::{AnomalyKind, QueryRule};
-use crate::causes::blocked::BlockReason;
-use crate::causes::blocked::exits::Exits;
-use crate::causes::blocked::permanent::HostLoss;
-use crate::causes::blocked::stream_timeouts::StreamTimeouts;
 use crate::causes::client_setting::ClientSetting;
 use crate::causes::send_failed::Delay;
+use crate::causes::stalls::StallCause;
 pub use behaviour::{Behaviour, CauseRow};
 use behaviour::{Entry, Explains};
-pub use blocked::exits::ExplainedExit;
 pub use detector::{Context, Detector, Observed};
-pub use taint::{Blocking, ExplainedPart, Taint, Taints};
+pub use taint::{ExplainedPart, Taint, Taints};
 
 causes! {
     CommittedSuffixLost(committed_suffix_lost::LossReason),
     WeakAck(Acks),
     SentOnDroppedConnection(weak_ack::DroppedConnection),
     Retention(retention::RetentionRule),
+    Compaction(compaction::CompactedTopic),
     DeletedByRequest(deleted_by_request::DeletionTarget),
     TopicReplaced(topic_replaced::ReplacedTopic),
     StaleAuthority(stale_authority::StaleRole),
@@ -84,7 +86,7 @@ causes! {
     StateExpired(state_expired::Expiry),
     Repartitioned(repartitioned::GrownTopic),
     NoEligibleLeader(no_eligible_leader::ClearedElr),
-    Blocked(blocked::BlockReason),
+    Stall(stalls::StallCause),
     MetadataLost(metadata_lost::ReplacedDisks),
     MigrationBrokeDown(MigrationBreakdown),
     DiskDamaged(disk_damaged::DamagedBatch),
@@ -102,15 +104,15 @@ causes! {
 // A detector can derive from the taints of those before it.
 detectors! {
     leaderless_partitions: no_eligible_leader::LeaderlessPartitions,
-    coordinators: committed_suffix_lost::coordinators::Coordinators,
+    lost_state: lost_state::LostState,
     shares: shares::Shares,
     weak_acks: weak_ack::WeakAcks,
-    throttles: blocked::throttles::Throttles,
     planned_settings: client_setting::planned::PlannedSettings,
     query_rules: query_semantics::QueryRules,
     libraries: client_setting::library::Libraries,
     retries: client_setting::retries::Retries,
     tiered: tiered::Tiered,
+    cleaned_logs: compaction::CleanedLogs,
     deletions: deleted_by_request::Deletions,
     added_partitions: repartitioned::AddedPartitions,
     damaged_batches: disk_damaged::DamagedBatches,
@@ -119,7 +121,6 @@ detectors! {
     replaced_topics: topic_replaced::ReplacedTopics,
     early_commits: client_setting::early_commits::EarlyCommits,
     auto_resets: client_setting::resets::AutoResets,
-    assignments: blocked::assignments::Assignments,
     offset_resets: offsets_reset::OffsetResets,
     false_duplicates: false_duplicate::FalseDuplicates,
     sequences: sequence_reset::Sequences,
@@ -127,11 +128,15 @@ detectors! {
     resent_writes: resent_write::ResentWrites,
     partial_topics: partial_metadata::PartialTopics,
     external_clients: external::ExternalClients,
-    poison_records: blocked::poison::PoisonRecords,
-    workers: client_setting::workers::Workers,
-    deployments: blocked::deployments::Deployments,
+    poison_records: poison::PoisonRecords,
     mirrors: mirror::Mirrors,
-    streams: streams::Streams,
+    reprocessing: reprocessing::Reprocessing,
+    stalls: stalls::Stalls,
+}
+
+/// Returns whether two values are the same variant. All values of a struct are.
+fn same_variant<T>(a: &T, b: &T) -> bool {
+    std::mem::discriminant(a) == std::mem::discriminant(b)
 }
 
 impl Cause {
@@ -149,8 +154,7 @@ impl Cause {
     /// Returns the group whose subscription or processing is the cause, if any.
     pub fn group(&self) -> Option<&str> {
         match self {
-            Cause::Blocked(BlockReason::PoisonRecord { group, .. }) => Some(group),
-            Cause::Blocked(BlockReason::NoSubscriber { group, .. }) => Some(group),
+            Cause::Stall(StallCause::PoisonRecord { group, .. }) => Some(group),
             _ => None,
         }
     }
@@ -162,19 +166,13 @@ impl Cause {
 
     /// Returns the root cause, if this is a permanent outage or a send that failed in an outage.
     pub fn outage(&self) -> Option<WaitReason> {
-        use state::PermanentOutage::{BelowMinIsr, ElectionBlocked, NoQuorum, Offline, ResentWrite};
         match self {
             Cause::SendFailed(failure) => match failure.limit.delay()? {
                 Delay::Outage(root) => Some(root.reason()),
                 Delay::TopicDeleted => None,
             },
-            Cause::Blocked(BlockReason::OutOfService(HostLoss::Outage(outage))) => Some(match outage {
-                NoQuorum(quorum) => outages::no_quorum(*quorum),
-                Offline => WaitReason::NoEligibleReplica,
-                BelowMinIsr(_) => WaitReason::BelowMinIsr,
-                ResentWrite => WaitReason::ResentWrite,
-                ElectionBlocked(block) => block.outage(),
-            }),
+            Cause::Stall(StallCause::Outage(wait)) => Some(wait.reason()),
+            Cause::Stall(StallCause::Wait(reason, _)) => Some(*reason),
             _ => None,
         }
     }
@@ -188,12 +186,6 @@ pub struct Causes {
     pub context: Context,
     /// The detectors.
     pub detectors: Detectors,
-    /// The last block of each subject, closed at the event at which it was last seen.
-    recent_blocks: Vec<Taint>,
-    /// The exits of clients.
-    pub exits: Exits,
-    /// The failures of stream threads.
-    pub stream_timeouts: StreamTimeouts,
     /// Whether the quorum has lost committed metadata, because the disks of voters were replaced, or a migration has
     /// broken down.
     is_metadata_lost: bool,
@@ -225,19 +217,11 @@ impl Causes {
         }
         self.context.observe(observed, taints);
         self.detectors.observe(observed, &self.context, taints);
-        let known = match event.data {
-            EventData::Node(_) => None,
-            _ => self
-                .stream_timeouts
-                .observe(observed, &self.context.outages)
-                .or_else(|| self.detectors.shares.exit(observed, taints)),
-        };
-        self.exits.observe(observed, known, &self.context, taints);
     }
 
     /// Records the causes that depend on the state in which the run ends.
     pub fn finish(&mut self, end: &EndOfRun, model: &Model) {
-        self.record_blocks(end.settled, model);
+        self.taints.next_event();
         self.context.forks.finish(end, model, &mut self.taints);
         self.detectors.finish(end, &self.context, model, &mut self.taints);
     }
@@ -250,40 +234,5 @@ impl Causes {
     /// Returns whether committed metadata was lost. After that, the cluster is effectively a different one.
     pub fn is_metadata_lost(&self) -> bool {
         self.is_metadata_lost
-    }
-
-    /// Records what blocks progress after the last event. A temporary block counts only if the run has not settled.
-    pub fn record_blocks(&mut self, is_settled: bool, model: &Model) {
-        self.taints.next_event();
-        for block in self.blocks(model).into_iter().filter(|block| block.is_permanent || !is_settled) {
-            self.taints.add(Taint { only_blocks: true, ..block.taint });
-        }
-    }
-
-    /// Lets what blocks progress now, or did at an earlier call, explain the anomalies of this event.
-    pub fn record_recent_blocks(&mut self, event: u64, model: &Model) {
-        let blocks = self.blocks(model);
-        self.recent_blocks
-            .retain(|old| blocks.iter().all(|block| block.taint.scope.subject != old.scope.subject));
-        self.recent_blocks.extend(blocks.into_iter().map(|block| Taint {
-            only_blocks: true,
-            closed: Some(event),
-            ..block.taint
-        }));
-        for taint in &self.recent_blocks {
-            self.taints.add_for_current_event(taint.clone());
-        }
-    }
-
-    /// Returns the clients and partitions that cannot make progress, so that the end of the run need not wait
-    /// for them: first the permanently blocked ones, then those together with the ones that may be blocked.
-    pub fn blocked(&self, model: &Model) -> [Blocked; 2] {
-        let blocks = self.blocks(model);
-        let permanent = blocks.iter().filter(|block| block.is_permanent);
-        let lost_transactions = self.detectors.coordinators.lost_ids(model).map(str::to_owned).collect();
-        [
-            blocked::propagation::summary(permanent, model),
-            Blocked { lost_transactions, ..blocked::propagation::summary(blocks.iter(), model) },
-        ]
     }
 }

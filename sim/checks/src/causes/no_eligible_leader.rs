@@ -1,11 +1,11 @@
 //! `no-eligible-leader`: a config change has left a partition without a replica that may lead (KIP-966).
 
 use reports::model::CauseKind;
-use state::{LogModel, Model};
+use state::{EndOfRun, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{Explains, FAILED, LOST, NO_PROGRESS};
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::behaviour::{Explains, LOST, NO_PROGRESS};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// The eligible leader replicas were cleared when `setting` changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,15 +19,12 @@ impl Behaviour for ClearedElr {
         kind: CauseKind::NoEligibleLeader,
         recorded_when: "A configuration change clears the eligible leader replicas, so that only an unclean \
                 election can give the partition a leader.",
-        scope: "That partition, and the applications and groups that depend on it.",
-        closes: "When the partition can have a leader again.",
-        explains: "Acknowledged records that are unavailable, unread records, stalled clients and their unresolved sends",
         source: "KIP-966",
     }];
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
-        &[&[(Lost, LOST), (Unresolved, FAILED), (OutputNotDelivered, None)], NO_PROGRESS]
+        &[&[(Lost, LOST), (OutputNotDelivered, None)], NO_PROGRESS]
     }
 
     fn text(&self) -> String {
@@ -50,17 +47,19 @@ impl Detector for LeaderlessPartitions {
             taints.add_for_current_event(taint);
         }
     }
-}
 
-/// Returns the cause to record for a subject that needs this log, if no replica may lead it.
-pub fn leaderless(log: &LogModel, subject: Subject) -> Option<Taint> {
-    let state = log.leaderless.as_ref()?;
-    let cause =
-        Cause::NoEligibleLeader(ClearedElr { setting: state.setting, had_no_leader: state.had_no_leader });
-    Some(Taint::caused_by(cause, subject.whole(), state.since.clone()))
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+        for (index, _) in model.logs() {
+            let Some(taint) = without_leader(index, model) else { continue };
+            taints.add(taint.derive(Subject::Isr(index).whole()).stalling());
+            taints.add(taint);
+        }
+    }
 }
 
 /// Returns the cause to record if a config change has left this partition without an eligible leader.
-pub fn without_leader(index: usize, model: &Model) -> Option<Taint> {
-    leaderless(model.log(index), Subject::Log(index))
+fn without_leader(index: usize, model: &Model) -> Option<Taint> {
+    let state = model.log(index).leaderless.as_ref()?;
+    let cause = ClearedElr { setting: state.setting, had_no_leader: state.had_no_leader };
+    Some(Taint::caused_by(cause, Subject::Log(index).whole(), state.since.clone()))
 }

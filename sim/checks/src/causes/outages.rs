@@ -1,5 +1,5 @@
 //! The reasons for outages: what kept each partition from accepting writes, and when. They are reported,
-//! and never explain an anomaly.
+//! and label failed sends and stalls.
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::NodeId;
@@ -16,15 +16,13 @@ use state::Traffic;
 use state::{Firing, LogModel, Model, effective_min_isr};
 
 use crate::causes::Observed;
-use crate::causes::blocked::bootstrap::BootstrapWaits;
+use crate::causes::bootstrap_waits::BootstrapWaits;
 use crate::causes::write_wait::{Detail, WriteWait};
 
-/// Returns the cause of an outage without this quorum.
-pub fn no_quorum(quorum: MetadataQuorum) -> WaitReason {
-    match quorum {
-        MetadataQuorum::KRaft => WaitReason::NoQuorum,
-        MetadataQuorum::ZooKeeper => WaitReason::NoZookeeperQuorum,
-    }
+/// Returns the wait for a quorum that has no leader.
+pub fn no_quorum(quorum: MetadataQuorum, model: &Model) -> WriteWait {
+    let (running, voters) = running_voters(model);
+    WriteWait(WaitReason::NoQuorum, Detail::Quorum { quorum, running, voters })
 }
 
 /// The fault types that can keep a request from reaching the leader.
@@ -41,14 +39,8 @@ pub struct Outages {
     absent_nodes: Option<Vec<NodeId>>,
     /// Why brokers in ZooKeeper mode wait for changes of the KRaft quorum, if they do.
     write_behind: Option<&'static str>,
-    /// Each change of a leader, with its log and the new leader.
-    elections: Vec<(usize, Instant, Option<NodeId>)>,
-    /// Those of them that replaced a running leader whose ZooKeeper session had expired.
-    pub zombie_elections: Vec<(usize, Instant)>,
     has_failed_log_dir: bool,
     pub bootstrap_waits: BootstrapWaits,
-    /// By log and follower, the rate of the throttle that has delayed it since it left the ISR.
-    throttles: VecMap<(usize, NodeId), i64>,
     /// The nodes that have run out of disk space since they last started.
     full_disks: VecSet<HostId>,
 }
@@ -59,6 +51,11 @@ impl Outages {
         if model.cluster().migrates() && self.write_behind != write_behind(model) {
             self.write_behind = write_behind(model);
             self.update_all(model);
+        }
+        for log in step.topic_deletion.iter().flat_map(|deletion| model.logs_of(&deletion.topic)) {
+            if let Some(history) = model.index_of(&log.id).and_then(|index| self.history.get_mut(&index)) {
+                history.push((model.now(), None));
+            }
         }
         if let Some(change) = &step.partition {
             self.on_partition_changed(change.log, change.before.as_ref(), model);
@@ -73,11 +70,6 @@ impl Outages {
                 self.has_failed_log_dir = true;
                 self.on_error(host, model);
                 self.update_all(model);
-            }
-            (EventData::Node(Observation::ReplicaThrottled { log, follower, rate, .. }), _) => {
-                let Some(index) = model.index_of(log) else { return };
-                self.throttles.insert((index, *follower), *rate);
-                self.update(index, model);
             }
             (EventData::Node(Observation::IsrCommitted { .. }), _) if model.cluster().is_zookeeper_mode() => {
                 if let Some(log) = step.log {
@@ -119,13 +111,9 @@ impl Outages {
         (from, to): (Instant, Instant),
         needs_isr: bool,
     ) -> VecMap<WriteWait, Duration> {
-        use WaitReason::{BelowMinIsr, FollowerUnreachable, ReplicationThrottled, SlowReplication};
+        use WaitReason::{BelowMinIsr, FollowerUnreachable, SlowReplication};
         let applies = |cause: &WriteWait| {
-            needs_isr
-                || !matches!(
-                    cause.reason(),
-                    BelowMinIsr | ReplicationThrottled | FollowerUnreachable | SlowReplication
-                )
+            needs_isr || !matches!(cause.reason(), BelowMinIsr | FollowerUnreachable | SlowReplication)
         };
         let mut times: VecMap<WriteWait, Duration> = VecMap::new();
         for history in logs.into_iter().filter_map(|log| self.history.get(&log)) {
@@ -141,16 +129,6 @@ impl Outages {
             }
         }
         times
-    }
-
-    /// Returns the times at which the leader of a log changed.
-    pub fn elections(&self, log: usize) -> impl Iterator<Item = Instant> {
-        self.elections.iter().filter(move |(own, ..)| *own == log).map(|(_, at, _)| *at)
-    }
-
-    /// Returns the leader that the last election before a time has given a log.
-    pub fn leader_at(&self, log: usize, time: Instant) -> Option<NodeId> {
-        self.elections.iter().rfind(|(own, at, _)| *own == log && *at <= time)?.2
     }
 
     /// Returns whether nothing keeps this log from accepting writes now.
@@ -191,24 +169,6 @@ impl Outages {
 
     fn on_partition_changed(&mut self, index: usize, before: Option<&PartitionSnapshot>, model: &Model) {
         let log = model.log(index);
-        for member in log.partition.iter().flat_map(|state| &state.isr) {
-            self.throttles.remove(&(index, *member));
-        }
-        if before.zip(log.partition.as_ref()).is_some_and(|(before, now)| before.leader != now.leader) {
-            self.elections.push((index, model.now(), log.partition.as_ref().and_then(|state| state.leader)));
-            let former = if model.cluster().is_zookeeper_mode() {
-                before.and_then(|before| before.leader)
-            } else {
-                None
-            };
-            let is_zombie = |node| {
-                is_working(log, node, model)
-                    && model.cluster().is_fenced(node) == Some(true)
-                    && !model.cluster().has_stale_registration(node)
-            };
-            self.zombie_elections
-                .extend(former.filter(|node| is_zombie(*node)).map(|_| (index, model.now())));
-        }
         // A leader behind a network fault that removes followers from the ISR has been waiting for them.
         if let Some((before, now)) = before.zip(log.partition.as_ref())
             && before.leader == now.leader
@@ -266,7 +226,7 @@ impl Outages {
 
     /// Returns what keeps a log from accepting writes now. Of several causes it returns the one that the
     /// others follow from.
-    fn current_cause(&self, index: usize, model: &Model) -> Option<WriteWait> {
+    pub fn current_cause(&self, index: usize, model: &Model) -> Option<WriteWait> {
         let log = model.log(index);
         if let Some(reason) = self.write_behind
             && model.write_behind_since() <= Some(log.changed_at)
@@ -304,22 +264,17 @@ impl Outages {
             && state.replicas.iter().filter(|node| works(node)).count() < wanted
         {
             // A quorum would not end this outage.
-
             below_min_isr
         } else if (voters > 0 && running * 2 <= voters) || is_quorum_split {
-            WriteWait(no_quorum(quorum), Detail::Quorum { running, voters })
+            no_quorum(quorum, model)
         } else if let Some(block) = model.election_block(log)
             && !model.is_writable(log)
         {
-            block.outage().into()
+            WriteWait(WaitReason::ElectionBlocked, Detail::Note(block.text()))
         } else if state.leader.is_none() {
             WaitReason::NoEligibleReplica.into()
         } else if state.isr.len() < wanted {
-            let running = state.replicas.iter().filter(|node| works(node));
-            match running.filter_map(|node| self.throttles.get(&(index, *node))).min() {
-                Some(rate) => WriteWait(WaitReason::ReplicationThrottled, Detail::Throttle(*rate)),
-                None => below_min_isr,
-            }
+            below_min_isr
         } else if !state.leader.iter().all(serves) {
             WaitReason::LeaderUnreachable.into()
         } else if !state.isr.iter().all(serves) {
@@ -417,7 +372,7 @@ pub fn running_voters(model: &Model) -> (usize, usize) {
 }
 
 /// Returns why brokers in ZooKeeper mode wait for changes that the quorum has committed, if they do.
-pub fn write_behind(model: &Model) -> Option<&'static str> {
+fn write_behind(model: &Model) -> Option<&'static str> {
     model.write_behind_since()?;
     let has_failed =
         model.cluster().kraft_controller().is_some_and(|host| model.cluster().needs_restart(host));

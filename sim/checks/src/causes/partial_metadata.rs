@@ -7,13 +7,13 @@ use broker::trace::Observation;
 use broker::zk::ZkModeEvent;
 use plan::trace::EventData;
 use reports::model::CauseKind;
-use state::Model;
+use state::{EndOfRun, Model};
 
-use crate::anomaly::{AnomalyKind, ReaderClass, Subject};
-use crate::causes::behaviour::{Explains, NO_PROGRESS, REORDERED};
+use crate::anomaly::{AnomalyKind, Subject};
+use crate::causes::behaviour::{Explains, REORDERED};
 use crate::causes::repartitioned::repartition;
 use crate::causes::scopes::records_of;
-use crate::causes::{Behaviour, Blocking, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// Records that keys can move once a broker lists only some partitions of their topic.
 #[derive(Debug, Default)]
@@ -45,33 +45,16 @@ impl Detector for PartialTopics {
         }
     }
 
-    fn blocks(&self, _: &Taints, model: &Model) -> Vec<Blocking> {
-        // The leader of a group may not have refreshed its partial metadata yet.
-        let mut all = Vec::new();
-        for (index, log) in model.logs() {
-            let topic = &log.id.partition.topic;
-            let Some(partial) = model.partial_topics().get(topic) else { continue };
-            for (name, group) in model.config().groups.iter().filter(|(_, group)| group.subscribes_to(topic))
-            {
-                if partial.ended_at.is_none_or(|ended| model.now() <= ended + group.partition_discovery_time)
-                {
-                    let scope = Subject::Reads(index, ReaderClass::Group(name.as_str().into())).whole();
-                    let cause = Cause::PartialMetadata(PartialTopic(topic.clone()));
-                    let taint = Taint::caused_by(cause, scope, partial.since.clone());
-                    all.push(Blocking { taint, is_permanent: log.is_unannounced() });
-                }
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+        for (topic, partial) in model.partial_topics() {
+            for (id, _) in model.config().groups.iter().filter(|(_, group)| group.subscribes_to(topic)) {
+                let scope = Subject::Group(id.as_str().into()).whole();
+                taints.add(
+                    Taint::caused_by(PartialTopic(topic.clone()), scope, partial.since.clone()).stalling(),
+                );
             }
         }
-        all
     }
-}
-
-/// Returns the cause of a stream application's exit for missing topics or wrong partition counts, if a broker
-/// has listed too few partitions of one of its topics.
-pub fn partial_topology(application: &str, model: &Model) -> Option<Cause> {
-    let mut topics = model.config().streams.get(application)?.topology.topics.iter();
-    let partial = topics.find(|topic| model.partial_topics().contains_key(&*topic.name))?;
-    Some(Cause::PartialMetadata(PartialTopic((*partial.name).into())))
 }
 
 /// A broker has listed too few partitions of this topic.
@@ -84,25 +67,17 @@ impl Behaviour for PartialTopic {
         recorded_when: "A broker in ZooKeeper mode lacks partitions of a topic after one of the first \
                 requests of a new controller or a KRaft controller's request for its previous process, because \
                 of a `resent-write`, or because none of their brokers was live when the topic was created.",
-        scope: "The keys of records that are sent to that topic once the broker lists some of its \
-                partitions, or at any time if one had no live broker; the groups and stream applications that \
-                use the topic.",
-        closes: "For groups, one `metadata.max.age.ms` after every broker has all partitions. Otherwise \
-                never.",
-        explains: "Records of one key in several partitions, unassigned partitions, the exit of a stream \
-                application for missing topics or wrong partition counts",
         source: "`KafkaController.onControllerFailover`, `ZkMetadataCache`",
     }];
 
-    const LIMITS: &[&str] = &[
-        "**Partial metadata.** The checker does not see which client has fetched it. It covers any later exit of \
-        a stream application for missing topics or wrong partition counts.",
-    ];
+    const LIMITS: &[&str] =
+        &["**Partial metadata.** The checker does not see which client has fetched it. It labels any \
+        later stall of a group that reads the topic."];
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
 
-        &[&[(Reordered, REORDERED), (Conflict, None), (Exited, None)], NO_PROGRESS]
+        &[&[(Reordered, REORDERED), (Conflict, None)]]
     }
 
     fn text(&self) -> String {
@@ -111,9 +86,5 @@ impl Behaviour for PartialTopic {
             "a broker listed too few partitions of {topic}, which the controller had not sent it yet \
                  (a defect of Kafka 3.9)"
         )
-    }
-
-    fn is_similar_to(&self, _: &Self) -> bool {
-        true
     }
 }

@@ -12,11 +12,6 @@ impl Behaviour for QueryRule {
     const SITUATIONS: &[CauseRow] = &[CauseRow {
         kind: CauseKind::QuerySemantics,
         recorded_when: "The scenario has a `[[stream]]`.",
-        scope: "The rows that the reference evaluation attributes to a late record, a reopened \
-                or expired window, a foreign-key join or a key in several partitions; records that do not fit \
-                the declared columns.",
-        closes: "Never.",
-        explains: "Differences in those rows; the skipped records",
         source: "KAFKA-9368",
     }];
 

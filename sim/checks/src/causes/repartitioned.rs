@@ -21,10 +21,6 @@ impl Behaviour for GrownTopic {
     const SITUATIONS: &[CauseRow] = &[CauseRow {
         kind: CauseKind::Repartitioned,
         recorded_when: "An operator or MirrorMaker adds partitions.",
-        scope: "The records that producers send to that topic afterwards, if each is in the partition that its \
-                key has with one of the partition counts.",
-        closes: "Never.",
-        explains: "Records of one key in several partitions, and so out of order",
         source: "KIP-195",
     }];
 
@@ -36,10 +32,6 @@ impl Behaviour for GrownTopic {
 
     fn text(&self) -> String {
         format!("partitions were added to {}", self.0)
-    }
-
-    fn is_similar_to(&self, _: &Self) -> bool {
-        true
     }
 }
 

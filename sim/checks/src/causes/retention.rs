@@ -9,7 +9,7 @@ use reports::model::CauseKind;
 use state::{LogModel, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{Explains, LOST, same_variant};
+use crate::causes::behaviour::{Explains, LOST};
 use crate::causes::{Behaviour, CauseRow, Observed, Taint, Taints};
 
 /// The retention rule that deleted segments.
@@ -25,10 +25,6 @@ impl Behaviour for RetentionRule {
     const SITUATIONS: &[CauseRow] = &[CauseRow {
         kind: CauseKind::Retention,
         recorded_when: "The log start offset advances.",
-        scope: "The removed batches that are older than `retention.ms`, or without which the replica \
-                still holds `retention.bytes`.",
-        closes: "Never.",
-        explains: "The removal; records that are lost, unread, skipped or not copied",
         source: "`UnifiedLog.deleteOldSegments`",
     }];
 
@@ -56,15 +52,6 @@ impl Behaviour for RetentionRule {
                 };
                 format!("retention.ms={ms}{backdated}")
             }
-        }
-    }
-
-    fn is_similar_to(&self, other: &Self) -> bool {
-        match (self, other) {
-            (RetentionRule::Age { is_backdated: a, .. }, RetentionRule::Age { is_backdated: b, .. }) => {
-                a == b
-            }
-            _ => same_variant(self, other),
         }
     }
 }

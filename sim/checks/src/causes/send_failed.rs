@@ -1,117 +1,50 @@
 //! Failed sends. The checker finds the limit that was reached from the plan and its own clock; which setting
 //! the producer blames is not consulted.
 
-use broker::collections::{VecMap, VecSet};
 use broker::config::TopicConfig;
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
-use broker::wire::{ClientError, ErrorCode, REJECTIONS};
-use plan::history::{Acks, HistoryEvent, Value, ValueRange, full_queue};
+use broker::wire::{ClientError, ErrorCode};
+use plan::history::{Acks, HistoryEvent, Value, full_queue};
 use plan::trace::EventData;
 use plan::{ClientNames, HostId};
-use reports::model::CauseKind;
+use reports::model::{CauseKind, WaitReason};
 use scenarios::model::ClientLibrary;
 use state::{Model, ProducerSpec, SendLimits};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{Explains, FAILED, NO_PROGRESS, same_variant};
-use crate::causes::blocked::quotas::{PRODUCER_RATE, Quotas};
+use crate::causes::behaviour::{Explains, FAILED};
 use crate::causes::outages::{Outages, idle_connection};
 use crate::causes::write_wait::WriteWait;
 use crate::causes::{Behaviour, Cause, CauseRow, Observed, Taint, Taints};
 
-/// Finds and records the cause of each failed send.
-#[derive(Debug, Default)]
-pub struct Sends {
-    /// By producer number and log: the send time and the failure time of the first batch that failed since
-    /// the log's last commit.
-    failing: VecMap<(u32, usize), (Instant, Instant)>,
-    /// The clients whose timestamps a broker has legitimately rejected since their last committed transaction.
-    pub invalid_timestamps: VecSet<HostId>,
-}
-
-impl Sends {
-    /// Records the cause of the failure that this event reports, and returns it. Returns `None` if no limit
-    /// was reached, or if nothing kept the producer from succeeding.
-    pub fn observe(
-        &mut self,
-        observed: Observed<'_>,
-        quotas: &Quotas,
-        outages: &Outages,
-        taints: &mut Taints,
-    ) -> Option<Cause> {
-        let Observed { event, model, .. } = observed;
-        let (EventData::Client(data), Some(host)) = (&event.data, event.host) else { return None };
-        let (error, limit) = match data {
-            HistoryEvent::Failed { partition, error, values, .. } => {
-                let batch = ValueRange { first: *values.first()?, last: *values.last()? };
-                let producer = model.config().producer_of(batch.first)?;
-                if let Some(limit) = refusal(host, *error, partition, batch.last, observed) {
-                    (error, limit)
-                } else {
-                    let stall = self.stalled_for(batch.first, partition, observed).unwrap_or_default();
-                    let is_stuck = stall > producer.limits.max_recovery_time
-                        && !was_overtaken(batch.first, (host, partition), model, taints);
-                    if error.is_rejection() || is_stuck {
-                        return None;
-                    }
-                    let delay =
-                        delay(producer, Some(partition), observed.step.sent_at?, (quotas, outages), model);
-                    (error, exhausted_limit(host, *error, &producer.limits, delay, observed)?)
-                }
-            }
-            HistoryEvent::Refused { value, error, bytes, .. } => {
-                let (producer, since) =
-                    (model.config().producer_of(*value)?, model.client(host).last_sent_at);
-                let delay = delay(producer, None, since, (quotas, outages), model);
-                (error, client_side_limit(host, (*value, *bytes), *error, delay, model)?)
-            }
-            HistoryEvent::TransactionEnded { is_committed: Some(true) } => {
-                self.invalid_timestamps.remove(&host);
+/// Records the cause of the failure that this event reports, and returns it. Returns `None` if no limit was reached.
+pub fn observe(observed: Observed<'_>, outages: &Outages, taints: &mut Taints) -> Option<Cause> {
+    let Observed { event, model, .. } = observed;
+    let (EventData::Client(data), Some(host)) = (&event.data, event.host) else { return None };
+    let (error, limit) = match data {
+        HistoryEvent::Failed { partition, error, values, .. } => {
+            let last = *values.last()?;
+            let producer = model.config().producer_of(last)?;
+            if let Some(limit) = refusal(host, *error, partition, last, observed) {
+                (error, limit)
+            } else if error.is_rejection() {
                 return None;
+            } else {
+                let delay = delay(producer, Some(partition), observed.step.sent_at?, outages, model);
+                (error, exhausted_limit(host, *error, &producer.limits, delay, observed)?)
             }
-            _ => return None,
-        };
-        if matches!(limit, Limit::Timestamp) {
-            self.invalid_timestamps.insert(host);
         }
-        let cause = Cause::SendFailed(SendFailure { error: *error, limit, names: model.config().names });
-        taints.add_for_current_event(Taint::new(cause.clone(), Subject::Response(host).whole(), event.event));
-        Some(cause)
-    }
-
-    /// Returns how long a partition has committed nothing although it was writable, no fault was active, and
-    /// this producer had records for it and could connect. Transactional producers are skipped, because they also depend on
-    /// their coordinator.
-    fn stalled_for(
-        &mut self,
-        record: Value,
-        partition: &TopicPartition,
-        Observed { event, step, model }: Observed<'_>,
-    ) -> Option<Duration> {
-        let (index, sent_at, config) = (model.log_of(partition)?, step.sent_at?, model.config());
-        let log = model.log(index);
-        let first = self.failing.entry((record.producer(), index)).or_insert((sent_at, event.at));
-        if first.1 < log.progress.committed_at {
-            *first = (sent_at, event.at);
+        HistoryEvent::Refused { value, error, bytes, .. } => {
+            let producer = model.config().producer_of(*value)?;
+            let delay = delay(producer, None, model.client(host).last_sent_at, outages, model);
+            (error, client_side_limit(host, (*value, *bytes), *error, delay, model)?)
         }
-        let is_possible = model.is_writable(log)
-            && !log.is_deleted
-            && !model.was_deleted(partition)
-            && model.cluster().controller().is_some()
-            && model.unusable_list(event.host?, |_| false).is_none()
-            && config.quotas_of(event.host?).next().is_none()
-            && config.producer_of(record)?.transactional_id.is_none();
-        let since = model
-            .fault_free_since(event.host.as_slice())?
-            .max(first.0)
-            .max(log.progress.committed_at)
-            .max(log.changed_at);
-        if !is_possible {
-            return None;
-        }
-        Some((event.at - since).saturating_sub(model.clock_loss()))
-    }
+        _ => return None,
+    };
+    let cause = Cause::SendFailed(SendFailure { error: *error, limit, names: model.config().names });
+    taints.add_for_current_event(Taint::new(cause.clone(), Subject::Response(host).whole(), event.event));
+    Some(cause)
 }
 
 /// Returns why the batch that ends with the record `last` may fail with this error at once.
@@ -140,28 +73,6 @@ fn refusal(
         return model.deleted_logs(partition).next().map(|_| Limit::DeletedPartition);
     }
     topic_limit(code, limits, &leader_configs(partition, observed))
-}
-
-/// Returns whether a later record was acknowledged before this one because the leader did not know the producer's
-/// sequence numbers. The leader then rejects this record until it expires.
-fn was_overtaken(
-    record: Value,
-    (host, partition): (HostId, &TopicPartition),
-    model: &Model,
-    taints: &Taints,
-) -> bool {
-    let taint = taints.at(&Subject::Records(Some(partition.clone())), record.0 as i64);
-    taint.is_some_and(|taint| matches!(taint.cause, Cause::SequenceReset(_)))
-        && model.client(host).acked.get(partition).is_some_and(|acked| acked.value > record)
-}
-
-/// Returns whether a record of this producer can exceed a limit of its topic.
-pub fn can_be_rejected(producer: &ProducerSpec, model: &Model) -> bool {
-    // Without a response, a batch that is too large is never split.
-    let limits = SendLimits { splits_batches: false, ..producer.limits };
-    REJECTIONS.iter().any(|rejection| {
-        topic_limit(*rejection, &limits, model.past_topic_configs(&producer.topic)).is_some()
-    })
 }
 
 /// Returns the configs that the leaders of a partition, deleted or not, may have used since a failed batch was sent.
@@ -246,7 +157,7 @@ fn delay(
     producer: &ProducerSpec,
     partition: Option<&TopicPartition>,
     since: Instant,
-    (quotas, outages): (&Quotas, &Outages),
+    outages: &Outages,
     model: &Model,
 ) -> Option<Delay> {
     let topic = partition.map_or(&*producer.topic, |partition| &*partition.topic);
@@ -267,14 +178,11 @@ fn delay(
     {
         return Some(Delay::Outage(WriteWait::from(list)));
     }
-    let throttled = || {
-        let (rate, _) = quotas.throttling(producer.host, PRODUCER_RATE, model)?;
-        Some(WriteWait::throttled(*rate, model.config().producers_sharing_quota(producer.host).len()))
-    };
+    let throttled = model.was_throttled_recently(producer.host).then_some(WaitReason::Throttled.into());
     outages
         .main_reason(logs, period, needs_isr)
         .or_else(|| idle_connection(producer.host, period, (model.now() - since) / 2, model))
-        .or_else(throttled)
+        .or(throttled)
         .map(Delay::Outage)
 }
 
@@ -309,23 +217,21 @@ fn client_side_limit(
     Some(Limit::MaxBlock { ms: own.max_block.as_millis(), delay })
 }
 
+/// Returns the cause of an application's exit with `RecordTooLargeException`.
+pub fn oversized_record(host: HostId, model: &Model) -> Option<Cause> {
+    let own = &model.config().producers.iter().find(|producer| producer.host == host)?.limits;
+    let limit = exceeded_size_limit(own, own.max_record_bytes)?;
+    Some(SendFailure { error: ClientError::RecordTooLarge, limit, names: model.config().names }.into())
+}
+
 /// Returns the limit of the producer that a record of this size exceeds.
-pub fn exceeded_size_limit(own: &SendLimits, bytes: u64) -> Option<Limit> {
-    match own.buffer_memory < own.max_request_size {
-        true => {
-            if bytes > own.buffer_memory {
-                Some(Limit::BufferMemory(own.buffer_memory))
-            } else {
-                None
-            }
-        }
-        false => {
-            if bytes > own.max_request_size {
-                Some(Limit::RequestSize(own.max_request_size))
-            } else {
-                None
-            }
-        }
+fn exceeded_size_limit(own: &SendLimits, bytes: u64) -> Option<Limit> {
+    if bytes <= own.buffer_memory.min(own.max_request_size) {
+        None
+    } else if own.buffer_memory < own.max_request_size {
+        Some(Limit::BufferMemory(own.buffer_memory))
+    } else {
+        Some(Limit::RequestSize(own.max_request_size))
     }
 }
 
@@ -428,23 +334,15 @@ impl Behaviour for SendFailure {
         kind: CauseKind::SendFailed,
         recorded_when: "A send fails, and a configured limit was reached: `delivery.timeout.ms`, \
                 `max.block.ms`, `retries`, a size or timestamp limit, or a missing key in a \
-                compacted topic. Not if the partition was available and committed nothing for longer \
-                than the producer needs to recover. Also when librdkafka fails records of a partition that \
+                compacted topic. Also when librdkafka fails records of a partition that \
                 was deleted with `UNKNOWN_TOPIC_OR_PARTITION`, or a library that never resets its sequence numbers \
                 gets `OUT_OF_ORDER_SEQUENCE_NUMBER` after its last acknowledged batch was discarded.",
-        scope: "The failed send, and the application if it exits with the send's error.",
-        closes: "Same event. Exit: when the application restarts.",
-        explains: "The failed send; the exit and the input that stays unread",
         source: "KIP-91",
     }];
 
-    const LIMITS: &[&str] =
-        &["**Failed sends.** A producer that stays stuck after a fault is reported only once the \
-        `writes-succeed` bound has passed."];
-
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
-        &[&[(Failed, FAILED), (Rejected, None), (Exited, None)], NO_PROGRESS]
+        &[&[(Failed, FAILED), (Rejected, None)]]
     }
 
     fn text(&self) -> String {
@@ -481,13 +379,5 @@ impl Behaviour for SendFailure {
             Some(Delay::Outage(root)) => format!("{root}, then {error} ({setting})"),
             None => format!("{error} ({setting})"),
         }
-    }
-
-    fn is_similar_to(&self, other: &Self) -> bool {
-        let has_same_delay = match (self.limit.delay(), other.limit.delay()) {
-            (Some(Delay::Outage(a)), Some(Delay::Outage(b))) => a.reason() == b.reason(),
-            (a, b) => a == b,
-        };
-        self.error == other.error && same_variant(&self.limit, &other.limit) && has_same_delay
     }
 }

@@ -16,7 +16,7 @@ use scenarios::model::FaultAction;
 use state::Model;
 
 use crate::anomaly::Subject;
-use crate::causes::behaviour::{Explains, RETRY_APPENDED, same_variant};
+use crate::causes::behaviour::{Explains, RETRY_APPENDED};
 use crate::causes::send_failed::{Limit, SendFailure};
 use crate::causes::state_expired::Expiry;
 use crate::causes::taint::TaintId;
@@ -393,10 +393,6 @@ impl Behaviour for ResetTrigger {
                 retry: after a rejection by a stale leader, more than five batches in flight to two \
                 leaders, or an earlier batch that failed, was lost, deleted or compacted. Also when a \
                 leader that has no batch of a producer accepts a sequence other than 0, a defect of Kafka 4.4.0.",
-        scope: "The records that the producer had in flight to that partition.",
-        closes: "Never.",
-        explains: "Duplicates, reordering, conflicting offsets; wrong results of a stream application \
-                that wrote them",
         source: "KIP-360, KAFKA-14397, KAFKA-14312",
     }];
 
@@ -423,21 +419,6 @@ impl Behaviour for ResetTrigger {
                 other => other.text(),
             },
         }
-    }
-
-    fn is_similar_to(&self, other: &Self) -> bool {
-        match (self, other) {
-            (ResetTrigger::After(a), ResetTrigger::After(b)) => similar_triggers(a, b),
-            _ => self == other,
-        }
-    }
-}
-
-/// A failed send resets the sequence numbers, whatever has delayed it.
-fn similar_triggers(a: &Cause, b: &Cause) -> bool {
-    match (a, b) {
-        (Cause::SendFailed(a), Cause::SendFailed(b)) => same_variant(&a.limit, &b.limit),
-        _ => a.is_similar_to(b),
     }
 }
 

@@ -4,16 +4,15 @@ use std::sync::Arc;
 
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::time::Instant;
-use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::EventData;
 use reports::model::CauseKind;
 use state::{ContributingEvent, LogModel};
 
 use crate::anomaly::{AnomalyKind, Subject};
-use crate::causes::behaviour::{DUPLICATED, Explains, LOST, NO_PROGRESS, WRONG_RESULTS};
+use crate::causes::behaviour::{DUPLICATED, Explains, LOST, WRONG_RESULTS};
 use crate::causes::scopes::input_from;
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// The role in which a replaced node responded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,24 +23,13 @@ pub enum StaleRole {
     ChangelogLeader,
     /// A group coordinator returned old offsets.
     Coordinator,
-    /// A group coordinator admitted a static member without persisting it (KIP-345).
-    UnpersistedMember,
-    /// A delayed JoinGroup on an earlier connection of a static member replaced the running one (KIP-345).
-    LateJoin,
 }
 
 impl Behaviour for StaleRole {
     const SITUATIONS: &[CauseRow] = &[CauseRow {
         kind: CauseKind::StaleAuthority,
         recorded_when: "A replaced leader returns an end offset to a new client or a restoring task; a \
-                replaced or lagging coordinator returns offsets; a coordinator fails before it has \
-                persisted a static member, or gets a delayed JoinGroup from that member's previous \
-                process or connection.",
-        scope: "That response, and the input that is processed again; the results of the restoring \
-                application; the fenced member.",
-        closes: "Response: same event. Member: when it restarts. Otherwise never.",
-        explains: "Old end offsets and committed offsets, duplicates, wrong stream results, a fenced \
-                member and its unread records",
+                replaced or lagging coordinator returns offsets.",
         source: "KIP-320, KIP-345, `CoordinatorLoaderImpl`, `StoreChangelogReader`",
     }];
 
@@ -57,7 +45,6 @@ impl Behaviour for StaleRole {
                 (Duplicate, DUPLICATED),
                 (ChangedResult, LOST),
             ]],
-            StaleRole::UnpersistedMember | StaleRole::LateJoin => &[&[(Exited, None)], NO_PROGRESS],
         }
     }
 
@@ -68,14 +55,6 @@ impl Behaviour for StaleRole {
                 "a store was restored from a stale leader of its changelog".to_owned()
             }
             StaleRole::Coordinator => "a stale group coordinator returned an old offset".to_owned(),
-            StaleRole::LateJoin => {
-                "group.instance.id, and a delayed JoinGroup request of the member's previous process or connection"
-                    .to_owned()
-            }
-            StaleRole::UnpersistedMember => {
-                "group.instance.id, and a group coordinator that failed before it had persisted a new member"
-                    .to_owned()
-            }
         }
     }
 }
@@ -151,62 +130,4 @@ fn on_offset_fetch(
         }
     }
     taints.add_for_current_event(stale);
-}
-
-/// Returns the cause to record for a static member that was fenced although no other instance has its
-/// `group.instance.id` (KIP-345).
-///
-/// The coordinator of a classic group gives a joining member a new `member.id`, and persists it when the
-/// rebalance is over. If the coordinator fails before that, or the record is lost, its successor knows the
-/// old id. Source: recipe P24, `completeClassicGroupJoin`.
-pub fn fenced_by_new_coordinator(
-    host: HostId,
-    group: &str,
-    is_persisted: bool,
-    observed: Observed<'_>,
-    taints: &Taints,
-) -> Option<Taint> {
-    let Observed { event, model, .. } = observed;
-    let (scope, log) = (Subject::Client(host).whole(), model.offsets_log(group)?);
-    let exit = ContributingEvent::event(
-        event,
-        format!("static member {} is fenced by a new group coordinator", model.name(host)),
-    );
-    if is_persisted {
-        let started = model.client(host).started as i64;
-        let lost =
-            taints.of(&Subject::Membership(group.into())).rfind(|taint| taint.scope.range.end > started)?;
-        return Some(lost.derive(scope).with_responsible([exit]));
-    }
-    let cause = Cause::StaleAuthority(StaleRole::UnpersistedMember);
-    let (log, started) = (model.log(log), model.client(host).started);
-    let mut others = log.replicas.iter().filter(|(other, _)| Some(**other) != model.leader_of(log));
-    let has_changed = log.takeover.event > started || others.any(|(_, replica)| replica.led_until >= started);
-    if log.leaders.len() <= 1 || !has_changed {
-        return None;
-    }
-    Some(Taint::caused_by(cause, scope, exit))
-}
-
-/// Returns the cause to record for a static member that a delayed JoinGroup of its own, or of its previous process, has
-/// replaced (KIP-345). The request was pending at `sent_at`. TCP retransmits it after the fault with a backoff of at most the
-/// time for which its connection was silent, and the member learns of it within a session.
-pub fn fenced_by_late_join(
-    host: HostId,
-    group: &str,
-    sent_at: Instant,
-    Observed { event, model, .. }: Observed<'_>,
-) -> Option<Taint> {
-    let session = model.config().groups.get(group)?.session_timeout.1;
-    let exit = ContributingEvent::event(
-        event,
-        format!("static member {} is fenced by a delayed join of its own", model.name(host)),
-    );
-    let is_recent = model
-        .undisturbed_since()
-        .is_none_or(|since| event.at <= since + since.saturating_since(sent_at) + session * 2);
-    if !is_recent {
-        return None;
-    }
-    Some(Taint::caused_by(StaleRole::LateJoin, Subject::Client(host).whole(), exit))
 }

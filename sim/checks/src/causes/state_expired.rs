@@ -11,7 +11,6 @@ use state::{OffsetExpiryTracker, RecordStatus};
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{
     ABORTED, Explains, LOST, NO_PROGRESS, OFFSETS_REMOVED, RETRY_APPENDED, UNREAD, WRONG_RESULTS,
-    same_variant,
 };
 use crate::causes::scopes::input_from;
 use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
@@ -36,28 +35,17 @@ impl Behaviour for Expiry {
         CauseRow {
             kind: CauseKind::StateExpired,
             recorded_when: "A group returns after `offsets.retention.minutes`.",
-            scope: "Its earlier commits, membership and input.",
-            closes: "Never.",
-            explains: "Missing commits, generations that restart, duplicates",
             source: "KIP-211",
         },
         CauseRow {
             kind: CauseKind::StateExpired,
             recorded_when: "A leader appends a batch of a producer that has passed `producer.id.expiration.ms`.",
-            scope: "That batch, and the records in flight to the partition.",
-            closes: "Batch: same event. Records: never.",
-            explains: "Sequence gaps, duplicates, reordering; wrong results of a stream application that \
-                wrote them",
             source: "KIP-854",
         },
         CauseRow {
             kind: CauseKind::StateExpired,
             recorded_when: "The log cleaner removes a tombstone, or a follower replicates a log from which the \
                 cleaner has removed a transaction marker or the start of a leader epoch.",
-            scope: "That tombstone; the offsets concerned.",
-            closes: "Never.",
-            explains: "Unread or skipped records, aborted reads, divergent replicas, lost records, wrong \
-                stream results, stalled readers",
             source: "KIP-534",
         },
     ];
@@ -95,10 +83,6 @@ impl Behaviour for Expiry {
                 "cleanup.policy=compact removed the first batch of a leader epoch".to_owned()
             }
         }
-    }
-
-    fn is_similar_to(&self, other: &Self) -> bool {
-        same_variant(self, other)
     }
 }
 

@@ -4,11 +4,12 @@ use std::ops::Range;
 
 use broker::collections::{VecMap, sort_by_key};
 use plan::trace::TraceEvent;
-use reports::model::Anomaly as Harm;
+use reports::model::{Anomaly as Harm, CauseKind};
 use state::ContributingEvent;
 
 use crate::anomaly::{Anomaly, Observer, Scope, Subject};
 use crate::causes::Cause;
+use crate::causes::behaviour::NO_PROGRESS;
 
 /// An indirect effect of a cause, which the cause's description mentions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,6 +18,8 @@ pub enum Consequence {
     Transactions,
     /// A transaction stays open.
     OpenTransaction,
+    /// A group has lost offsets or members.
+    GroupState,
     /// A share group has lost stored state.
     ShareState,
     /// New records have offsets that a share group has completed.
@@ -33,8 +36,8 @@ pub struct Taint {
     pub consequence: Option<Consequence>,
     /// The offsets, records or clients whose anomalies this occurrence of the cause can explain.
     pub scope: Scope,
-    /// Whether the cause only blocks progress in `scope`, and so explains no record that a reader has passed.
-    pub only_blocks: bool,
+    /// Whether it labels only [stalls](Anomaly::is_stall), whatever else its cause can do.
+    pub is_stall: bool,
     /// The number of the trace event from which the cause applies.
     pub opened: u64,
     /// The number of the trace event at which the cause stopped applying, if it has.
@@ -54,7 +57,7 @@ impl Taint {
             cause: cause.into(),
             consequence: None,
             scope,
-            only_blocks: false,
+            is_stall: false,
             opened,
             closed: None,
             closed_for: VecMap::new(),
@@ -85,6 +88,22 @@ impl Taint {
     /// description.
     pub fn derive_as(&self, consequence: Consequence, scope: Scope) -> Taint {
         Taint { consequence: Some(consequence), ..self.derive(scope) }
+    }
+
+    /// Makes this the label of [stalls](Anomaly::is_stall) in its scope.
+    pub fn stalling(self) -> Taint {
+        Taint { is_stall: true, ..self }
+    }
+
+    /// Returns whether it takes its subject out of Kafka's guarantees, so that an invariant which depends on those is
+    /// not checked. The fault budget and deletions do not: they are exact.
+    pub fn suspends_invariants(&self) -> bool {
+        use CauseKind::*;
+        match self.cause.kind() {
+            CommittedSuffixLost => self.consequence.is_some() || self.is_stall,
+            Retention | DeletedByRequest | OffsetsReset | TopicReplaced => false,
+            _ => true,
+        }
     }
 
     /// Limits the cause to one event, so that it explains one repetition of earlier work and no further one.
@@ -122,7 +141,7 @@ impl Taint {
             && other.range.start <= own.range.end
             && (other.range.start < own.range.end || !self.is_per_producer())
             && self.closed.is_none()
-            && self.only_blocks == next.only_blocks
+            && self.is_stall == next.is_stall
             && (own.epoch, self.consequence, &self.cause) == (other.epoch, next.consequence, &next.cause)
     }
 
@@ -200,16 +219,6 @@ impl Taints {
         &mut self.all[id.0]
     }
 
-    /// Empties the scope of each selected taint of a subject, so that it explains nothing.
-    pub fn withdraw(&mut self, subject: &Subject, is_selected: impl Fn(&Taint) -> bool) {
-        for id in self.by_subject.get(subject).into_iter().flatten() {
-            let taint = &mut self.all[id.0];
-            if is_selected(taint) {
-                (taint.scope.range.end, taint.extensions) = (taint.scope.range.start, Vec::new());
-            }
-        }
-    }
-
     /// Returns the recorded causes that affect a subject, oldest first.
     pub fn of<'a>(&'a self, subject: &Subject) -> impl DoubleEndedIterator<Item = &'a Taint> + use<'a> {
         self.by_subject.get(subject).into_iter().flatten().map(|id| self.get(*id))
@@ -238,7 +247,7 @@ impl Taints {
         for scope in &anomaly.scopes {
             let single_event = self.single_event.iter().filter(|taint| taint.scope.subject == scope.subject);
             let all = self.of(&scope.subject).chain(single_event);
-            for taint in all.filter(|taint| !(taint.only_blocks && anomaly.is_passed)) {
+            for taint in all.filter(|taint| !taint.is_stall || anomaly.is_stall()) {
                 let closed = anomaly
                     .observer
                     .and_then(|observer| taint.closed_for.get(&observer).copied())
@@ -248,7 +257,8 @@ impl Taints {
                 if !is_open {
                     continue;
                 }
-                let entry = taint.cause.entry(anomaly.kind);
+                let of_stall = NO_PROGRESS.iter().find(|(kind, _)| taint.is_stall && *kind == anomaly.kind);
+                let entry = taint.cause.entry(anomaly.kind).or(of_stall);
                 candidates.extend(entry.map(|(_, harm)| ExplainedPart { taint, harm: *harm, range }));
             }
         }
@@ -302,7 +312,7 @@ impl Taint {
     /// Returns the description of the cause, including any indirect effect.
     pub fn text(&self) -> String {
         let effect = match self.consequence {
-            None => "",
+            None | Some(Consequence::GroupState) => "",
             Some(Consequence::Transactions) => ", which also affected transactions",
             Some(Consequence::OpenTransaction) => ", which left a transaction open",
             Some(Consequence::ShareState) => ", which lost the stored state of a share group",
@@ -311,28 +321,5 @@ impl Taint {
             }
         };
         self.cause.text() + effect
-    }
-}
-
-/// A recorded cause that explains why a client, a group or a partition makes no progress.
-#[derive(Debug, Clone)]
-pub struct Blocking {
-    pub taint: Taint,
-    /// Whether the block is permanent. A temporary one counts only if the cluster does not recover in time at
-    /// the end of the run.
-    pub is_permanent: bool,
-}
-
-impl Blocking {
-    pub fn permanent(taint: Taint) -> Blocking {
-        Blocking { taint, is_permanent: true }
-    }
-
-    pub fn temporary(taint: Taint) -> Blocking {
-        Blocking { taint, is_permanent: false }
-    }
-
-    pub fn derive(&self, scope: Scope) -> Blocking {
-        Blocking { taint: self.taint.derive(scope), ..*self }
     }
 }

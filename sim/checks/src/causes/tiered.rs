@@ -1,4 +1,4 @@
-//! The causes of tiered storage: turning it off, the three defects of Kafka 4.4.0, and a store that is too slow.
+//! The causes of tiered storage: turning it off, and the three defects of Kafka 4.4.0.
 //!
 //! A defect that the scenario corrects explains nothing.
 
@@ -8,27 +8,18 @@ use broker::collections::{VecMap, VecSet};
 use broker::defects::TieringDefect;
 use broker::ids::{Offset, TopicPartition};
 use broker::tiered::{REMOTE_METADATA_TOPIC, RemoteSegment, TieredChange, metadata_partition};
-use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use plan::history::{HistoryEvent, PositionReason};
-use plan::trace::EventData;
-use plan::{Fix, HostId, Misconfiguration};
+use plan::HostId;
 use reports::model::CauseKind;
 use scenarios::model::Correction;
-use state::{ContributingEvent, Model, agreeing};
+use state::{ContributingEvent, EndOfRun, Model, agreeing};
 
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{ABORTED, Explains, LOST, NO_PROGRESS, UNREAD, WRONG_RESULTS};
-use crate::causes::blocked::BlockReason;
-use crate::causes::blocked::unreadable::{block_readers_below, has_follower_below};
 use crate::causes::deleted_by_request::DeletionTarget;
 use crate::causes::taint::TaintId;
-use crate::causes::{Behaviour, Blocking, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
 
-/// How long after a timeout a reader still counts as blocked.
-const RECENT: Duration = Duration::from_secs(5);
-/// After this many resets to one offset, consumers count as caught between it and a gap. Source: ours.
-const ENDLESS_RESETS: u32 = 100;
 const TURNED_OFF: Cause = Cause::DeletedByRequest(DeletionTarget::RemoteSegments);
 
 #[derive(Debug, Default)]
@@ -43,12 +34,8 @@ struct TieredLog {
     highest: VecMap<HostId, Offset>,
     /// The offsets that running replicas have truncated and still count as uploaded.
     stale: Vec<(HostId, Range<Offset>, ContributingEvent)>,
-    /// The last remote read that has timed out, and its `remote.fetch.max.wait.ms`.
-    timed_out: Option<(Instant, Duration)>,
     /// By first offset of a remote segment, the end of the metadata partition when a broker last read of it.
     recorded: VecMap<Offset, Offset>,
-    /// The offset to which a consumer was last reset, and how many resets in a row have led there.
-    resets: (Offset, u32),
 }
 
 /// The state of the detectors, by log.
@@ -86,15 +73,6 @@ impl Detector for Tiered {
             self.on_fork(branch, observed, taints);
         }
         let Observed { event, step, model } = observed;
-        if let EventData::Client(HistoryEvent::Positioned {
-            partition,
-            offset,
-            reason: PositionReason::Reset,
-        }) = &event.data
-            && let Some(state) = model.log_of(partition).and_then(|log| self.0.get_mut(&log))
-        {
-            state.resets = (*offset, if state.resets.0 == *offset { state.resets.1 + 1 } else { 1 });
-        }
         let Some((data, index, host)) = step.replica_event(event) else { return };
         if let Observation::Tiered(tiered) = data {
             return self.0.entry(index).or_default().on_change(
@@ -123,48 +101,16 @@ impl Detector for Tiered {
         }
     }
 
-    fn blocks(&self, taints: &Taints, model: &Model) -> Vec<Blocking> {
-        let mut all = Vec::new();
-        for (&index, state) in &self.0 {
-            let log = model.log(index);
-            if let Some(block) = state.slow_reads(index, model) {
-                let remote_end = log.replicas.values().map(|replica| replica.local_start).max().unwrap_or(0);
-                all.extend(block_readers_below(&block, index, remote_end, model));
-            }
-            let leader = model.leader_of(log).and_then(|host| log.replica(host));
-            for gap in model.offsets_in_no_tier(log) {
-                let is_cause = |taint: &&Taint| {
-                    matches!(taint.cause, Cause::Tiering(_)) && taint.scope.range.contains(&(gap.end - 1))
-                };
-                let Some(taint) = taints.of(&Subject::Log(index)).find(is_cause) else { continue };
-                let block = Blocking::permanent(taint.clone());
-                if leader.is_some_and(|leader| leader.local_start == gap.end)
-                    && has_follower_below(log, gap.end, model)
-                {
-                    all.extend(
-                        [Subject::Isr(index), Subject::Remote(index)]
-                            .map(|subject| block.derive(subject.whole())),
-                    );
-                }
-                all.extend(block_readers_below(&block, index, gap.end, model));
-            }
-            let is_forgotten = |taint: &&Taint| {
-                taint.cause == Cause::SegmentsForgotten(ForgottenSegments)
-                    && taint.scope.range.end > log.start
-            };
-            for block in
-                taints.of(&Subject::Log(index)).filter(is_forgotten).cloned().map(Blocking::temporary)
-            {
-                all.extend(
-                    [Subject::Isr(index), Subject::Remote(index)]
-                        .map(|subject| block.derive(subject.whole())),
-                );
-                let is_permanent = state.resets.0 >= log.start && state.resets.1 >= ENDLESS_RESETS;
-                let end = block.taint.scope.range.end;
-                all.extend(block_readers_below(&Blocking { is_permanent, ..block }, index, end, model));
+    fn finish(&self, _: &EndOfRun, _: &Context, _: &Model, taints: &mut Taints) {
+        // Readers and followers can stop at the offsets that are in no tier.
+        for &index in self.0.keys() {
+            let is_gap =
+                |taint: &&Taint| matches!(taint.cause, Cause::Tiering(_) | Cause::SegmentsForgotten(_));
+            let Some(gap) = taints.of(&Subject::Log(index)).find(is_gap).cloned() else { continue };
+            for subject in [Subject::Log(index), Subject::Isr(index)] {
+                taints.add(gap.derive(subject.whole()).stalling());
             }
         }
-        all
     }
 }
 
@@ -201,9 +147,6 @@ impl TieredLog {
             TieredChange::UploadBegan(segment) => self.upload_end = self.upload_end.max(segment.offsets.end),
             TieredChange::HighestUploaded { offset } => {
                 _ = self.highest.insert(host, (self.upload_end - 1).min(*offset))
-            }
-            TieredChange::ReadFailed { timeout: Some(wait), .. } => {
-                self.timed_out = Some((observed.event.at, *wait))
             }
             TieredChange::Disabled => self.on_disabled((index, host), observed, taints),
             TieredChange::Recorded(segment, _) => {
@@ -297,27 +240,6 @@ impl TieredLog {
             }
         }
     }
-
-    /// Returns the block of readers whose remote reads time out even without a fault.
-    fn slow_reads(&self, index: usize, model: &Model) -> Option<Blocking> {
-        let latency = Duration::from_micros(model.config().tiered_storage.as_ref()?.typical_latency().0);
-        let (_, wait) =
-            self.timed_out.filter(|(at, wait)| model.now() - *at < RECENT + *wait && latency >= *wait)?;
-        let mut brokers =
-            model.cluster().nodes().flat_map(|(_, host)| model.broker_configs_on(host, Instant::ZERO));
-        if brokers.all(|broker| broker.remote_fetch_max_wait != wait) {
-            return None;
-        }
-        let setting = Misconfiguration {
-            reason: format!("remote reads take longer than remote.fetch.max.wait.ms={}", wait.as_millis()),
-            fix: Fix::Broker("remote.fetch.max.wait.ms", (3 * latency.as_millis()).to_string()),
-        };
-        Some(Blocking::temporary(Taint::new(
-            BlockReason::Setting(setting),
-            Subject::Remote(index).whole(),
-            0,
-        )))
-    }
 }
 
 /// Records a read that begins in the broker's history and continues into a discarded branch.
@@ -345,27 +267,17 @@ impl Behaviour for TieringDefect {
         CauseRow {
             kind: CauseKind::TieringReenabled,
             recorded_when: "Tiered storage was turned off and on, and a replica deletes local records that are not in the store.",
-            scope: "Those of them whose upload had begun before it was turned off. While the leader lacks them: the readers \
-                    that have not passed them, and followers that need them to start.",
-            closes: "Never.",
-            explains: "Lost records, offset resets, consumers and followers that stall",
             source: "recipe P43",
         },
         CauseRow {
             kind: CauseKind::DivergentRemoteRead,
             recorded_when: "A remote read begins in the leader's history and continues into a discarded branch.",
-            scope: "The offsets of that read on the discarded branch.",
-            closes: "Never.",
-            explains: "Unread records, two records at one offset, aborted reads",
             source: "recipe P44",
         },
         CauseRow {
             kind: CauseKind::StaleUploadOffset,
             recorded_when: "A replica truncates below its highest uploaded offset and, without a restart, deletes local \
                             records that are not in the store.",
-            scope: "Those of them between the two offsets. While the leader lacks them: as for `tiering-reenabled`.",
-            closes: "Never.",
-            explains: "Lost records, offset resets, consumers and followers that stall",
             source: "recipe P45",
         },
     ];

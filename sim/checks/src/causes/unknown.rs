@@ -2,7 +2,7 @@
 
 use reports::model::CauseKind;
 
-use super::behaviour::{ABORTED, DUPLICATED, Explains, FAILED, LOST, REORDERED, UNREAD};
+use super::behaviour::{ABORTED, DUPLICATED, Explains, FAILED, LOST, NO_PROGRESS, REORDERED, UNREAD};
 use super::{Behaviour, CauseRow};
 use crate::anomaly::AnomalyKind::*;
 
@@ -11,6 +11,17 @@ use crate::anomaly::AnomalyKind::*;
 pub struct Unknown {
     /// Whether clients that kafkasim does not simulate took part in the run.
     pub has_external_clients: bool,
+    /// The client or group that has left the work undone, if the harm is a [stall](crate::anomaly::Anomaly::is_stall).
+    pub stalled: Option<Stalled>,
+}
+
+/// Who has stalled.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Stalled {
+    /// The group or share group with this id.
+    Group(String),
+    /// A client without a group.
+    Client,
 }
 
 impl Behaviour for Unknown {
@@ -18,17 +29,18 @@ impl Behaviour for Unknown {
         kind: CauseKind::Unknown,
         recorded_when: "A check of harm finds harm to records that no other cause covers. It may be a bug in kafkasim or \
             in an external client, or a defect that the scenario enables. `accept` cannot name this cause.",
-        scope: "Those records.",
-        closes: "Same event.",
-        explains: "Lost, duplicated, reordered, unread, aborted and failed records; wrong results",
         source: "",
     }];
 
     fn explains(&self) -> Explains {
+        if self.stalled.is_some() {
+            return &[NO_PROGRESS];
+        }
         &[
             &[(Lost, LOST), (Uncommitted, LOST), (OutputNotDelivered, LOST), (OutputNotProduced, LOST)],
             &[(MissingResult, LOST), (StaleResult, LOST), (ChangedResult, LOST)],
-            &[(Duplicate, DUPLICATED), (Resent, DUPLICATED), (Reordered, REORDERED)],
+            &[(Duplicate, DUPLICATED), (Resent, DUPLICATED), (Rewind, DUPLICATED), (Conflict, DUPLICATED)],
+            &[(Reordered, REORDERED), (SequenceGap, REORDERED)],
             &[
                 (Unread, UNREAD),
                 (Skipped, UNREAD),

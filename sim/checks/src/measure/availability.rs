@@ -21,7 +21,7 @@ struct Interruption {
 }
 
 /// The availability of one partition, as its clients experience it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct AvailabilityTracker {
     /// The totals so far.
     pub availability: Availability,
@@ -29,15 +29,15 @@ pub(super) struct AvailabilityTracker {
     leaderless: Option<Instant>,
     interrupted: Option<Interruption>,
     /// The newest leader epoch that the controller has committed.
-    registered_epoch: LeaderEpoch,
+    registered_epoch: Option<LeaderEpoch>,
     /// The newest epoch in which a leader has taken over.
-    active_epoch: LeaderEpoch,
+    active_epoch: Option<LeaderEpoch>,
     /// The first offset of `active_epoch`.
     epoch_start: Offset,
     /// Whether there was no running leader when the newest one took over, so that every response since comes
     /// from it.
     is_sole_leader: bool,
-    has_min_isr: bool,
+    is_below_min_isr: bool,
     /// Whether any producer uses `acks=all`, in which case an `acks=1` response does not prove availability.
     needs_isr: bool,
     /// The records that await a response, by producer.
@@ -86,36 +86,6 @@ const LONG_TRANSACTION: Duration = Duration::from_secs(10);
 /// The time without a send after which an outage no longer counts as continuing. Source: ours.
 const IDLE_TIME: Duration = Duration::from_secs(30);
 
-impl Default for AvailabilityTracker {
-    fn default() -> AvailabilityTracker {
-        AvailabilityTracker {
-            availability: Availability::default(),
-            leaderless: None,
-            interrupted: None,
-            registered_epoch: NO_EPOCH,
-            active_epoch: NO_EPOCH,
-            epoch_start: 0,
-            is_sole_leader: false,
-            has_min_isr: true,
-            needs_isr: false,
-            waiting: VecMap::new(),
-            producer_waits: ProducerWaits::default(),
-            recovered_at: Instant::ZERO,
-            failed: None,
-            failed_at: Instant::ZERO,
-            producer_recovered_at: None,
-            linger: Duration::ZERO,
-            succeeded_at: None,
-            read_at: None,
-            unread_since: None,
-            first_unstable: None,
-            open_transaction_time: Duration::ZERO,
-            longest_transaction: None,
-            ended_transaction: None,
-        }
-    }
-}
-
 impl AvailabilityTracker {
     /// Starts an interruption of writes. An earlier one that is still open keeps its start and reason.
     pub fn interrupt(&mut self, since: Instant, reason: &'static str) {
@@ -139,16 +109,16 @@ impl AvailabilityTracker {
     /// Records a committed change of the partition's state. A replica that leaves the ISR may have delayed
     /// every write until now, because its acknowledgement was needed.
     pub fn on_partition_changed(&mut self, at: Instant, state: &PartitionSnapshot, has_shrunk: bool) {
-        self.registered_epoch = state.leader_epoch;
+        self.registered_epoch = Some(state.leader_epoch).filter(|epoch| *epoch != NO_EPOCH);
         let wanted = effective_min_isr(state);
-        if !self.has_min_isr {
+        if self.is_below_min_isr {
             self.recovered_at = at;
         }
-        self.has_min_isr = state.isr.len() >= wanted;
+        self.is_below_min_isr = state.isr.len() < wanted;
         let since = if has_shrunk { self.oldest_pending_send().unwrap_or(at) } else { at };
         if state.leader.is_none() {
             self.on_leader_lost(at);
-        } else if !self.has_min_isr {
+        } else if self.is_below_min_isr {
             self.interrupt(since, BELOW_MIN_ISR);
             if let Some(now) = &mut self.interrupted {
                 now.reason = BELOW_MIN_ISR;
@@ -160,19 +130,16 @@ impl AvailabilityTracker {
 
     /// Records that the leader of this epoch has taken over.
     pub fn on_become_leader(&mut self, at: Instant, epoch: LeaderEpoch, start: Offset) {
-        (self.active_epoch, self.epoch_start, self.is_sole_leader) =
-            (epoch, start, self.leaderless.is_some());
+        self.active_epoch = Some(epoch);
+        self.epoch_start = start;
+        self.is_sole_leader = self.leaderless.is_some();
         self.on_leader_available(at);
     }
 
     /// Returns the leader epoch that a response with `offset` proves to be serving clients. Returns `None` if
     /// it may be a late response from a running stale leader about one of its own records.
     pub fn serving_epoch(&self, offset: Offset) -> Option<LeaderEpoch> {
-        let is_from_current_leader = self.is_sole_leader || offset >= self.epoch_start;
-        if self.active_epoch <= NO_EPOCH || !is_from_current_leader {
-            return None;
-        }
-        Some(self.active_epoch)
+        self.active_epoch.filter(|_| self.is_sole_leader || offset >= self.epoch_start)
     }
 
     /// Returns whether an acknowledgement proves that writes succeed again. One with `acks=1` does only if no
@@ -372,7 +339,7 @@ impl AvailabilityTracker {
 
     /// Returns whether the partition has the leader and the ISR that its producers need.
     fn is_served(&self) -> bool {
-        let has_isr = self.has_min_isr || !self.needs_isr;
+        let has_isr = !self.is_below_min_isr || !self.needs_isr;
         self.leaderless.is_none() && self.active_epoch == self.registered_epoch && has_isr
     }
 
@@ -412,8 +379,7 @@ impl AvailabilityTracker {
         let is_waiting = self.waiting.values().any(|records| !records.is_empty());
         self.detect_stall(if is_waiting { at } else { self.failed_at }, self.oldest_pending_send());
         // If every record expired before the recovery, no acknowledgement marks the end of the outage.
-        let has_producer_recovered =
-            self.producer_recovered_at.is_some() && model.undisturbed_since().is_some();
+        let has_producer_recovered = self.producer_recovered_at.is_some() && !model.has_active_fault();
         let has_recovered =
             !is_waiting && self.is_served() && (self.recovered_at > self.failed_at || has_producer_recovered);
         self.close(if has_recovered { self.recovery() } else { at }, self.oldest_pending_send());

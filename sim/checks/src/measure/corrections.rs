@@ -34,8 +34,6 @@ impl Measurements {
         }
         for group in self.groups.values_mut() {
             group.stalls.retain(|stall| stall.to_us <= at.0);
-            let from_us = group.unconsumed_from_us;
-            group.unconsumed_us.retain(|_, time| from_us + *time <= at.0);
         }
     }
 

@@ -25,7 +25,7 @@ fn waits(sites: &SiteModel, flow: &Flow, copied: &CopiedPartition) -> Vec<(Insta
     let losses = [flow.planned.from, flow.planned.to].map(|cluster| sites.lost.get(&cluster));
     let end = losses.into_iter().flatten().map(|loss| loss.at).min().or(sites.completed_at);
     let firsts = flow.partitions.values().filter_map(|own| Some(own.copies.first()?.at));
-    let first_fault = flow.interruptions.first_fault_at().unwrap_or(Instant::NEVER);
+    let first_fault = flow.interruptions.first_fault_at.unwrap_or(Instant::NEVER);
     let period = firsts.min().unwrap_or(Instant::ZERO).min(first_fault)..=end.unwrap_or(Instant::NEVER);
     // A record that never arrives has waited until the flow went past it.
     let (mut next_copy, mut waits) = (end, Vec::new());

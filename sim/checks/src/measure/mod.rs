@@ -122,11 +122,6 @@ impl Meter {
         .and(Interest::QUORUM_HIGH_WATERMARK)
         .and(Interest::METADATA_APPLIED);
 
-    /// Returns whether the next event must be observed even if its kind is ignored.
-    pub(crate) fn is_sample_due(&self, now: Instant) -> bool {
-        self.readers.is_sample_due(now)
-    }
-
     /// Processes one event.
     pub fn observe(&mut self, observed: Observed<'_>, observer: &mut dyn MeterObserver) {
         let Observed { event, step, model } = observed;
@@ -408,7 +403,8 @@ pub fn changed_log(Observed { event, step, model }: Observed<'_>) -> Option<(usi
     if !(is_commit || step.takeover.is_some() || step.deletion.is_some()) || model.log(log).id.is_metadata() {
         return None;
     }
-    Some((log, step.conflict.or(step.takeover.iter().flatten().map(|loss| loss.from).next())))
+    let lost = step.takeover.and(step.fork.as_ref()).map(|fork| fork.offsets.start);
+    Some((log, step.conflict.or(lost)))
 }
 
 /// Returns whether this host leads the partition according to the committed metadata.

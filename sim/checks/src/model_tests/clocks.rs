@@ -16,7 +16,7 @@ fn a_clock_has_only_the_error_of_its_own_faults_so_far() {
     let healed = trace.at();
     let model = trace.wait(5_000).register(1).model();
     assert_eq!([0, 1].map(|host| model.wall_clock_ms(HostId(host)) - model.now().as_unix_ms()), [50_000, 0]);
-    assert_eq!(model.clock_loss().as_secs(), 10);
+    assert_eq!(model.nodes_clock_loss().as_secs(), 10);
     let errors =
         [Instant::ZERO, healed].map(|since| model.coordinator_clock_error("orders", "id", since).as_secs());
     assert_eq!(errors, [60, 0], "a period after the faults is measured correctly");

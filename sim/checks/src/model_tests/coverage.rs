@@ -4,7 +4,7 @@ use broker::ids::NodeId;
 use broker::io::ExitReason;
 use plan::HostId;
 use plan::history::HistoryEvent;
-use plan::trace::{CrashMode, EventData, StopKind, WorldEvent};
+use plan::trace::{CrashMode, StopKind, WorldEvent};
 use scenarios::model::FaultType;
 
 use crate::fixture::*;
@@ -19,14 +19,7 @@ fn events_are_counted() {
         .crash(0, CrashMode::Power)
         .crash(2, CrashMode::Process)
         .world(1, WorldEvent::Paused);
-    let fired = WorldEvent::FaultFired {
-        id: "f".to_owned(),
-        n: 1,
-        kind: FaultType::Partition,
-        what: String::new(),
-        targets: vec![HostId(0)],
-    };
-    trace.event(None, EventData::World(fired));
+    trace.fire("f", FaultType::Partition, &[0]);
     let (fault, message) = ("f".to_owned(), "Fetch response".to_owned());
     let (from, to) = (HostId(0), HostId(1));
     trace.world(1, WorldEvent::MessageHeld { fault: fault.clone(), message: message.clone(), from, to });

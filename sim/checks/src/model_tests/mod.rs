@@ -3,7 +3,6 @@
 mod acks;
 mod clocks;
 mod coverage;
-mod disturbances;
 mod summary;
 mod topics;
 mod unclean;

@@ -21,8 +21,17 @@ fn deleted(is_requested: bool) -> TraceBuilder {
     trace
 }
 
-fn recreated(trace: &mut TraceBuilder) {
+/// Returns [`deleted`] after the topic was created again.
+fn recreated() -> TraceBuilder {
+    let mut trace = deleted(true);
     trace.commit_metadata(MetadataEvent::TopicCreated { topic: "orders".to_owned(), topic_id: NEW });
+    trace
+}
+
+fn notify_clients(trace: &mut TraceBuilder) {
+    for host in [PRODUCER, CONSUMER] {
+        trace.client(host, HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id: NEW });
+    }
 }
 
 #[test]
@@ -43,13 +52,9 @@ fn an_unrequested_topic_deletion_is_a_violation() {
 #[test]
 fn late_responses_about_the_old_topic_do_not_apply_to_the_new_one() {
     for is_notified in [false, true] {
-        let mut trace = deleted(true);
-        recreated(&mut trace);
+        let mut trace = recreated();
         if is_notified {
-            for host in [PRODUCER, CONSUMER] {
-                let topic = "orders".to_owned();
-                trace.client(host, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
-            }
+            notify_clients(&mut trace);
         }
         trace.ack(0, values(7..9)).poll(0, values(7..9));
         // The second acknowledgement and read contradict the first.
@@ -61,8 +66,7 @@ fn late_responses_about_the_old_topic_do_not_apply_to_the_new_one() {
 
 #[test]
 fn a_client_that_never_knew_the_old_topic_refers_to_the_new_one() {
-    let mut trace = deleted(true);
-    recreated(&mut trace);
+    let mut trace = recreated();
     for host in [PRODUCER, CONSUMER] {
         trace.client(host, HistoryEvent::TopicFound { topic: "orders".to_owned(), topic_id: NEW });
     }
@@ -81,12 +85,8 @@ fn polled_from(topic_id: TopicId) -> HistoryEvent {
 #[test]
 fn records_fetched_from_the_old_topic_may_be_delivered_late() {
     for (topic_id, wanted) in [(OLD, Outcome::Held), (NEW, Outcome::Violated)] {
-        let mut trace = deleted(true);
-        recreated(&mut trace);
-        for host in [PRODUCER, CONSUMER] {
-            let topic = "orders".to_owned();
-            trace.client(host, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
-        }
+        let mut trace = recreated();
+        notify_clients(&mut trace);
         trace.ack(0, values(7..9));
         trace.client(CONSUMER, polled_from(topic_id));
         assert_eq!(trace.outcome("offsets-consistent"), wanted, "{topic_id}");
@@ -95,8 +95,7 @@ fn records_fetched_from_the_old_topic_may_be_delivered_late() {
 
 #[test]
 fn records_fetched_from_the_new_topic_count_even_after_stale_metadata() {
-    let mut trace = deleted(true);
-    recreated(&mut trace);
+    let mut trace = recreated();
     for (host, topic_id) in [(PRODUCER, NEW), (CONSUMER, NEW), (CONSUMER, OLD)] {
         trace.client(host, HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id });
     }
@@ -119,15 +118,10 @@ fn a_leader_of_the_old_topic_may_continue_after_its_followers_are_deleted() {
 
 #[test]
 fn offsets_restart_in_the_new_topic() {
-    let mut trace = deleted(true);
-    recreated(&mut trace);
-    for host in [PRODUCER, CONSUMER] {
-        let topic = "orders".to_owned();
-        trace.client(host, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
-    }
+    let mut trace = recreated();
+    notify_clients(&mut trace);
     trace.ack(0, values(3..5)).poll(0, values(3..5));
-    let end = trace.end();
-    let checks = trace.finish_at(&end).findings;
+    let checks = trace.finish().findings;
     for name in ["offsets-consistent", "no-duplicates", "producer-order", "reads-monotonic"] {
         let result = checks.iter().find(|check| check.check == name).expect("it exists");
         assert!(!result.is_unexplained(), "{name}: {result:?}");

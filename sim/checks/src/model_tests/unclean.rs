@@ -1,6 +1,5 @@
 //! Tests of the settings that allow an unclean election.
 
-use broker::trace::{ConfigResource, MetadataEvent};
 use plan::trace::CrashMode;
 use scenarios::model::{AlterTarget, Operation};
 
@@ -30,12 +29,8 @@ fn lost(before: impl FnOnce(&mut TraceBuilder)) -> (Outcome, Outcome) {
     (of("isr-legal").expect("it exists"), of("acked-writes-durable").expect("it exists"))
 }
 
-fn commit_setting(trace: &mut TraceBuilder, resource: &ConfigResource, value: &str) {
-    trace.commit_metadata(MetadataEvent::ConfigChanged {
-        resource: resource.to_owned(),
-        name: "unclean.leader.election.enable".to_owned(),
-        value: Some(value.to_owned()),
-    });
+fn commit_enabled(trace: &mut TraceBuilder) {
+    trace.commit_setting("unclean.leader.election.enable", Some("true"));
 }
 
 #[test]
@@ -43,21 +38,10 @@ fn unclean_elections_enabled_at_runtime_are_permitted() {
     let permitted = (Outcome::Held, Outcome::Harm);
     let forbidden = (Outcome::Violated, Outcome::Violated);
     assert_eq!(lost(|_| ()), forbidden);
-    assert_eq!(
-        lost(|trace| commit_setting(
-            trace.fire_admin_fault("on"),
-            &ConfigResource::Topic("orders".into()),
-            "true"
-        )),
-        permitted
-    );
+    assert_eq!(lost(|trace| commit_enabled(trace.fire_admin_fault("on"))), permitted);
     assert_eq!(lost(|trace| _ = trace.operate("other")), forbidden);
     assert_eq!(lost(|trace| _ = trace.operate("default")), permitted);
-    assert_eq!(
-        lost(|trace| commit_setting(trace, &ConfigResource::Topic("orders".into()), "true")),
-        forbidden,
-        "not requested"
-    );
+    assert_eq!(lost(commit_enabled), forbidden, "not requested");
     assert_eq!(lost(|trace| _ = trace.operate("default").operate("off")), forbidden);
 }
 

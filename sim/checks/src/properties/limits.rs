@@ -1,8 +1,10 @@
 //! The `within-limits` check: what clients experienced stays within the limits that the scenario sets.
 
+use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use reports::model::{MirrorFlow, SiteFailover, WITHIN_LIMITS};
+use reports::render::counted;
 use reports::time::seconds;
-use state::{CheckerConfig, EndOfRun, Model};
+use state::{CheckerConfig, EndOfRun, Model, ModelStep};
 
 use crate::measure::readers::ReaderProgress;
 use crate::{Check, Findings, Interest, Measurements, Violation};
@@ -10,17 +12,25 @@ use crate::{Check, Findings, Interest, Measurements, Violation};
 /// A measured value with its description and the consumer group concerned.
 type Measured = (u64, String, Option<String>);
 
-/// Checks `max_unavailable`, `max_lag` and `max_dropped` against the measurements of the report. Source: ours.
+/// Checks the limits of `[expect]` against the measurements of the report. Source: ours.
 ///
 /// Limit (several clusters): `max_unavailable` also limits the recovery time of a failover. If a client never
 /// resumes, a run within that limit is inconclusive.
 #[derive(Debug, Default)]
-pub struct WithinLimits;
+pub struct WithinLimits {
+    /// The exits of clients with an error, each as a sentence.
+    exits: Vec<String>,
+}
 
 impl WithinLimits {
     /// The name of each limit, and whether it is a duration.
-    pub const BOUNDS: &[(&str, bool)] =
-        &[("max_unavailable", true), ("max_lag", false), ("max_dropped", false)];
+    pub const BOUNDS: &[(&str, bool)] = &[
+        ("max_unavailable", true),
+        ("max_lag", false),
+        ("max_dropped", false),
+        ("max_exits", false),
+        ("max_stuck", false),
+    ];
 
     /// Why `max_lag` is not verified in a cluster without a reader.
     pub const NO_GROUP: &str = "max_lag cannot be checked: no consumer group ran";
@@ -33,7 +43,17 @@ impl WithinLimits {
 
 impl Check for WithinLimits {
     fn interest(&self) -> Interest {
-        Interest::NOTHING
+        Interest::STOPPED
+    }
+
+    fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, _findings: &mut Findings) {
+        if let (EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { reason } }), Some(host)) =
+            (&event.data, event.host)
+            && kind.is_error_exit()
+            && !model.is_server(host)
+        {
+            self.exits.push(format!("{} exited: {reason}", model.name(host)));
+        }
     }
 
     fn check_measurements(
@@ -43,9 +63,15 @@ impl Check for WithinLimits {
         model: &Model,
         findings: &mut Findings,
     ) {
-        for ((name, is_duration), measure) in Self::BOUNDS.iter().zip([outages, lags, dropped]) {
+        let all = [
+            outages(measured),
+            lags(measured),
+            dropped(measured),
+            listed(&self.exits, "error exit"),
+            listed(&endless_stalls(measured, end, model), "endless stall"),
+        ];
+        for ((name, is_duration), mut values) in Self::BOUNDS.iter().zip(all) {
             let Some(limit) = model.config().bound(WITHIN_LIMITS, name) else { continue };
-            let mut values = measure(measured);
             let unreachable = end.sites.as_ref().map(|sites| sites.unreachable_records()).unwrap_or_default();
             if *name == "max_lag" {
                 for (id, count) in &unreachable {
@@ -158,4 +184,31 @@ fn dropped(measured: &Measurements) -> Vec<Measured> {
         format!("the number of records lost in a producer's buffer or deleted early by retention is {count}"),
         None,
     )]
+}
+
+/// Returns what the settle phase has given up on, or else the stalled readers that it has not waited for.
+fn endless_stalls(measured: &Measurements, end: &EndOfRun, model: &Model) -> Vec<String> {
+    if !end.unsettled.is_empty() || !end.is_final() {
+        return end.unsettled.clone();
+    }
+    let mut stalls = Vec::new();
+    for reader in &measured.readers {
+        if reader.group.as_ref().is_some_and(|group| model.is_on_other_cluster(group)) {
+            continue;
+        }
+        let open = reader.stalls.iter().filter(|stall| !stall.is_resolved);
+        stalls.extend(open.map(|stall| format!("{} is stuck on {}", reader.name, stall.partition)));
+    }
+    // A member that is still processing its last poll is not stuck.
+    if !stalls.is_empty() && model.ledger().totals(end, model).readers.values().all(|own| own.pending == 0) {
+        stalls.clear();
+    }
+    stalls
+}
+
+/// Returns the number of these things, with the first as an example.
+fn listed(all: &[String], noun: &str) -> Vec<Measured> {
+    let count = all.len() as u64;
+    let first = all.first().map_or("", String::as_str);
+    vec![(count, format!("{first}; found {}", counted(count, noun)), None)]
 }

@@ -6,7 +6,7 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, Offset};
-use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, TruncationReason};
+use broker::trace::{MetadataEvent, Observation, TruncationReason};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
@@ -83,12 +83,8 @@ impl Check for SnapshotAtLogStart {
             }
             _ => return,
         };
-        findings.count_comparison(1);
-        if let Some(description) = problem {
-            let summary = format!("{}: {description}", model.name(host));
-            let log = model.metadata_log().map(|(log, _)| log);
-            findings.report(event, model, log, summary);
-        }
+        let problem = problem.map(|problem| format!("{}: {problem}", model.name(host)));
+        findings.compared(event, model, model.metadata_log().map(|(log, _)| log), problem);
     }
 }
 
@@ -107,37 +103,26 @@ pub struct MetadataLogMatching {
 
 /// Compares `reported` with the first value reported for `offset`. Returns `None` if this is the first,
 /// `Some(None)` if they agree, and otherwise the host that reported the different value.
-fn compare_with_first<T: Clone>(
+fn compare_with_first<T: PartialEq>(
     known: &mut VecMap<Offset, (HostId, T)>,
     offset: Offset,
     host: HostId,
-    reported: &T,
-    is_same: fn(&T, &T) -> bool,
+    reported: T,
 ) -> Option<Option<HostId>> {
-    match known.get(&offset) {
-        None => {
-            known.insert(offset, (host, reported.clone()));
-            None
-        }
-        Some((other, known)) => Some((!is_same(known, reported)).then_some(*other)),
-    }
+    let Some((other, first)) = known.get(&offset) else {
+        known.insert(offset, (host, reported));
+        return None;
+    };
+    Some((*first != reported).then_some(*other))
 }
 
-/// Returns whether two events describe the same metadata record. Ignores `min.insync.replicas`, which comes
-/// from the reporting node's configuration and not from the record.
-fn is_same_record(left: &MetadataEvent, right: &MetadataEvent) -> bool {
-    use MetadataEvent::PartitionChanged;
-    match (left, right) {
-        _ if left == right => true,
-        (
-            PartitionChanged { log, election, state },
-            PartitionChanged { log: other_log, election: other_election, state: other_state },
-        ) => {
-            let state = PartitionSnapshot { min_isr: other_state.min_isr, ..state.clone() };
-            (log, election, &state) == (other_log, other_election, other_state)
-        }
-        _ => false,
+/// Returns a metadata record without `min.insync.replicas`, which comes from the reporting node's
+/// configuration and not from the record.
+fn without_min_isr(mut record: MetadataEvent) -> MetadataEvent {
+    if let MetadataEvent::PartitionChanged { state, .. } = &mut record {
+        state.min_isr = 0;
     }
+    record
 }
 
 impl Check for MetadataLogMatching {
@@ -150,18 +135,18 @@ impl Check for MetadataLogMatching {
         let (offset, compared, description) = match observation {
             Observation::MetadataCommitted { offset, record: data } if model.node_of(host).is_some() => (
                 *offset,
-                compare_with_first(&mut self.records, *offset, host, data, is_same_record),
+                compare_with_first(&mut self.records, *offset, host, without_min_isr(data.clone())),
                 "the record at",
             ),
             Observation::MetadataApplied { offset, digest } => (
                 *offset,
-                compare_with_first(&mut self.applied, *offset, host, digest, u64::eq),
+                compare_with_first(&mut self.applied, *offset, host, *digest),
                 "the applied metadata below",
             ),
             Observation::SnapshotWritten { offset, digest, .. }
             | Observation::SnapshotLoaded { offset, digest, .. } => (
                 *offset,
-                compare_with_first(&mut self.snapshots, *offset, host, digest, u64::eq),
+                compare_with_first(&mut self.snapshots, *offset, host, *digest),
                 "the snapshot below",
             ),
             _ => return,
@@ -184,7 +169,7 @@ impl Check for MetadataLogMatching {
 #[cfg(test)]
 mod tests {
     use broker::ids::{LogId, NodeId};
-    use broker::trace::{Election, QuorumRole};
+    use broker::trace::{Election, PartitionSnapshot, QuorumRole};
 
     use super::*;
     use crate::fixture::*;
@@ -290,19 +275,8 @@ mod tests {
         /// Returns a partition change with this ISR, as reported by a node that is configured with this
         /// `min.insync.replicas`.
         fn partition(isr: &[i32], min_isr: i32) -> Observation {
-            let state = PartitionSnapshot {
-                leader: Some(NodeId(0)),
-                leader_epoch: 1,
-                partition_epoch: 1,
-                replicas: nodes(&[0, 1]),
-                isr: nodes(isr),
-                min_isr,
-                elr: vec![],
-                last_known_elr: vec![],
-                adding: vec![],
-                removing: vec![],
-                is_recovering: false,
-            };
+            let registered = TraceBuilder::started(config()).registration();
+            let state = PartitionSnapshot { isr: nodes(isr), min_isr, ..registered };
             let record = MetadataEvent::PartitionChanged { log: log(), election: Election::None, state };
             Observation::MetadataCommitted { offset: 4, record }
         }

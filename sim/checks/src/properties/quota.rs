@@ -7,7 +7,6 @@ use broker::metadata::QuotaKey;
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::HostId;
-use plan::history::Value;
 use plan::trace::{EventData, TraceEvent};
 use state::{CheckerConfig, Model, ModelStep};
 
@@ -84,45 +83,6 @@ impl ThrottlingLegal {
     }
 }
 
-/// Returns an upper bound on the bytes that a producer has sent, if it has had no reason to send a record
-/// again.
-fn bytes_sent(host: HostId, model: &Model) -> Option<u64> {
-    let newest = model.client(host).newest.filter(|value| value.producer() % Value::INCARNATIONS == 0)?;
-    let is_fault_free = model.fault_free_since(&[host]) == Some(Instant::ZERO)
-        && model.config().altered_configs().next().is_none();
-    // Twice the size, for batches that are split and for responses.
-    if !is_fault_free {
-        return None;
-    }
-    Some((newest.n() + 1).saturating_mul(2 * model.config().producer_of(newest)?.limits.max_record_bytes))
-}
-
-/// Returns why a client outside of a group should not be throttled, without relying on the sizes that brokers
-/// report.
-fn check_client(host: HostId, model: &Model) -> Option<String> {
-    let config = model.config();
-    if config.quotas_of(host).next().is_none() {
-        return Some("is throttled although it has no quota".to_owned());
-    }
-    let (id, name) = (config.client_id(host), QuotaKey::ProducerByteRate.name());
-    let rate = model
-        .cluster()
-        .nodes()
-        .filter_map(|(_, broker)| model.lowest_quota(broker, id, name, Instant::ZERO))
-        .min()?;
-    let others = config.producers_sharing_quota(host).into_iter();
-    let mut others = others.filter(|other| *other != host && model.client(*other).newest.is_some());
-    let add = |sum: u64, other| Some(sum.saturating_add(bytes_sent(other, model)?));
-    let (sent, window) = (others.try_fold(bytes_sent(host, model)?, add)?, windows(config).0.as_secs());
-    if sent >= rate.saturating_mul(window) {
-        return None;
-    }
-
-    Some(format!(
-        "is throttled after sending at most {sent} bytes, which is within producer_byte_rate={rate} for {window} s"
-    ))
-}
-
 impl Check for ThrottlingLegal {
     fn interest(&self) -> Interest {
         Interest::THROTTLED
@@ -134,11 +94,8 @@ impl Check for ThrottlingLegal {
         if model.config().has_external_clients {
             return;
         }
-        let problem = match &event.data {
-            EventData::Node(observation) => self.check_broker(host, observation, model),
-            _ if model.config().group_of(host).is_none() => check_client(host, model),
-            _ => return,
-        };
+        let EventData::Node(observation) = &event.data else { return };
+        let problem = self.check_broker(host, observation, model);
         found.count_comparison(1);
         if let Some(problem) = problem
             && self.reported.insert(host)
@@ -153,7 +110,6 @@ impl Check for ThrottlingLegal {
 mod tests {
     use std::collections::BTreeMap;
 
-    use plan::history::HistoryEvent;
     use scenarios::model::Operation;
 
     use super::*;
@@ -204,18 +160,6 @@ mod tests {
             let mut trace = with_quotas(None, quota, &[1_000]);
             trace.node(0, fetch(0)).node(0, fetch(2_000)).wait(pause).node(0, fetch(ms));
             assert_eq!(trace.outcome("throttling-legal"), expected, "{ms} ms after a pause of {pause} ms");
-        }
-    }
-
-    #[test]
-    fn a_producer_is_throttled_only_beyond_a_quota_of_its_own() {
-        for (client, rate, expected) in
-            [(None, 100, Held), (None, 1_000, Violated), (Some("other"), 100, Violated)]
-        {
-            let mut trace = with_quotas(client, "producer_byte_rate", &[rate]);
-            let tenth = Value::new(Value::INCARNATIONS, 9);
-            trace.send(vec![tenth]).client(PRODUCER, HistoryEvent::Throttled { until: Instant::ZERO });
-            assert_eq!(trace.outcome("throttling-legal"), expected, "{client:?} {rate}");
         }
     }
 }

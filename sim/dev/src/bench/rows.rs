@@ -12,11 +12,11 @@ pub const ROWS: &[Row] = &[
     Row { name: "chaos", command: "run chaos/random-faults --seeds 1..20 -j1" },
     Row { name: "chaos-groups", command: "run chaos/groups --seeds 1..10 -j1" },
     Row { name: "chaos-transactions", command: "run chaos/transactions --seeds 1..10 -j1" },
-    Row { name: "quiet-six-hours", command: "run sim/dev/bench/quiet-six-hours.toml --reruns=0" },
-    Row { name: "busy-minute", command: "run sim/dev/bench/busy-minute.toml --reruns=0" },
-    Row { name: "production-roll", command: "run sim/dev/bench/production-roll.toml --reruns=0" },
-    Row { name: "partitions-10k", command: "run sim/dev/bench/partitions-10k.toml --reruns=0" },
-    Row { name: "large-group", command: "run sim/dev/bench/large-group.toml --reruns=0" },
+    Row { name: "quiet-six-hours", command: "run sim/dev/bench/quiet-six-hours.toml --seed=1 --reruns=0" },
+    Row { name: "busy-minute", command: "run sim/dev/bench/busy-minute.toml --seed=1 --reruns=0" },
+    Row { name: "production-roll", command: "run sim/dev/bench/production-roll.toml --seed=1 --reruns=0" },
+    Row { name: "partitions-10k", command: "run sim/dev/bench/partitions-10k.toml --seed=1 --reruns=0" },
+    Row { name: "large-group", command: "run sim/dev/bench/large-group.toml --seed=1 --reruns=0" },
 ];
 
 impl Row {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use broker::trace::{MetadataEvent, Observation};
+use broker::trace::Observation;
 use checks::measure::micros;
 use plan::HostId;
 use plan::history::HistoryEvent;
@@ -16,7 +16,6 @@ use state::ledger::LedgerReader;
 use state::{Model, PartitionKey};
 
 use super::redeliveries::Redeliveries;
-use super::unread::ReaderTracker;
 
 /// The current state of one group.
 #[derive(Debug, Clone, Default)]
@@ -40,16 +39,8 @@ impl GroupState {
                 continue;
             }
             for partition in partitions {
-                match self.owners.get_mut(partition) {
-                    Some(owner) if owner == member => {}
-                    Some(owner) => {
-                        *owner = member.clone();
-                        moved += 1;
-                    }
-                    None => {
-                        self.owners.insert(partition.clone(), member.clone());
-                    }
-                }
+                let owner = self.owners.insert(partition.clone(), member.clone());
+                moved += u64::from(owner.is_some_and(|owner| owner != *member));
             }
             self.assignments.insert(member.clone(), partitions.clone());
         }
@@ -88,26 +79,15 @@ pub struct GroupMeter {
     states: VecMap<String, GroupState>,
     /// The time since which each idle member has had no assignment.
     idle: VecMap<HostId, Instant>,
-    readers: ReaderTracker,
 }
 
 impl GroupMeter {
-    /// Processes one event. `is_first` is set for the first report of a committed metadata record.
-    pub fn observe(&mut self, event: &TraceEvent, is_first: bool, model: &Model) {
+    /// Processes one event.
+    pub fn observe(&mut self, event: &TraceEvent, model: &Model) {
         if model.config().groups.is_empty() {
             return;
         }
-        self.readers.observe(event, model);
         match (&event.data, event.host) {
-            (
-                EventData::Node(Observation::MetadataCommitted {
-                    record: MetadataEvent::PartitionChanged { log, .. },
-                    ..
-                }),
-                _,
-            ) if is_first => {
-                self.readers.on_partition_seen(&log.partition, event.at, model);
-            }
             (
                 EventData::Node(
                     Observation::GroupAssigned { group, assignment, .. }
@@ -221,16 +201,7 @@ impl GroupMeter {
     }
 
     /// Ends the run and returns the measurements by `group.id`.
-    pub fn finish(mut self, now: Instant, model: &Model) -> BTreeMap<String, Group> {
-        for ((group, partition), unread) in self.readers.finish(now, model) {
-            let measured = self.measured.entry(group.to_string()).or_default();
-            let time = micros(unread.time);
-            if measured.unconsumed_us.values().all(|other| *other <= time) {
-                measured.unconsumed_reason = unread.because;
-                measured.unconsumed_from_us = unread.since.0;
-            }
-            measured.unconsumed_us.insert(partition.to_string(), time);
-        }
+    pub fn finish(mut self, model: &Model) -> BTreeMap<String, Group> {
         for (id, group) in &mut self.measured {
             group.lost = skipped_records(id, model);
             if let Some(state) = self.states.get(id) {
@@ -243,11 +214,9 @@ impl GroupMeter {
 
 #[cfg(test)]
 mod tests {
-    use broker::time::Duration;
-    use checks::fixture::{CONSUMER, PRODUCER, TraceBuilder, batch, partition, values};
+
+    use checks::fixture::{CONSUMER, TraceBuilder, batch, partition, values};
     use checks::properties::group::fixture::{GROUP, group_config};
-    use plan::trace::{CrashMode, StopKind};
-    use scenarios::model::FaultType;
 
     use super::*;
     use crate::tests::diagnosed;
@@ -270,61 +239,13 @@ mod tests {
             max_rebalance_us: Some(idle),
             max_unstable_us: Some(boot),
             stopped_us: BTreeMap::from([("host 5".to_owned(), idle)]),
-            unconsumed_us: BTreeMap::from([("orders/0".to_owned(), idle)]),
             duplicates: 2,
             lost: 2,
-            unconsumed_from_us: measured[GROUP].unconsumed_from_us,
             max_lag: measured[GROUP].max_lag,
             final_lag: 10,
             ..Group::default()
         };
         assert_eq!(measured, BTreeMap::from([(GROUP.to_owned(), wanted)]));
-    }
-
-    #[test]
-    fn a_partition_of_a_dead_member_is_unread_until_its_session_is_over() {
-        let session = Duration::from_secs(300);
-        let mut config = group_config();
-        let group = config.groups.get_mut(GROUP).expect("the fixture has the group");
-        group.session_timeout = ("session.timeout.ms".to_owned(), session);
-        group.members.insert(0, HostId(PRODUCER));
-        let mut trace = TraceBuilder::started(config);
-        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).owns(1, vec![partition()]);
-        let (group, partitions) = (GROUP.into(), Vec::new());
-        trace.client(PRODUCER, HistoryEvent::GroupAssigned { group, generation: 1, partitions });
-        trace.world(CONSUMER, WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Process) });
-        trace.wait(300_000).owns(2, vec![partition()]);
-        let group = diagnosed(&trace).0.groups.remove(GROUP).expect("one group");
-        assert_eq!(group.unconsumed_reason.as_deref(), Some("session.timeout.ms=300000"));
-        assert_eq!(group.unconsumed_us, BTreeMap::from([("orders/0".to_owned(), micros(session) + 1_000)]));
-    }
-
-    #[test]
-    fn an_isolated_member_keeps_its_assignment_and_reads_nothing() {
-        let mut trace = TraceBuilder::started(group_config());
-        trace.owns(1, vec![partition()]);
-        let (id, kind, targets) = ("cut".to_owned(), FaultType::Partition, vec![HostId(CONSUMER)]);
-        trace
-            .world(CONSUMER, WorldEvent::FaultFired { id, n: 1, kind, what: String::new(), targets })
-            .wait(9_000);
-        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10).wait(150_000).poll(0, values(0..10));
-        let group = diagnosed(&trace).0.groups.remove(GROUP).expect("one group");
-        assert_eq!(group.unconsumed_us["orders/0"] / 1_000_000, 150);
-    }
-
-    #[test]
-    fn a_new_partition_counts_as_unread_from_its_first_write() {
-        let unread = |is_written: bool| {
-            let mut trace = TraceBuilder::started(group_config());
-            trace.owns(1, vec![TopicPartition::new("orders", 1)]).register_partition(|_| ()).wait(60_000);
-            if is_written {
-                trace.write(0, &[1, 2], batch(0, 10, 0, 1));
-            }
-            trace.wait(5_000).owns(2, vec![partition()]);
-            let group = diagnosed(&trace).0.groups.remove(GROUP).expect("one group");
-            group.unconsumed_us.get("orders/0").map(|time| time / 1_000_000)
-        };
-        assert_eq!((unread(false), unread(true)), (None, Some(5)));
     }
 
     #[test]

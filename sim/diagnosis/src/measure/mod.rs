@@ -5,7 +5,7 @@
 //! | `failovers.rs` | the times of each change of a leader |
 //! | `replication.rs` | ISR changes, truncations and controller elections |
 //! | `mirrors.rs` | copies, translated offsets, config differences and recovery points |
-//! | `groups.rs`, `unread.rs`, `redeliveries.rs` | rebalances and their cost, duplicated and missed records |
+//! | `groups.rs`, `redeliveries.rs` | rebalances and their cost, duplicated and missed records |
 //! | `shares.rs` | redeliveries and dead letters of share groups |
 //! | `streams.rs` | task migrations, and the results of pull queries |
 //! | `tiered.rs` | local disk use, upload lag and stalled remote reads |
@@ -20,4 +20,3 @@ pub mod replication;
 pub mod shares;
 pub mod streams;
 pub mod tiered;
-mod unread;

@@ -118,10 +118,7 @@ impl Redeliveries {
     /// Records that a partition has lost its records from this offset on, so that new ones reuse their offsets.
     pub fn on_records_lost(&mut self, partition: &PartitionKey, from: Offset) {
         let Some(partition) = self.partitions.get_mut(partition) else { return };
-        let consumed = std::mem::take(&mut partition.consumed);
-        for range in consumed.ranges().filter(|range| range.start < from) {
-            partition.consumed.insert_range(range.start, range.end.min(from));
-        }
+        partition.consumed.remove_range(from, Offset::MAX);
     }
 
     /// Writes the count to a group, with what an operator has replayed and the most frequent other reason.
@@ -169,7 +166,7 @@ impl Partition {
             && self.has_no_offset
         {
             return Some((
-                Some(WaitReason::OffsetsGone),
+                Some(WaitReason::NoValidOffset),
                 missing_offsets(model.now() - at, model.config().broker().offsets_retention),
             ));
         }
@@ -188,7 +185,10 @@ impl Partition {
                 return Some((Some(WaitReason::SlowPoll), slow.setting.reason.clone()));
             }
             _ if is_transactional(host, model) => "a transaction did not commit, so its input was read again",
-            _ if is_after_expiry => return Some(expiry(host, spec, model)),
+            _ if is_after_expiry => {
+                let text = "a running member's session expired before it could commit";
+                return Some((Some(WaitReason::SessionExpired), text.to_owned()));
+            }
             _ if self.is_reader_evicted => {
                 "a member lost its partitions before it could commit, and the group resumed at its committed offsets"
             }
@@ -206,26 +206,6 @@ fn is_transactional(host: HostId, model: &Model) -> bool {
         .producers
         .iter()
         .any(|producer| producer.host == host && producer.transactional_id.is_some())
-}
-
-/// Returns why the session of a running member has expired: its coordinator may have moved one session
-/// timeout ago.
-fn expiry(host: HostId, spec: &GroupSpec, model: &Model) -> Reason {
-    let log =
-        model.config().group_of(host).and_then(|group| model.offsets_log(group)).map(|log| model.log(log));
-    let session = spec.session_timeout.1;
-    let moved = log.filter(|log| {
-        log.leaders.len() > 1
-            && (session..session + REBALANCE_TIME * 2).contains(&(model.now() - log.changed_at))
-    });
-    let (wait, text) = match moved {
-        Some(_) => (
-            WaitReason::FormerCoordinator,
-            "a member's session expired while it looked for its new coordinator",
-        ),
-        None => (WaitReason::SessionExpired, "a running member's session expired before it could commit"),
-    };
-    (Some(wait), text.to_owned())
 }
 
 /// Describes why an offset that was committed this long ago is gone.

@@ -135,13 +135,9 @@ impl ShareMeter {
             let group = groups.entry(id.to_string()).or_default();
             let discarded = partition.rejected.ranges().chain(partition.exhausted.ranges());
             let lacking = discarded.flat_map(|range| partition.dead_letters.gaps(range.start, range.end));
-            let mut dropped = RangeSet::default();
-            for (from, to) in lacking
-                .flat_map(|(from, to)| partition.accepted.gaps(from, to))
-                .flat_map(|(from, to)| partition.processed.gaps(from, to))
-            {
-                dropped.insert_range(from, to);
-            }
+            let unaccepted = lacking.flat_map(|(from, to)| partition.accepted.gaps(from, to));
+            let unprocessed = unaccepted.flat_map(|(from, to)| partition.processed.gaps(from, to));
+            let dropped: RangeSet = unprocessed.map(|(from, to)| from..to).collect();
             group.accepted += partition.accepted.count();
             group.dead_letters += partition.dead_letters.count();
             group.dropped += dropped.count();

@@ -16,7 +16,7 @@ use state::{Model, ModelStep, agreeing};
 /// The shortest stall that is reported, in microseconds.
 const MIN_STALL_US: u64 = 1_000_000;
 /// The longest pause between two fetches of one stall.
-pub const MAX_RETRY_PAUSE: Duration = Duration::from_secs(5);
+const MAX_RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, Default)]
 struct TopicMeter {

@@ -14,6 +14,7 @@ use plan::history::{HistoryEvent, StreamEvent};
 use plan::trace::{EventData, HostState, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, KeyHash};
 use reports::model::{Notice, NoticeKind};
+use reports::render::counted;
 use reports::time::seconds;
 use state::commit_times::CommitTimes;
 use state::{EndOfRun, Model, StreamSpec};
@@ -21,8 +22,8 @@ use streams::Topic;
 
 use super::compacted_records::CompactedRecords;
 use super::deleted_records::DeletedRecords;
-use super::retention;
 use super::undone_deletions::UndoneDeletions;
+use super::{add_once, notice, retention};
 
 /// The collector of a run's notices.
 #[derive(Debug, Clone, Default)]
@@ -62,9 +63,8 @@ impl NoticeMeter {
                 self.is_disk_full |= is_out_of_space(&reason.to_string())
             }
             (EventData::Client(HistoryEvent::Blocked { time }), Some(host)) => {
-                let is_known = self.found.iter().any(|notice| notice.kind == NoticeKind::BlockedCommit);
-                if !is_known {
-                    self.found.extend(blocked_commit(host, *time, model));
+                if let Some(blocked) = blocked_commit(host, *time, model) {
+                    add_once(&mut self.found, blocked);
                 }
             }
             // A timeout is not fatal, and the outage behind it is reported.
@@ -79,9 +79,7 @@ impl NoticeMeter {
                 *self.replacements.entry((host, error.to_string(), expiry)).or_default() += 1;
             }
             (EventData::Node(Observation::TransactionTimedOut { transactional_id }), _) => {
-                let producers = model.config().producers.iter();
-                let mut owners = producers
-                    .filter(|producer| producer.transactional_id.as_deref() == Some(transactional_id));
+                let mut owners = model.config().producers_with_id(transactional_id);
                 if let Some(owner) =
                     owners.find(|producer| model.cluster().state(producer.host) != HostState::Down)
                 {
@@ -118,14 +116,9 @@ impl NoticeMeter {
             self.found.extend(cached_results(name, spec, model));
         }
         self.found.extend(self.timeouts.iter().filter_map(|(host, count)| timed_out(*host, *count, model)));
-        self.found.extend(
-            config
-                .plan
-                .topics
-                .iter()
-                .map(|topic| &topic.name)
-                .flat_map(|topic| retention::of_topic(topic, self.is_disk_full, times, model)),
-        );
+        for topic in &config.plan.topics {
+            self.found.extend(retention::of_topic(&topic.name, self.is_disk_full, times, model));
+        }
         self.found.extend(self.replacements.iter().map(|(key, count)| replaced_producer(key, *count, model)));
         sort_by_key(&mut self.found, |notice| notice.kind as u8);
         measured.notices.extend(self.found);
@@ -145,20 +138,14 @@ fn blocked_commit(host: HostId, time: Duration, model: &Model) -> Option<Notice>
     if !has_waited {
         return None;
     }
-    Some(Notice {
-        kind: NoticeKind::BlockedCommit,
-        duration_us: None,
-        description: format!(
-            "{} waited {} for a transaction to end",
-            model.name(host),
-            seconds(micros(time))
-        ),
-        detail: format!(
-            "commitTransaction() throws a TimeoutException after max.block.ms={}; the simulated application calls it \
-             again, and yours must too, because it can no longer abort",
-            limits.max_block.as_millis()
-        ),
-    })
+    let description =
+        format!("{} waited {} for a transaction to end", model.name(host), seconds(micros(time)));
+    let detail = format!(
+        "commitTransaction() throws a TimeoutException after max.block.ms={}; the simulated application calls it \
+         again, and yours must too, because it can no longer abort",
+        limits.max_block.as_millis()
+    );
+    Some(notice(NoticeKind::BlockedCommit, description, detail))
 }
 
 fn is_out_of_space(reason: &str) -> bool {
@@ -174,15 +161,9 @@ fn replaced_producer(
     let times = if count == 1 { "once".to_owned() } else { format!("{count} times") };
     let reason = expiry
         .map(|time| format!("it had been idle for transactional.id.expiration.ms={}; ", time.as_millis()));
-    Notice {
-        kind: NoticeKind::ProducerReplaced,
-        duration_us: None,
-        description: format!("the producer of {} had the fatal error {error} {times}", model.name(*host)),
-        detail: format!(
-            "{}the simulated application creates a new producer, and yours must too, or else it stops",
-            reason.unwrap_or_default()
-        ),
-    }
+    let description = format!("the producer of {} had the fatal error {error} {times}", model.name(*host));
+    let advice = "the simulated application creates a new producer, and yours must too, or else it stops";
+    notice(NoticeKind::ProducerReplaced, description, reason.unwrap_or_default() + advice)
 }
 
 /// Returns the notice for a stream instance that gets its first active task `idle` after its start.
@@ -214,18 +195,9 @@ fn misaligned_join(name: &str, spec: &StreamSpec, model: &Model) -> Option<Notic
         if model.partition_count(&left.name) <= 1 {
             return None;
         }
-        Some(Notice {
-            kind: NoticeKind::MisalignedJoin,
-            duration_us: None,
-            description: format!("the join in {name} cannot match most keys"),
-            detail: format!(
-                "{} is partitioned by {} and {} by {}",
-                left.name,
-                own.name(),
-                right.name,
-                others.name()
-            ),
-        })
+        let detail =
+            format!("{} is partitioned by {} and {} by {}", left.name, own.name(), right.name, others.name());
+        Some(notice(NoticeKind::MisalignedJoin, format!("the join in {name} cannot match most keys"), detail))
     })
 }
 
@@ -240,12 +212,17 @@ fn unmatched_records(name: &str, spec: &StreamSpec, end: &EndOfRun, model: &Mode
     };
     let reads_all = model.config().groups[name].skipping_reset_policy.is_none()
         && model.offset_moves().iter().all(|moved| *moved.request.group != *name);
-    if !end.settled || !reads_all {
+    if end.settle != state::SettleEnd::Settled || !reads_all {
         return None;
     }
     script.queries.iter().find_map(|query| {
-        let join = query.joins.first().filter(|join| query.joins.len() == 1 && !join.is_outer[0] && script.relations[join.with].is_table)?;
-        let is_plain = query.filter.is_none() && query.explode.is_empty() && query.grouping.is_none() && !script.relations[query.from].is_table;
+        let join = query.joins.first().filter(|join| {
+            query.joins.len() == 1 && !join.is_outer[0] && script.relations[join.with].is_table
+        })?;
+        let is_plain = query.filter.is_none()
+            && query.explode.is_empty()
+            && query.grouping.is_none()
+            && !script.relations[query.from].is_table;
         if !is_plain {
             return None;
         }
@@ -254,12 +231,12 @@ fn unmatched_records(name: &str, spec: &StreamSpec, end: &EndOfRun, model: &Mode
         if input.saturating_sub(output) * 10 <= input {
             return None;
         }
-        Some(Notice {
-            kind: NoticeKind::UnmatchedRecords,
-            duration_us: None,
-            description: format!("the join in {name} has no result for {} of {input} records of {stream}", input - output),
-            detail: format!("an inner join drops a record whose key is not in {table} yet; try loading it first, or LEFT JOIN"),
-        })
+        let description =
+            format!("the join in {name} has no result for {} of {input} records of {stream}", input - output);
+        let detail = format!(
+            "an inner join drops a record whose key is not in {table} yet; try loading it first, or LEFT JOIN"
+        );
+        Some(notice(NoticeKind::UnmatchedRecords, description, detail))
     })
 }
 
@@ -276,12 +253,8 @@ fn cached_results(name: &str, spec: &StreamSpec, model: &Model) -> Option<Notice
         config.has_consumer_of(topic)
             || config.groups.iter().any(|(id, group)| id != name && group.subscribes_to(topic))
     })?;
-    Some(Notice {
-        kind: NoticeKind::CachedResults,
-        duration_us: None,
-        description: format!("{name} updates {topic} only every {}", seconds(micros(interval))),
-        detail: "its cache is flushed at each commit".to_owned(),
-    })
+    let description = format!("{name} updates {topic} only every {}", seconds(micros(interval)));
+    Some(notice(NoticeKind::CachedResults, description, "its cache is flushed at each commit"))
 }
 
 /// Returns the notice for a running producer of which `count` transactions have timed out.
@@ -293,11 +266,7 @@ fn timed_out(host: HostId, count: u64, model: &Model) -> Option<Notice> {
         true => (NoticeKind::CommitsTooLate, format!("it commits only every {} ms", interval.as_millis())),
         false => (NoticeKind::TransactionTimedOut, "the commit was delayed".to_owned()),
     };
-    let transactions = if count == 1 { "transaction" } else { "transactions" };
-    Some(Notice {
-        kind,
-        duration_us: None,
-        description: format!("the coordinator aborted {count} {transactions} of {}", model.name(host)),
-        detail: format!("{reason}, and {timeout} passed"),
-    })
+    let description =
+        format!("the coordinator aborted {} of {}", counted(count, "transaction"), model.name(host));
+    Some(notice(kind, description, format!("{reason}, and {timeout} passed")))
 }

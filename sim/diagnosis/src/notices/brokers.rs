@@ -20,6 +20,8 @@ use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
 use state::{Model, ModelStep};
 
+use super::{add_once, notice};
+
 /// The time within which a broker exits after the failure of a directory that it needs. Source: ours.
 const EXIT_DELAY: Duration = Duration::from_secs(1);
 
@@ -85,14 +87,9 @@ fn refused_replica(host: HostId, log: &LogId, now: Instant, model: &Model) -> No
                 .to_owned()
         }
     };
-    Notice {
-        kind: NoticeKind::InconsistentTopicId,
-        duration_us: None,
-        description: format!(
-            "{broker} refused its replica of {partition} at {at} with INCONSISTENT_TOPIC_ID"
-        ),
-        detail,
-    }
+    let description =
+        format!("{broker} refused its replica of {partition} at {at} with INCONSISTENT_TOPIC_ID");
+    notice(NoticeKind::InconsistentTopicId, description, detail)
 }
 
 impl BrokerNotices {
@@ -115,24 +112,14 @@ impl BrokerNotices {
                 self.shutting_down.remove(&host);
             }
             EventData::Node(Observation::ZkMode(ZkModeEvent::RegistrationBlocked)) => {
-                self.found.push(Notice {
-                    kind: NoticeKind::RegistrationBlocked,
-                    duration_us: None,
-                    description: format!(
-                        "{} failed to register again at {}",
-                        model.name(host),
-                        seconds(event.at.0)
-                    ),
-                    detail:
-                        "NodeExists: its znode belongs to a session that expired during its registration \
-                         (KAFKA-14845); it keeps running outside the cluster, so restart it"
-                            .to_owned(),
-                })
+                let description =
+                    format!("{} failed to register again at {}", model.name(host), seconds(event.at.0));
+                let detail = "NodeExists: its znode belongs to a session that expired during its registration \
+                              (KAFKA-14845); it keeps running outside the cluster, so restart it";
+                self.found.push(notice(NoticeKind::RegistrationBlocked, description, detail))
             }
-            EventData::Node(Observation::ZkMode(ZkModeEvent::TopicIdRefused { log }))
-                if self.found.iter().all(|notice| notice.kind != NoticeKind::InconsistentTopicId) =>
-            {
-                self.found.push(refused_replica(host, log, event.at, model))
+            EventData::Node(Observation::ZkMode(ZkModeEvent::TopicIdRefused { log })) => {
+                add_once(&mut self.found, refused_replica(host, log, event.at, model))
             }
             EventData::Node(Observation::BrokerState { state: "shutting-down" }) => {
                 self.shutting_down.entry(host).or_insert(event.at);
@@ -203,12 +190,8 @@ impl BrokerNotices {
         if length < LONG_WITHOUT_QUORUM {
             return None;
         }
-        Some(Notice {
-            kind: NoticeKind::QuorumLost,
-            duration_us: None,
-            description,
-            detail: format!("no election, ISR change or admin operation was possible; {advice}"),
-        })
+        let detail = format!("no election, ISR change or admin operation was possible; {advice}");
+        Some(notice(NoticeKind::QuorumLost, description, detail))
     }
 
     /// Starts a period in which all of several brokers are fenced although they run, if this is one.
@@ -228,7 +211,6 @@ impl BrokerNotices {
 
     fn end_fencing(&mut self, now: Instant, model: &Model) {
         let Some(length) = self.all_fenced.take().map(|since| now - since) else { return };
-        let is_known = self.found.iter().any(|notice| notice.kind == NoticeKind::AllBrokersFenced);
         let (state, detail) = match model.cluster().quorum() {
             MetadataQuorum::KRaft => (
                 "were fenced",
@@ -240,58 +222,43 @@ impl BrokerNotices {
                 "there was no controller, so no leader or ISR could change; the brokers kept their roles",
             ),
         };
-        if length >= LONG_FENCING && !is_known {
-            self.found.push(Notice {
-                kind: NoticeKind::AllBrokersFenced,
-                duration_us: None,
-                description: format!("all brokers {state} for {}", seconds(micros(length))),
-                detail: detail.to_owned(),
-            });
+        if length >= LONG_FENCING {
+            let description = format!("all brokers {state} for {}", seconds(micros(length)));
+            add_once(&mut self.found, notice(NoticeKind::AllBrokersFenced, description, detail));
         }
     }
 
     fn end_registration(&mut self, host: HostId, now: Instant, model: &Model) {
         let Some(waited) = self.unregistered.remove(&host).map(|started| now - started) else { return };
-        let is_known = self.found.iter().any(|notice| notice.kind == NoticeKind::LateRegistration);
-        if waited > REGISTRATION_TIMEOUT && !is_known {
-            self.found.push(Notice {
-            kind: NoticeKind::LateRegistration,
-            duration_us: None,
-            description: format!("{} could not register with a controller for {}", model.name(host), seconds(micros(waited))),
-            detail: format!(
+        if waited > REGISTRATION_TIMEOUT {
+            let time = seconds(micros(waited));
+            let description = format!("{} could not register with a controller for {time}", model.name(host));
+            let detail = format!(
                 "a real broker exits after initial.broker.registration.timeout.ms (by default {}) and must be restarted; \
                  the simulated one keeps trying",
                 REGISTRATION_TIMEOUT.as_millis()
-            ),
-        });
+            );
+            add_once(&mut self.found, notice(NoticeKind::LateRegistration, description, detail));
         }
     }
 
     /// Reports the first long controlled shutdown. The summary names one that is killed together with that exit.
     fn end_shutdown(&mut self, host: HostId, kind: &StopKind, model: &Model) {
         let Some(took) = self.shutting_down.remove(&host).map(|since| model.now() - since) else { return };
-        let is_known = self.found.iter().any(|notice| notice.kind == NoticeKind::SlowShutdown);
-        if took >= LONG_SHUTDOWN && kind.is_controlled_shutdown() && !is_known {
-            self.found.push(Notice {
-                kind: NoticeKind::SlowShutdown,
-                duration_us: None,
-                description: format!(
-                    "the controlled shutdown of {} took {}",
-                    model.name(host),
-                    seconds(micros(took))
-                ),
-                detail: match model.cluster().quorum() {
-                    MetadataQuorum::KRaft => {
-                        "a broker waits for up to 5 minutes until an active controller has moved its \
+        if took >= LONG_SHUTDOWN && kind.is_controlled_shutdown() {
+            let description =
+                format!("the controlled shutdown of {} took {}", model.name(host), seconds(micros(took)));
+            let detail = match model.cluster().quorum() {
+                MetadataQuorum::KRaft => {
+                    "a broker waits for up to 5 minutes until an active controller has moved its \
                      leaderships, and every other unfenced broker has learned of that"
-                    }
-                    MetadataQuorum::ZooKeeper => {
-                        "a broker asks the controller to move its leaderships up to \
-                     controlled.shutdown.max.retries times, and then closes its ZooKeeper session"
-                    }
                 }
-                .to_owned(),
-            });
+                MetadataQuorum::ZooKeeper => {
+                    "a broker asks the controller to move its leaderships up to \
+                     controlled.shutdown.max.retries times, and then closes its ZooKeeper session"
+                }
+            };
+            add_once(&mut self.found, notice(NoticeKind::SlowShutdown, description, detail));
         }
     }
 
@@ -300,11 +267,9 @@ impl BrokerNotices {
         self.end_quorum_loss(now);
         self.found.extend(self.lost_quorum(model));
         self.end_fencing(now, model);
-        self.found.extend(
-            [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC]
-                .iter()
-                .filter_map(|topic| offline_partitions(topic, model)),
-        );
+        for topic in [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC] {
+            self.found.extend(offline_partitions(topic, model));
+        }
         for host in Vec::from_iter(self.unregistered.keys().copied()) {
             self.end_registration(host, now, model);
         }
@@ -328,15 +293,12 @@ fn offline_partitions(topic: &str, model: &Model) -> Option<Notice> {
     if !(1..states.len()).contains(&lost) {
         return None;
     }
-    Some(Notice {
-        kind: NoticeKind::OfflineInternalPartitions,
-        duration_us: None,
-        description: format!("{topic} has no replica left for {lost} of {} partitions", states.len()),
-        detail: format!(
-            "a {users} that hashes to one of them has no coordinator; remove a broker only after all its partitions, \
-             internal ones too, have been reassigned"
-        ),
-    })
+    let description = format!("{topic} has no replica left for {lost} of {} partitions", states.len());
+    let detail = format!(
+        "a {users} that hashes to one of them has no coordinator; remove a broker only after all its partitions, \
+         internal ones too, have been reassigned"
+    );
+    Some(notice(NoticeKind::OfflineInternalPartitions, description, detail))
 }
 
 fn offline_directory(
@@ -345,17 +307,11 @@ fn offline_directory(
     until: Instant,
     model: &Model,
 ) -> Notice {
-    Notice {
-        kind: NoticeKind::OfflineLogDirectory,
-        duration_us: None,
-        description: format!(
-            "log directory {path} of {} was offline for {}",
-            model.name(host),
-            seconds(micros(until - since))
-        ),
-        detail: format!(
-            "{error}; until the broker restarts, its replicas stay out of sync and reassignments to them do not complete, \
-             even if the disk recovers"
-        ),
-    }
+    let time = seconds(micros(until - since));
+    let description = format!("log directory {path} of {} was offline for {time}", model.name(host));
+    let detail = format!(
+        "{error}; until the broker restarts, its replicas stay out of sync and reassignments to them do not complete, \
+         even if the disk recovers"
+    );
+    notice(NoticeKind::OfflineLogDirectory, description, detail)
 }

@@ -46,11 +46,10 @@ impl CompactedRecords {
 
     /// Ends the run, and returns one notice for each group that has missed records.
     pub fn finish(self) -> impl Iterator<Item = Notice> {
-        self.counts.into_iter().filter(|(_, count)| *count > 0).map(|(group, count)| Notice {
-            kind: NoticeKind::CompactedUnread,
-            duration_us: None,
-            description: format!("group {group} missed {} to compaction", counted(count, "record")),
-            detail: "cleanup.policy=compact keeps only the latest record of each key".to_owned(),
+        self.counts.into_iter().filter(|(_, count)| *count > 0).map(|(group, count)| {
+            let description = format!("group {group} missed {} to compaction", counted(count, "record"));
+            let detail = "cleanup.policy=compact keeps only the latest record of each key";
+            super::notice(NoticeKind::CompactedUnread, description, detail)
         })
     }
 }

@@ -75,7 +75,7 @@ impl DeletedRecords {
             return;
         }
         for (index, log) in model.logs() {
-            if !log.is_deleted && spec.topics.iter().any(|topic| **topic == *log.id.partition.topic) {
+            if spec.topics.iter().any(|topic| **topic == *log.id.partition.topic) {
                 self.miss((LedgerReader::Group(group.into()), index), Need::FirstStart, 0..log.start);
             }
         }
@@ -168,12 +168,9 @@ fn notice(reader: &LedgerReader, need: &Need, count: u64, model: &Model) -> Noti
         LedgerReader::Group(id) | LedgerReader::ShareGroup(id) => format!("group {id}"),
     };
     let records = if count == 1 { "record was" } else { "records were" };
-    Notice {
-        kind: NoticeKind::DeletedBeforeStart,
-        duration_us: None,
-        description: format!("{count} {records} deleted before {reader} {action}"),
-        detail: format!(
-            "{reason}; with `delete` in cleanup.policy, retention also removes the latest record of a key"
-        ),
-    }
+    let description = format!("{count} {records} deleted before {reader} {action}");
+    let detail = format!(
+        "{reason}; with `delete` in cleanup.policy, retention also removes the latest record of a key"
+    );
+    super::notice(NoticeKind::DeletedBeforeStart, description, detail)
 }

@@ -7,18 +7,17 @@ use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;
 use state::cluster::ClusterNodes;
 
+use super::notice;
+
 /// Returns the notice that the replicas of a partition diverged.
 pub(crate) fn of_divergence(at: Instant, partition: &TopicPartition, offset: Offset) -> Notice {
-    Notice {
-        kind: NoticeKind::ReplicasDiverged,
-        duration_us: None,
-        description: format!("the replicas of {partition} have different records at offset {offset}"),
-        detail: format!(
-            "a leader in ZooKeeper mode lost records, restarted unnoticed and continued its leader epoch, so no \
-                 follower truncates; flush.messages=1 avoids the loss; nothing was checked or measured after {}",
-            seconds(at.0)
-        ),
-    }
+    let description = format!("the replicas of {partition} have different records at offset {offset}");
+    let detail = format!(
+        "a leader in ZooKeeper mode lost records, restarted unnoticed and continued its leader epoch, so no \
+         follower truncates; flush.messages=1 avoids the loss; nothing was checked or measured after {}",
+        seconds(at.0)
+    );
+    notice(NoticeKind::ReplicasDiverged, description, detail)
 }
 
 /// Returns the notice that the metadata was lost.
@@ -36,10 +35,6 @@ pub(crate) fn of_lost_metadata(at: Instant, cluster: &ClusterNodes) -> Notice {
             "ZooKeeper lost committed metadata, and running brokers serve from their caches",
         ),
     };
-    Notice {
-        kind: NoticeKind::MetadataLost,
-        duration_us: None,
-        description: description.to_owned(),
-        detail: format!("{effect}; outages and stalls were not measured after {}", seconds(at.0)),
-    }
+    let detail = format!("{effect}; outages and stalls were not measured after {}", seconds(at.0));
+    notice(NoticeKind::MetadataLost, description, detail)
 }

@@ -10,6 +10,8 @@ use reports::time::seconds;
 use state::cluster::MigrationBreakdown;
 use state::{ElectionBlock, Model};
 
+use super::notice;
+
 /// The collector of the notices about a migration. It keeps the first of each kind.
 #[derive(Debug, Clone, Default)]
 pub struct MigrationNotices {
@@ -26,19 +28,17 @@ impl MigrationNotices {
                 if model.cluster().kraft_controller() == Some(host)
                     && model.cluster().migration().breakdown().is_none() =>
             {
-                self.failed_driver.get_or_insert_with(|| Notice {
-                    kind: NoticeKind::MigrationDriverFailed,
-                    duration_us: None,
-                    description: format!(
-                        "the migration driver of {} stopped at {}",
-                        model.name(host),
-                        seconds(event.at.0)
-                    ),
-                    detail: format!(
-                        "{failure}; ZooKeeper and the brokers in ZooKeeper mode get no changes until another \
-                         controller becomes active, so restart this one"
-                    ),
-                });
+                let time = seconds(event.at.0);
+                let description = format!("the migration driver of {} stopped at {time}", model.name(host));
+                let detail = format!(
+                    "{failure}; ZooKeeper and the brokers in ZooKeeper mode get no changes until another \
+                     controller becomes active, so restart this one"
+                );
+                self.failed_driver.get_or_insert(notice(
+                    NoticeKind::MigrationDriverFailed,
+                    description,
+                    detail,
+                ));
             }
             Observation::ControllerActive { active: true, .. } if self.blocked_elections.is_none() => {
                 self.blocked_elections = blocked_elections(event.at, model);
@@ -63,14 +63,13 @@ fn blocked_elections(now: Instant, model: &Model) -> Option<Notice> {
     if count == 0 {
         return None;
     }
-    Some(Notice {
-        kind: NoticeKind::ElectionsBlocked,
-        duration_us: None,
-        description: format!("after the rollback at {}, the controller could not elect leaders for {count} of the partitions", seconds(now.0)),
-        detail: "their states have the KRaft quorum's epoch, which is above /controller_epoch (KAFKA-20488); raise \
-                 /controller_epoch above it and delete /controller"
-            .to_owned(),
-    })
+    let description = format!(
+        "after the rollback at {}, the controller could not elect leaders for {count} of the partitions",
+        seconds(now.0)
+    );
+    let detail = "their states have the KRaft quorum's epoch, which is above /controller_epoch (KAFKA-20488); raise \
+                  /controller_epoch above it and delete /controller";
+    Some(notice(NoticeKind::ElectionsBlocked, description, detail))
 }
 
 /// Returns what follows from a breakdown, for clients and for the metadata.

@@ -19,3 +19,17 @@ pub mod metadata_loss;
 pub mod migration;
 mod retention;
 mod undone_deletions;
+
+use reports::model::{Notice, NoticeKind};
+
+/// Returns a notice without a duration.
+pub fn notice(kind: NoticeKind, description: impl Into<String>, detail: impl Into<String>) -> Notice {
+    Notice { kind, duration_us: None, description: description.into(), detail: detail.into() }
+}
+
+/// Adds a notice, unless one of its kind has been found.
+fn add_once(found: &mut Vec<Notice>, notice: Notice) {
+    if found.iter().all(|other| other.kind != notice.kind) {
+        found.push(notice);
+    }
+}

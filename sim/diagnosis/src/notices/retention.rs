@@ -7,6 +7,8 @@ use reports::time::seconds;
 use state::Model;
 use state::commit_times::CommitTimes;
 
+use super::notice;
+
 /// The age from which records in the active segment of a compacted topic are reported. Source: ours.
 const LONG_UNCOMPACTED: Duration = Duration::from_secs(120);
 
@@ -40,26 +42,19 @@ fn overdue_retention(topic: &str, times: &CommitTimes, model: &Model) -> Option<
     if age <= retention.saturating_mul(2).saturating_add(check) {
         return None;
     }
-    let notice = Notice {
-        kind: NoticeKind::RetentionOverdue,
-        duration_us: Some(micros(age)),
-        description: format!(
-            "{topic} still has records after {} with retention.ms={}",
-            seconds(micros(age)),
-            config.retention_ms
-        ),
-        detail: "a segment is deleted only when its highest timestamp has expired".to_owned(),
-    };
-    if config.tiering().is_some() {
-        let detail = format!("{}, and in a tiered topic only after its upload", notice.detail);
-        return Some(Notice { detail, ..notice });
-    }
+    let mut detail = "a segment is deleted only when its highest timestamp has expired".to_owned();
     let mut producers = model.config().producers.iter().filter(|producer| producer.topic == topic);
-    if !config.log_append_time && producers.any(|producer| producer.limits.timestamps_ahead > retention) {
-        let detail = format!("{}, and the producer's timestamps are in the future", notice.detail);
-        return Some(Notice { detail, ..notice });
+    if config.tiering().is_some() {
+        detail += ", and in a tiered topic only after its upload";
+    } else if !config.log_append_time
+        && producers.any(|producer| producer.limits.timestamps_ahead > retention)
+    {
+        detail += ", and the producer's timestamps are in the future";
     }
-    Some(notice)
+    let time = seconds(micros(age));
+    let description =
+        format!("{topic} still has records after {time} with retention.ms={}", config.retention_ms);
+    Some(Notice { kind: NoticeKind::RetentionOverdue, duration_us: Some(micros(age)), description, detail })
 }
 
 /// Returns the notice for a compacted topic that a group reads, and whose first segment has not been rolled by time.
@@ -74,15 +69,12 @@ fn overdue_compaction(topic: &str, times: &CommitTimes, model: &Model) -> Option
     if !is_overdue {
         return None;
     }
-    Some(Notice {
-        kind: NoticeKind::CompactionOverdue,
-        duration_us: None,
-        description: format!("nothing in {topic} was compacted in {}", seconds(micros(age))),
-        detail: format!(
-            "the cleaner skips the active segment, which is rolled at segment.ms={} or segment.bytes={}",
-            config.segment_ms, config.segment_bytes
-        ),
-    })
+    let description = format!("nothing in {topic} was compacted in {}", seconds(micros(age)));
+    let detail = format!(
+        "the cleaner skips the active segment, which is rolled at segment.ms={} or segment.bytes={}",
+        config.segment_ms, config.segment_bytes
+    );
+    Some(notice(NoticeKind::CompactionOverdue, description, detail))
 }
 
 /// Returns the notice for a topic whose `retention.bytes` fits on the smallest disk once, but not for each replica.
@@ -93,16 +85,12 @@ fn per_partition_limit(topic: &str, model: &Model) -> Option<Notice> {
         || model.logs_of(topic).filter(|log| !log.is_deleted).filter_map(|log| log.partition.as_ref());
     let replicas_on = |node| states().filter(|state| state.replicas.contains(&node)).count() as u64;
     let replicas = model.cluster().nodes().map(|(node, _)| replicas_on(node)).max()?;
-    if limit >= disk || limit.saturating_mul(replicas) < disk {
+    let kept = limit.saturating_mul(replicas);
+    if limit >= disk || kept < disk {
         return None;
     }
-    Some(Notice {
-        kind: NoticeKind::RetentionPerPartition,
-        duration_us: None,
-        description: format!("retention.bytes={limit} applies to each partition of {topic}"),
-        detail: format!(
-            "the {replicas} replicas on one broker keep at least {} bytes, and its disk has {disk}",
-            limit.saturating_mul(replicas)
-        ),
-    })
+    let description = format!("retention.bytes={limit} applies to each partition of {topic}");
+    let detail =
+        format!("the {replicas} replicas on one broker keep at least {kept} bytes, and its disk has {disk}");
+    Some(notice(NoticeKind::RetentionPerPartition, description, detail))
 }

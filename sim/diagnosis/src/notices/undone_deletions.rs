@@ -50,13 +50,10 @@ impl UndoneDeletions {
         if count == 0 {
             return None;
         }
-        Some(Notice {
-            kind: NoticeKind::DeletionUndone,
-            duration_us: None,
-            description: format!("{count} deleted {records} readable again after a crash"),
-            detail: "DeleteRecords reaches the disk only every log.flush.start.offset.checkpoint.interval.ms"
-                .to_owned(),
-        })
+        let description = format!("{count} deleted {records} readable again after a crash");
+        let detail =
+            "DeleteRecords reaches the disk only every log.flush.start.offset.checkpoint.interval.ms";
+        Some(super::notice(NoticeKind::DeletionUndone, description, detail))
     }
 }
 

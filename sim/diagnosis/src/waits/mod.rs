@@ -1,40 +1,42 @@
-//! Finds the reasons why readers make no progress.
+//! Finds the reasons why clients wait.
 //!
 //! | file | contents |
 //! |---|---|
+//! | `writes.rs` | why a partition accepted no write |
+//! | `reads.rs` | why a reader does not advance |
+//! | `reason.rs` | a reason, and the time for which each has held during one wait |
+//! | `unanswered.rs` | the requests that got no response |
 //! | `reader.rs` | the state of one group, or of one consumer without a group |
-//! | `wait.rs` | the conditions that have held during one wait |
-//! | `condition.rs`, `diagnosis.rs`, `text.rs` | why a reader does not advance: the conditions, their detection, their text |
 //! | `stalls.rs` | the stalls that a report shows |
 
-mod condition;
-mod diagnosis;
 mod reader;
+mod reads;
+mod reason;
 mod stalls;
 #[cfg(test)]
 mod tests;
-mod text;
-mod wait;
+mod unanswered;
+mod writes;
 
 use broker::ids::Offset;
-use broker::tiered::TieredChange;
 use broker::time::Instant;
 use broker::trace::Observation;
 use checks::Measurements;
 use checks::causes::Observed;
 use checks::measure::Meter;
 use checks::measure::readers::{self, Readers, Stalled};
-use plan::HostId;
-use plan::history::UnansweredRequest;
-use plan::trace::{EventData, WorldEvent};
+use plan::trace::EventData;
 use reports::model::Group;
 use state::Model;
 
 use reader::Reader;
+use unanswered::Unanswered;
+pub(super) use writes::WriteReasons;
 
 /// The collector of the wait reasons of every reader.
 #[derive(Debug, Clone, Default)]
 pub(super) struct WaitReasons {
+    pub unanswered: Unanswered,
     readers: Vec<Reader>,
     sampled_at: Instant,
 }
@@ -57,26 +59,12 @@ impl WaitReasons {
     /// Records a stall that has just ended.
     pub fn on_stall(&mut self, progress: &readers::MeasuredReader, stall: &Stalled, model: &Model) {
         if let Some(reader) = self.readers.get_mut(progress.index) {
-            reader.record(stall, true, model);
-        }
-    }
-
-    /// Notes the end of a client's long wait for a response.
-    pub fn on_unanswered(
-        &mut self,
-        host: HostId,
-        request: &UnansweredRequest,
-        progress: &Readers,
-        model: &Model,
-    ) {
-        self.add_readers(progress);
-        if let Some(&index) = progress.indexes.get(&host) {
-            self.readers[index].on_unanswered(host, request, &progress.all[index], model);
+            reader.record(stall, true, &self.unanswered, model);
         }
     }
 
     /// Processes one event.
-    pub fn observe(&mut self, Observed { event, step, model }: Observed<'_>, meter: &Meter) {
+    pub fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, meter: &Meter) {
         let Readers { all, indexes, sampled_at, .. } = &meter.readers;
         self.add_readers(&meter.readers);
         if *sampled_at > self.sampled_at {
@@ -99,21 +87,7 @@ impl WaitReasons {
                     .iter_mut()
                     .filter(|reader| reader.planned.group.as_deref() == Some(&**group));
                 for reader in own {
-                    reader.session_expired_at = Some(event.at);
-                }
-            }
-            (EventData::Node(Observation::Tiered(tiered)), _) => {
-                if let (TieredChange::ReadFailed { client_id, timeout, .. }, Some(log)) =
-                    (&tiered.change, step.log)
-                {
-                    for (reader, progress) in self.readers.iter_mut().zip(all) {
-                        reader.on_failed_remote_read(log, client_id, *timeout, progress, model);
-                    }
-                }
-            }
-            (EventData::World(WorldEvent::Started { .. }), Some(host)) => {
-                if let Some(index) = indexes.get(&host) {
-                    self.readers[*index].on_restart(host, event.at);
+                    reader.on_session_expired(model);
                 }
             }
             _ => {}
@@ -132,7 +106,7 @@ impl WaitReasons {
                 && reader.planned.is_share_group
             {
                 let (mut waits, group) = (Group::default(), measured.share_groups.entry(id).or_default());
-                reader.finish(progress, &mut waits, now, model);
+                reader.finish(progress, &mut waits, now, &self.unanswered, model);
                 (group.stalls, group.max_lag) = (waits.stalls, waits.max_lag);
                 (group.max_delay_wait, group.max_delay_reason) =
                     (waits.max_delay_wait, waits.max_delay_reason);
@@ -140,11 +114,11 @@ impl WaitReasons {
             }
             if let Some(id) = reader.planned.group.clone() {
                 let group = measured.groups.entry(id).or_default();
-                reader.finish(progress, group, now, model);
+                reader.finish(progress, group, now, &self.unanswered, model);
                 continue;
             }
             let mut alone = Group::default();
-            reader.finish(progress, &mut alone, now, model);
+            reader.finish(progress, &mut alone, now, &self.unanswered, model);
             for stall in alone.stalls {
                 let (time, known) =
                     (stall.duration_us(), measured.availability.entry(stall.partition).or_default());

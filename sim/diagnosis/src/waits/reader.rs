@@ -3,23 +3,65 @@
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
+use broker::wire::ApiKey;
 use checks::measure::micros;
 use checks::measure::readers::{self, GRACE, MIN_STALL, PlannedReader, Stalled};
-use plan::history::{HistoryEvent, PositionReason, StreamEvent, UnansweredRequest};
-use plan::trace::HostState;
-use plan::{HostId, SlowPoll};
+use plan::HostId;
+use plan::history::{HistoryEvent, StreamEvent};
 use reports::model::{Group, Stall, StallKind, WaitReason};
 use scenarios::model::OnFailure;
 use state::commit_times::CommitTimes;
 use state::{GroupSpec, Model};
 use streams::assignor::TaskId;
 
-use super::condition::Condition;
-use super::diagnosis::Diagnosis;
+use super::reads::ReadState;
+use super::reason::{Reason, Times, summarize};
 use super::stalls::Stalls;
-use super::text::Subject;
-use super::wait::Wait;
+use super::unanswered::Unanswered;
 use crate::Overload;
+
+/// A period in which records wait and a cursor does not advance.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Wait {
+    pub since: Instant,
+    /// The first offset that waits.
+    offset: Offset,
+    /// The last time at which a fault or a rebalance was seen to delay the records.
+    blocked_at: Option<Instant>,
+    times: Times,
+    /// The time for which the state has shown no reason.
+    unexplained: Duration,
+}
+
+impl Wait {
+    /// Returns the reason that held longest, unless none was known for longer.
+    fn reason(&self) -> Option<&Reason> {
+        let (reason, time) = self.times.iter().max_by_key(|(_, time)| **time)?;
+        (*time >= self.unexplained).then_some(reason)
+    }
+
+    /// Returns the kind of that reason.
+    pub fn kind(&self) -> Option<WaitReason> {
+        Some(self.reason()?.kind)
+    }
+}
+
+/// The member that was last assigned a partition.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Owner {
+    pub host: HostId,
+    /// The event of the assignment.
+    since: u64,
+    /// Whether the member has given up the partition.
+    pub is_revoked: bool,
+}
+
+impl Owner {
+    /// Returns whether the process that got the assignment has stopped or is paused.
+    pub fn is_absent(self, model: &Model) -> bool {
+        !model.is_running(self.host) || model.client(self.host).started > self.since
+    }
+}
 
 /// The state of a reader in one partition.
 #[derive(Debug, Clone, Default)]
@@ -30,24 +72,18 @@ pub(super) struct Partition {
     /// The offset after the highest delivered record.
     pub delivered: Offset,
     /// Whether the last delivery began with a record that had been delivered before.
-    pub is_redelivered: bool,
+    is_redelivered: bool,
     /// Whether a new record of the last delivery has been processed.
     has_new_record: bool,
     pub is_left_paused: bool,
-    /// Whether the owner has learned where to start since it was last given the partition.
-    pub has_position: bool,
     /// The offset of a record whose processing always fails.
     pub failing: Option<Offset>,
     /// Whether that record has failed more than once. Until then, the group waits for whatever follows one failure.
     pub has_failed_again: bool,
     /// The preferred read replica that the leader last named (KIP-392).
     pub read_replica: Option<NodeId>,
-    /// The broker from which the owner last received records since its assignment.
-    pub source: Option<HostId>,
-    /// The member that was last assigned the partition, and the event of that assignment.
-    owner: Option<(HostId, u64)>,
-    /// When that member was started again without having given up the partition.
-    abandoned_at: Option<Instant>,
+    /// The last owner, until its session expires.
+    pub owner: Option<Owner>,
 }
 
 impl Partition {
@@ -56,26 +92,21 @@ impl Partition {
         self.is_redelivered && !self.has_new_record
     }
 
+    /// Records the delivery of the offsets `from..to`.
+    fn on_delivery(&mut self, from: Offset, to: Offset) {
+        self.is_redelivered = from < self.delivered;
+        self.delivered = self.delivered.max(to);
+        self.is_left_paused = false;
+        self.has_new_record = false;
+    }
+
     /// Returns what is known about a wait.
-    pub fn wait(&self, kind: StallKind, wait: readers::Wait) -> Option<&Wait> {
-        self.waits.get(&kind).filter(|known| (known.since, known.offset) == (wait.since, wait.offset))
-    }
-
-    fn wait_mut(&mut self, kind: StallKind, wait: readers::Wait) -> &mut Wait {
-        if self.wait(kind, wait).is_none() {
-            self.waits.remove(&kind);
+    fn wait_mut(&mut self, kind: StallKind, readers::Wait { since, offset, .. }: readers::Wait) -> &mut Wait {
+        let wait = self.waits.entry(kind).or_default();
+        if wait.since != since || wait.offset != offset {
+            *wait = Wait { since, offset, ..Wait::default() };
         }
-        self.waits.entry(kind).or_insert_with(|| Wait::new(wait.since, wait.offset))
-    }
-
-    /// Records an assignment. `previous` is that member's assignment before it, unless the member gave it up.
-    fn assign(&mut self, owner: (HostId, u64), previous: Option<(HostId, u64)>, wait: Option<readers::Wait>) {
-        let is_new = self.owner != previous || previous.is_none();
-        self.has_position &= !is_new;
-        if is_new && let Some(wait) = wait {
-            self.wait_mut(StallKind::Processing, wait).reassignments += 1;
-        }
-        (self.owner, self.source, self.abandoned_at) = (Some(owner), None, None);
+        wait
     }
 }
 
@@ -84,29 +115,17 @@ impl Partition {
 pub(super) struct Reader {
     pub planned: PlannedReader,
     /// When the coordinator last removed a member whose session had expired.
-    pub session_expired_at: Option<Instant>,
-    /// The stream instances that have closed a task with uncommitted work, each with the start event of that process.
-    pub lost_tasks: VecMap<HostId, u64>,
-    /// The coordinator at the time of each member's last commit.
-    pub last_coordinators: VecMap<HostId, HostId>,
-    /// The last setting because of which a member exceeded `max.poll.interval.ms` and may do so again.
-    pub repeated_slow_poll: Option<SlowPoll>,
+    session_expired_at: Option<Instant>,
     /// The partitions, by the index of their log.
     partitions: VecMap<usize, Partition>,
-    /// The event of each member's current assignment.
-    assignments: VecMap<HostId, u64>,
-    /// The members whose last assignment was empty, and since when they have had none.
-    without_partitions: VecMap<HostId, Instant>,
     /// The time of the last delivery to each member.
     delivered_at: VecMap<HostId, Instant>,
     /// When each member last finished a new record, if it processes them one by one.
     processed_at: VecMap<HostId, Instant>,
     /// The stream tasks that are being restored, each with its instance.
     restoring: VecSet<(HostId, TaskId)>,
-    /// The threads that have started each stream task and not closed it, each with the start event of its process.
-    running: VecMap<(TaskId, HostId), u64>,
     stalls: Stalls,
-    max_delay: (Duration, Option<(WaitReason, String)>),
+    max_delay: (Duration, Option<Reason>),
 }
 
 impl Reader {
@@ -142,165 +161,36 @@ impl Reader {
         model.config().groups.get(self.planned.group.as_ref()?)
     }
 
-    /// Returns another thread of a stream instance that still runs the task that reads a partition.
-    pub fn lock_holder(&self, host: HostId, input: &TopicPartition, model: &Model) -> Option<HostId> {
-        self.restored_changelogs(host, input, model)?;
-        let task = model.config().streams.get(self.planned.group.as_ref()?)?.task_of(input)?;
-        let mut others = model.config().threads_with(host).filter(|other| *other != host);
-        others.find(|other| self.running.get(&(task, *other)) == Some(&model.client(*other).started))
+    /// Returns whether a stream instance has opened the task that reads a partition, and has not started it.
+    pub fn is_restoring(&self, host: HostId, input: &TopicPartition, model: &Model) -> bool {
+        let stream = self.planned.group.as_ref().and_then(|id| model.config().streams.get(id));
+        stream
+            .and_then(|stream| stream.task_of(input))
+            .is_some_and(|task| self.restoring.contains(&(host, task)))
     }
 
-    /// Returns the changelogs from which a stream instance is restoring the task that reads a partition.
-    pub fn restored_changelogs(
-        &self,
-        host: HostId,
-        input: &TopicPartition,
-        model: &Model,
-    ) -> Option<Vec<usize>> {
-        let topology = &model.config().streams.get(self.planned.group.as_ref()?)?.topology;
-        let part = topology.subtopology_of(topology.find(&input.topic)?)?;
-        let stores = &topology.subtopologies[part].stores;
-        let changelog = |store: &usize| {
-            model.log_of(&TopicPartition {
-                topic: topology.topics[*store].name.clone(),
-                partition: input.partition,
-            })
-        };
-        let is_restoring =
-            !stores.is_empty() && self.restoring.contains(&(host, (part as u32, input.partition as u32)));
-        if !is_restoring {
-            return None;
+    /// Returns the running client that reads a partition.
+    pub fn running_owner(&self, partition: &Partition, model: &Model) -> Option<HostId> {
+        if self.planned.group.is_none() {
+            return Some(self.planned.hosts[0]);
         }
-        Some(stores.iter().filter_map(changelog).collect())
+        let owner = partition.owner.filter(|owner| !owner.is_revoked && !owner.is_absent(model))?;
+        Some(owner.host)
     }
 
-    /// Returns whether the group has not noticed a partition that was added: no member has ever been assigned it,
-    /// although every running member has an assignment, and its metadata may not have been refreshed yet.
-    pub fn is_undiscovered(&self, partition: &Partition, wait: Option<readers::Wait>, model: &Model) -> bool {
-        let topic = &model.log(partition.log).id.partition.topic;
-        let mut running = self.planned.hosts.iter().filter(|host| model.is_running(**host));
-        let waited = wait.map_or(Duration::ZERO, |wait| model.now() - wait.since);
-        partition.owner.is_none()
-            && (model.config().grown_topics().any(|grown| *grown == **topic) || model.is_auto_created(topic))
-            && self.spec(model).is_some_and(|spec| waited < spec.partition_discovery_time)
-            && running.clone().next().is_some()
-            && running.all(|host| self.assignments.contains_key(host))
-    }
-
-    /// Returns the client that owns a partition, and the event at which it became the owner.
-    pub fn owner(&self, partition: &Partition) -> Option<(HostId, u64)> {
-        match self.planned.group {
-            Some(_) => partition.owner.filter(|(host, event)| self.assignments.get(host) == Some(event)),
-            None => Some((self.planned.hosts[0], u64::MAX)),
+    /// Records that the coordinator has removed a member. Absent members are taken to keep no partitions from now on.
+    pub fn on_session_expired(&mut self, model: &Model) {
+        self.session_expired_at = Some(model.now());
+        for partition in self.partitions.values_mut() {
+            partition.owner.take_if(|owner| owner.is_absent(model));
         }
     }
 
-    /// Records that a member's process has started again.
-    pub fn on_restart(&mut self, host: HostId, now: Instant) {
-        let assignment = self.assignments.get(&host).map(|event| (host, *event));
-        let owned = self
-            .partitions
-            .values_mut()
-            .filter(|partition| assignment.is_some() && partition.owner == assignment);
-        for partition in owned {
-            partition.abandoned_at = Some(now);
+    /// Records that the current process of a member has given up its partitions.
+    fn revoke(&mut self, host: HostId, model: &Model) {
+        for owner in self.partitions.values_mut().filter_map(|partition| partition.owner.as_mut()) {
+            owner.is_revoked |= owner.host == host && owner.since >= model.client(host).started;
         }
-    }
-
-    /// Returns the member whose previous process still has the partition at the coordinator.
-    pub fn dead_owner(&self, partition: &Partition) -> Option<HostId> {
-        let is_in_session = partition.abandoned_at > self.session_expired_at;
-        if is_in_session { partition.owner.map(|(host, _)| host) } else { None }
-    }
-
-    /// Returns the static member that has stopped and for which the coordinator keeps the partition.
-    pub fn absent_static_owner(&self, partition: &Partition, model: &Model) -> Option<HostId> {
-        let (host, _) = partition.owner?;
-        if !self.spec(model).is_some_and(|spec| spec.is_static) {
-            return None;
-        }
-        if model.cluster().state(host) == HostState::Down && !self.has_session_expired(model) {
-            Some(host)
-        } else {
-            None
-        }
-    }
-
-    /// Returns a member that cannot take part in a rebalance, because it has been processing one poll for a while.
-    pub fn awaited_member(&self, model: &Model) -> Option<HostId> {
-        self.planned.processing_members.iter().copied().find(|host| {
-            model.is_running(*host)
-                && model.client(*host).is_processing
-                && self.assignments.contains_key(host)
-                && self.is_busy(*host, model)
-                && self.delivered_at.get(host).is_some_and(|at| model.now() - *at >= MIN_STALL)
-                && !model.config().plan.processes_in_background(*host)
-        })
-    }
-
-    /// Returns the number of running members with an empty assignment, if there are any, and of all running members.
-    /// Only members that take time to process records count.
-    pub fn idle_members(&self, model: &Model) -> Option<(usize, usize)> {
-        let is_member = |host: &&HostId| model.is_running(**host) && self.assignments.contains_key(*host);
-        let members = || self.planned.processing_members.iter().filter(is_member);
-        // A cooperative rebalance leaves a new member without partitions for a while.
-        let is_idle =
-            |host| self.without_partitions.get(host).is_some_and(|since| model.now() - *since >= GRACE * 2);
-        let idle = members().filter(|host| is_idle(*host)).count();
-        if idle == 0 {
-            return None;
-        }
-        Some((idle, members().count()))
-    }
-
-    /// Returns whether the coordinator has removed a member just now, because its session had expired.
-    pub fn has_session_expired(&self, model: &Model) -> bool {
-        self.session_expired_at.is_some_and(|at| model.now() - at < GRACE)
-    }
-
-    /// Records that a remote read for this `client.id` has failed, or has exceeded `timeout`.
-    pub fn on_failed_remote_read(
-        &mut self,
-        log: usize,
-        client_id: &str,
-        timeout: Option<Duration>,
-        progress: &readers::MeasuredReader,
-        model: &Model,
-    ) {
-        let owner = self.partitions.get(&log).and_then(|partition| self.owner(partition));
-        if owner.is_some_and(|(host, _)| model.config().client_id(host) == client_id)
-            && let Some(wait) = progress.processed(log).wait
-        {
-            self.partition(log).wait_mut(StallKind::Processing, wait).failed_remote_read =
-                Some((model.now(), timeout));
-        }
-    }
-
-    /// Attributes the current waits of a member to a request that it has waited for.
-    pub fn on_unanswered(
-        &mut self,
-        host: HostId,
-        request: &UnansweredRequest,
-        progress: &readers::MeasuredReader,
-        model: &Model,
-    ) {
-        let observed = Condition::unanswered(host, request, self.spec(model), model);
-        for stall in progress.waits(model.now()) {
-            let owner = self.partitions.get(&stall.log).and_then(|partition| self.owner(partition));
-            let is_affected = match observed.reason {
-                WaitReason::LostJoin => true,
-                WaitReason::LostFetch if stall.kind == StallKind::Commit => false,
-                _ => owner.is_none_or(|(owner, _)| owner == host),
-            };
-            if is_affected {
-                self.wait(&stall).reattribute(&observed, request.waited);
-            }
-        }
-    }
-
-    /// Returns the capacity of the reader's group, if it is too low.
-    pub fn overload(&self, model: &Model) -> Option<Overload> {
-        Overload::of(&model.config().plan, self.planned.group.as_ref()?)
     }
 
     /// Processes an event of one of the reader's clients.
@@ -312,31 +202,18 @@ impl Reader {
         progress: &readers::MeasuredReader,
         model: &Model,
     ) -> Option<()> {
+        let owner = Owner { host, since: event, is_revoked: false };
         match data {
             HistoryEvent::GroupAssigned { partitions, .. } => {
-                let previous = self.assignments.insert(host, event).map(|event| (host, event));
-                let since = self.without_partitions.remove(&host).unwrap_or(model.now());
-                if partitions.is_empty() {
-                    self.without_partitions.insert(host, since);
-                }
-                for partition in partitions {
-                    if let Some(state) = self.named(partition, model) {
-                        state.assign((host, event), previous, progress.processed(state.log).wait);
-                    }
+                self.revoke(host, model);
+                for log in partitions.iter().filter_map(|partition| model.log_of(partition)) {
+                    self.partition(log).owner = Some(owner);
                 }
             }
-            HistoryEvent::GroupRevoked { .. } => _ = self.assignments.remove(&host),
+            HistoryEvent::GroupRevoked { .. } => self.revoke(host, model),
             HistoryEvent::Stream(StreamEvent::Opened { task }) => _ = self.restoring.insert((host, *task)),
-            HistoryEvent::Stream(StreamEvent::Running { task, .. }) => {
+            HistoryEvent::Stream(StreamEvent::Running { task, .. } | StreamEvent::Closed { task, .. }) => {
                 self.restoring.remove(&(host, *task));
-                self.running.insert((*task, host), model.client(host).started);
-            }
-            HistoryEvent::Stream(StreamEvent::Closed { task, is_clean }) => {
-                self.restoring.remove(&(host, *task));
-                self.running.remove(&(*task, host));
-                if !is_clean {
-                    self.lost_tasks.insert(host, model.client(host).started);
-                }
             }
             HistoryEvent::LeftPaused { partition } => self.named(partition, model)?.is_left_paused = true,
             HistoryEvent::Referred { partition, replica } => {
@@ -344,19 +221,13 @@ impl Reader {
             }
             HistoryEvent::Polled { partition, records, .. } => {
                 self.delivered_at.insert(host, model.now());
-                self.on_delivery(
-                    host,
-                    model.log_of(partition)?,
-                    (records.first()?.0, records.last()?.0 + 1),
-                    model,
-                );
-            }
-            HistoryEvent::Positioned {
-                partition,
-                reason: PositionReason::Start | PositionReason::Reset | PositionReason::Committed,
-                ..
-            } => {
-                self.named(partition, model)?.has_position = true;
+                let is_member = self.spec(model).is_some();
+                let state = self.named(partition, model)?;
+                state.on_delivery(records.first()?.0, records.last()?.0 + 1);
+                // A member keeps the partitions of a re-created topic without a new assignment.
+                if is_member {
+                    state.owner.get_or_insert(owner);
+                }
             }
             HistoryEvent::RecordProcessed { partition, offset } => {
                 let state = self.named(partition, model)?;
@@ -370,53 +241,68 @@ impl Reader {
                 let state = self.named(partition, model)?;
                 state.has_failed_again = state.failing.replace(*offset) == Some(*offset);
             }
-            HistoryEvent::OffsetsCommitted { group, .. } => {
-                let coordinator = model.offsets_log(group).and_then(|log| model.leader_of(model.log(log)));
-                self.last_coordinators.extend(coordinator.map(|broker| (host, broker)));
-            }
             _ => {}
         }
         Some(())
     }
 
-    fn on_delivery(&mut self, host: HostId, log: usize, (from, to): (Offset, Offset), model: &Model) {
-        let assignment = self.assignments.get(&host).map(|event| (host, *event));
-        let partition = self.partition(log);
-        // A member keeps the partitions of a re-created topic without a new assignment.
-        partition.owner = partition.owner.or(assignment);
-        (partition.is_redelivered, partition.is_left_paused) = (from < partition.delivered, false);
-        (partition.delivered, partition.has_new_record) = (partition.delivered.max(to), false);
-        let follower = partition
-            .read_replica
-            .and_then(|node| model.host_of(node))
-            .filter(|host| model.is_running(*host));
-        partition.source = follower.or_else(|| model.leader_of(model.log(log)));
-    }
-
     /// Records a stall. `is_resolved` is unset if it only ends with the run.
-    pub fn record(&mut self, stall: &Stalled, is_resolved: bool, model: &Model) {
-        let (Stalled { kind, log, to, .. }, wait) = (*stall, &self.wait(stall).clone());
+    pub fn record(&mut self, stall: &Stalled, is_resolved: bool, unanswered: &Unanswered, model: &Model) {
+        let wait = self.wait(stall).clone();
         // A member commits between two polls.
-        let is_within_poll =
-            kind == StallKind::Commit && is_resolved && wait.kind() == Some(WaitReason::Processing);
-        let time = to - wait.since;
-        if time < MIN_STALL || is_within_poll || !self.stalls.note((kind, is_resolved), log, wait, to) {
+        let is_stream = self.spec(model).is_some_and(|spec| spec.stream_commit_interval.is_some());
+        let is_within_poll = stall.kind == StallKind::Commit
+            && is_resolved
+            && !is_stream
+            && wait.kind() == Some(WaitReason::Processing);
+        if stall.length() < MIN_STALL
+            || is_within_poll
+            || !self.stalls.note((stall.kind, is_resolved), stall.log, &wait, stall.to)
+        {
             return;
         }
-        let partition = &model.log(log).id.partition;
-        let stall = Stall {
-            reason: self.describe(wait, &partition.topic, time, model),
-            wait: wait.kind(),
-            awaited_topic: wait
-                .reason()
-                .and_then(|own| own.log)
-                .map(|log| model.log(log).id.partition.topic.to_string()),
+        let reason = self.summarize(stall, &wait, unanswered, model);
+        let reported = Stall {
+            wait: reason.as_ref().map(|reason| reason.kind),
+            reason: reason.map(|reason| reason.text),
             ..stall.reported(is_resolved, model)
         };
-        self.stalls.keep(stall, log, wait);
+        self.stalls.keep(reported, stall.log, &wait);
     }
 
-    /// Attributes the time since the last sample to the condition that delays each partition, and measures
+    /// Returns the reason for a whole wait. A request without a response accounts for what the state has not shown.
+    fn summarize(
+        &self,
+        stall: &Stalled,
+        wait: &Wait,
+        unanswered: &Unanswered,
+        model: &Model,
+    ) -> Option<Reason> {
+        let period = (wait.since, stall.to);
+        let mut times = Times::new();
+        for (reason, time) in &wait.times {
+            let mut reason = reason.clone();
+            if reason.kind == WaitReason::OwnerDown
+                && self.session_expired_at > Some(wait.since)
+                && let Some((name, timeout)) = self.spec(model).map(|spec| &spec.session_timeout)
+            {
+                reason.text += &format!(": {name}={}", timeout.as_millis());
+            }
+            times.insert(reason, *time);
+        }
+        let rest = stall.length().saturating_sub(times.values().sum());
+        let ignored: &[ApiKey] = if stall.kind == StallKind::Commit { &[ApiKey::Fetch] } else { &[] };
+        let owner = self.running_owner(&self.partitions[&stall.log], model);
+        let mut hosts = self.planned.hosts.iter().filter(|host| owner.is_none_or(|owner| owner == **host));
+        if let Some(reason) =
+            hosts.find_map(|host| unanswered.reason(*host, period, rest / 2, ignored, model))
+        {
+            times.insert(reason, rest);
+        }
+        summarize(&times, period, model)
+    }
+
+    /// Attributes the time since the last sample to the reason that delays each partition, and measures
     /// the age of the oldest record that waits.
     pub fn sample(
         &mut self,
@@ -426,48 +312,30 @@ impl Reader {
         model: &Model,
     ) {
         let now = model.now();
-        self.note_slow_poll(model);
         for stall @ Stalled { kind, log, .. } in progress.waits(now) {
             let reason = self.reason(progress, &stall, model);
             let wait = self.wait(&stall);
             if reason.as_ref().is_some_and(|reason| !reason.is_in_application()) {
                 wait.blocked_at = Some(now);
             }
-            wait.attribute(reason, elapsed.min(now - wait.since));
-            let (mut reason, waited) = (wait.reason().cloned(), now - wait.since);
+            let time = elapsed.min(now - wait.since);
+            match reason {
+                Some(reason) => *wait.times.entry(reason).or_default() += time,
+                None => wait.unexplained += time,
+            }
+            let reason = wait.reason().cloned();
             let written = times.get(&log).and_then(|times| times.committed_by(wait.offset));
             let delay = now - written.unwrap_or(now).max(progress.started);
             if kind == StallKind::Processing && delay > self.max_delay.0 {
-                // The end of a backlog has waited longest, although it no longer reaches the limit.
-                if matches!(self.max_delay.1, Some((WaitReason::LockLimit, _)))
-                    && reason == Some(WaitReason::Acquired.into())
-                {
-                    self.max_delay.0 = delay;
-                    continue;
+                self.max_delay.0 = delay;
+                // The end of a backlog has waited longest, although it no longer reaches the limit of record locks.
+                let was_acquired =
+                    self.max_delay.1.as_ref().is_some_and(|last| last.kind == WaitReason::Acquired);
+                if !was_acquired || reason != Some(WaitReason::Acquired.into()) {
+                    self.max_delay.1 = reason;
                 }
-                if reason == Some(WaitReason::Processing.into())
-                    && waited * 2 < delay
-                    && self.is_slow_stream(model)
-                {
-                    // The application commits regularly, so the delay is its backlog.
-                    reason = Some(WaitReason::ProcessingRound.into());
-                }
-                let topic = &model.log(log).id.partition.topic;
-                self.max_delay = (
-                    delay,
-                    reason.map(|own| {
-                        (own.reason, Subject { reader: self, topic, time: delay, model }.delay(&own))
-                    }),
-                );
             }
         }
-    }
-
-    /// Returns whether this is an exactly-once stream application whose records take time.
-    fn is_slow_stream(&self, model: &Model) -> bool {
-        self.planned.is_transactional
-            && !self.planned.processing_time.is_zero()
-            && self.spec(model).is_some_and(|spec| spec.stream_commit_interval.is_some())
     }
 
     fn reason(
@@ -475,40 +343,30 @@ impl Reader {
         progress: &readers::MeasuredReader,
         stall: &Stalled,
         model: &Model,
-    ) -> Option<Condition> {
+    ) -> Option<Reason> {
         let log = self.partition(stall.log).log;
         let (partition, processed) = (&self.partitions[&log], progress.processed(log));
-        Diagnosis { reader: self, partition, processed, model }.reason(stall.kind)
-    }
-
-    fn note_slow_poll(&mut self, model: &Model) {
-        let Some(spec) = self.spec(model) else { return };
-        if let Some(slow) =
-            model.overlong_poll(spec).or_else(|| model.slow_poll(spec)).filter(|slow| slow.repeats)
-        {
-            self.repeated_slow_poll = Some(slow.clone());
-        }
+        ReadState { reader: self, partition, processed, model }.reason(stall.kind)
     }
 
     /// Returns whether the partition's owner is now processing the delayed records. If the delay was in the
     /// application, the owner must have finished a new record recently.
     fn has_resumed(&self, log: usize, wait: &Wait, model: &Model) -> bool {
         let partition = &self.partitions[&log];
-        let is_working = |(host, _)| model.is_running(host) && self.is_busy(host, model);
-        let is_advancing =
-            |(host, _)| self.processed_at.get(&host).is_some_and(|at| model.now() - *at < GRACE);
-        let owner = self.owner(partition).filter(|owner| is_working(*owner));
+        let is_advancing = |host| self.processed_at.get(&host).is_some_and(|at| model.now() - *at < GRACE);
+        let owner = self.running_owner(partition, model).filter(|host| self.is_busy(*host, model));
         owner.is_some()
             && partition.delivered > wait.offset
             && partition.failing.is_none()
-            && (owner.is_some_and(is_advancing) || !wait.reason().is_some_and(Condition::is_in_application))
+            && (owner.is_some_and(is_advancing) || !wait.reason().is_some_and(Reason::is_in_application))
     }
 
     /// Returns whether a fault or a rebalance that delayed a commit has ended so recently that the next commit is not
     /// due yet.
-    fn is_commit_pending(&self, wait: &Wait, current: Option<Condition>, model: &Model) -> bool {
+    fn is_commit_pending(&self, wait: &Wait, current: Option<Reason>, model: &Model) -> bool {
         wait.blocked_at.is_some_and(|at| model.now() - at < self.planned.commit_interval + GRACE)
-            && current.is_none_or(|own| matches!(own.reason, WaitReason::Redelivery | WaitReason::Processing))
+            && current
+                .is_none_or(|reason| matches!(reason.kind, WaitReason::Redelivery | WaitReason::Processing))
     }
 
     /// Ends the run and writes the stalls, the delay and the lag to `group`.
@@ -517,6 +375,7 @@ impl Reader {
         progress: &readers::MeasuredReader,
         group: &mut Group,
         now: Instant,
+        unanswered: &Unanswered,
         model: &Model,
     ) {
         // A member that leaves the group during every poll never commits, although it may finish all records.
@@ -528,7 +387,7 @@ impl Reader {
                 .any(|partition| partition.is_redelivered && !model.log(partition.log).is_deleted);
         let is_hung = spec.is_some_and(|spec| model.overlong_poll(spec).is_some());
         for stall in &progress.ended {
-            self.record(stall, true, model);
+            self.record(stall, true, unanswered, model);
         }
         for stall @ Stalled { kind, log, .. } in progress.waits(now) {
             let (wait, reason) = (self.wait(&stall).clone(), self.reason(progress, &stall, model));
@@ -539,7 +398,7 @@ impl Reader {
                     StallKind::Commit => self.is_commit_pending(&wait, reason, model),
                 };
                 let is_resolved = has_resumed && !is_looping && !is_hung;
-                self.record(&stall, is_resolved, model);
+                self.record(&stall, is_resolved, unanswered, model);
             }
         }
         (group.stalls, group.is_transactional) = (self.stalls.finish(), self.planned.is_transactional);
@@ -550,9 +409,14 @@ impl Reader {
                 || stall.duration_us() > usual
                 || is_looping && !stall.is_resolved
         });
-        group.is_overloaded = self.overload(model).is_some_and(|overload| overload.is_lasting);
+        let overload = self.planned.group.as_ref().and_then(|id| Overload::of(&model.config().plan, id));
+        group.is_overloaded = overload.as_ref().is_some_and(|overload| overload.is_lasting);
         group.max_delay_us = micros(self.max_delay.0);
-        (group.max_delay_wait, group.max_delay_reason) = self.max_delay.1.unzip();
+        if let Some(Reason { kind, text }) = self.max_delay.1 {
+            group.max_delay_wait = Some(kind);
+            group.max_delay_reason =
+                Some(overload.map_or(text.clone(), |overload| format!("{text}; {overload}")));
+        }
         (group.max_lag, group.lag) = (progress.lag.max, progress.lag.samples.clone());
         let unread = progress.positions.iter().map(|(log, position)| {
             let log = model.log(*log);

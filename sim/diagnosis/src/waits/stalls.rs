@@ -1,16 +1,12 @@
-//! Selects the stalls that a report shows, and describes them.
+//! Selects the stalls that a report shows.
 
 use broker::collections::{VecMap, VecSet};
-use broker::time::{Duration, Instant};
+use broker::time::Instant;
 use checks::measure::micros;
 use checks::measure::readers::GRACE;
 use reports::model::{Stall, StallKind, WaitReason};
-use state::Model;
 
-use super::condition::Condition;
-use super::reader::Reader;
-use super::text::{Subject, session};
-use super::wait::Wait;
+use super::reader::Wait;
 
 /// The kind of a stall, whether it was resolved, and whether it was a wait for a rebalance.
 type Class = (StallKind, bool, bool);
@@ -46,7 +42,7 @@ pub(super) struct Stalls {
 }
 
 fn class((kind, is_resolved): (StallKind, bool), wait: &Wait) -> Class {
-    (kind, is_resolved, kind == StallKind::Processing && wait.reason().is_some_and(Condition::is_rebalance))
+    (kind, is_resolved, kind == StallKind::Processing && wait.kind() == Some(WaitReason::Unassigned))
 }
 
 impl Stalls {
@@ -107,59 +103,5 @@ impl Stalls {
             Stall { other_partitions: logs.len() as u32, recurrences, ..stall.clone() }
         };
         shown.map(|(_, kept)| with_others(kept)).collect()
-    }
-}
-
-impl Reader {
-    /// Describes the condition that held longest during a wait of this length, or all that had a large share of it.
-    /// If most of the wait has no known reason, each one is given with its share.
-    pub(super) fn describe(&self, wait: &Wait, topic: &str, time: Duration, model: &Model) -> Option<String> {
-        let parts = Vec::from_iter(wait.reasons_lasting((time / 5).max(GRACE / 2)));
-        // A member's session may have begun before it stopped, while the records waited for another reason.
-        let length = |condition: &Condition, own| {
-            if matches!(condition.reason, WaitReason::OwnerDown | WaitReason::OwnerPaused)
-                && self.session_expired_at > Some(wait.since)
-            {
-                time
-            } else {
-                own
-            }
-        };
-        let describe = |reason, time| Subject { reader: self, topic, time, model }.text(reason);
-        let with_time = |(reason, time): (_, Duration)| {
-            format!("for about {}s {}", time.as_secs(), describe(reason, length(reason, time)))
-        };
-        let (text, last) = match (wait.reason(), &parts[..]) {
-            (Some(main), [] | [_]) => (describe(main, time), main),
-            (_, [.., (last, _)]) => (Vec::from_iter(parts.iter().copied().map(with_time)).join("; "), *last),
-            (None, []) => return None,
-        };
-        let rebalances = if self.is_prolonged_by_rebalances(wait) {
-            Some(format!(
-                ", and {} rebalances revoked the partition before its turn came",
-                wait.reassignments
-            ))
-        } else {
-            None
-        };
-        Some(text + &rebalances.or_else(|| self.awaited_session(last, wait, model)).unwrap_or_default())
-    }
-
-    /// Returns whether repeated rebalances have kept a busy owner from getting to the records. A transactional
-    /// application also counts as busy while its commit is delayed, so this is unknown for it.
-    fn is_prolonged_by_rebalances(&self, wait: &Wait) -> bool {
-        wait.reassignments >= 2
-            && wait.kind() == Some(WaitReason::Processing)
-            && !self.planned.is_transactional
-    }
-
-    /// Returns a clause about the session timeout, if a partition was unassigned until a session expired just now.
-    fn awaited_session(&self, last: &Condition, wait: &Wait, model: &Model) -> Option<String> {
-        self.session_expired_at.filter(|at| *at > wait.since + GRACE / 2 && model.now() - *at < GRACE / 2)?;
-        wait.reasons_lasting(GRACE / 2).find(|(own, _)| own.reason == WaitReason::Unassigned)?;
-        let spec = self.spec(model)?;
-        let link = if last.reason == WaitReason::Unassigned { ":" } else { ", and" };
-        let member = if spec.is_static { "a static member that had not returned" } else { "a former member" };
-        Some(format!("{link} the rebalance waited {} for {member}", session(spec)))
     }
 }

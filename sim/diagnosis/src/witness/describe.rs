@@ -13,15 +13,6 @@ pub(super) struct StepFormatter<'a> {
 }
 
 impl StepFormatter<'_> {
-    fn record(&self, value: Value) -> String {
-        record_name(self.plan, value)
-    }
-
-    /// Describes the end of a fault.
-    pub fn healed(&self, id: &str, n: u32) -> String {
-        format!("{} is over", firing(id, n))
-    }
-
     /// Describes a partition's leader and ISR change. Returns `None` if neither changed.
     pub fn change(&self, data: &MetadataEvent, before: Option<&PartitionSnapshot>) -> Option<String> {
         let MetadataEvent::PartitionChanged { log, election, state } = data else { return None };
@@ -112,7 +103,7 @@ impl StepFormatter<'_> {
         };
         let index = offset - base_offset.unwrap_or(offset);
         let value = usize::try_from(index).ok().and_then(|index| values.get(index));
-        let record = value.map_or("a record".to_owned(), |value| self.record(*value));
+        let record = value.map_or("a record".to_owned(), |value| record_name(self.plan, *value));
         let acks = match acks {
             Acks::None => "0",
             Acks::Leader => "1",
@@ -128,7 +119,7 @@ impl StepFormatter<'_> {
             HistoryEvent::Polled { partition, records, .. } => {
                 let end = |record: Option<&(Offset, Value)>| {
                     record.map_or("nothing".to_owned(), |(offset, value)| {
-                        format!("{} at {offset}", self.record(*value))
+                        format!("{} at {offset}", record_name(self.plan, *value))
                     })
                 };
                 let description = match records.len() {

@@ -1,10 +1,9 @@
 //! Selects the steps of an explanation.
 
-use broker::collections::{VecSet, sort, sort_by_key};
+use broker::collections::{VecSet, sort};
 use broker::ids::{Offset, TopicPartition};
 use broker::share::{ShareChange, ShareEvent};
 use broker::tiered::{TieredChange, TieredEvent};
-use broker::time::Instant;
 use broker::trace::{Observation, PartitionSnapshot, TruncationReason};
 use checks::{CHECKS, EvidenceKind};
 use plan::history::{HistoryEvent, StreamEvent};
@@ -16,7 +15,7 @@ use state::{EvidenceStep, Firing, Firings, StepState};
 use super::cluster_state::{PartitionState, log_of};
 use super::describe::{StepFormatter, record_name};
 use super::query::ExplainQuery;
-use super::window::{self, Window, acks};
+use super::window::{self, Window};
 
 /// The few events that explain a finding.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -46,34 +45,19 @@ const MAX_RECORDS: usize = 5;
 /// Selects the events that explain a finding. `trace` must extend to the finding. Returns `None` if the check
 /// supplies its own complete explanation.
 pub fn explain(plan: &Plan, trace: &[TraceEvent], query: &ExplainQuery<'_>) -> Option<Explanation> {
-    let mut picked = evidence(plan, trace, query)?;
+    let row = CHECKS.iter().find(|row| row.name == query.check && !row.evidence.is_empty())?;
+    let trace = &trace[..trace.partition_point(|event| event.event <= query.event)];
+    let window = window::find(query, row.evidence, trace);
+    let mut selector = Selector::new(plan, trace, query, row.evidence, window);
+    selector.scan();
+    let finding = selector.finding();
+    let mut picked = selector.picked;
     // The finding replaces any other step for the same event.
-    picked.retain(|(kind, step)| *kind == EvidenceKind::Finding || step.event != query.event);
+    picked.retain(|(_, step)| step.event != query.event);
+    picked.push((EvidenceKind::Finding, finding));
     drop_least_important(&mut picked);
     let steps = picked.into_iter().map(|(_, step)| step).collect();
-    Some(Explanation { steps, records: records(plan, up_to(trace, query), query) })
-}
-
-/// Returns every candidate step of the explanation with its kind, oldest first. Returns `None` in the same
-/// case as [`explain`].
-fn evidence(
-    plan: &Plan,
-    trace: &[TraceEvent],
-    query: &ExplainQuery<'_>,
-) -> Option<Vec<(EvidenceKind, EvidenceStep)>> {
-    let row = CHECKS.iter().find(|row| row.name == query.check)?;
-    let evidence_kinds = Some(row.evidence).filter(|evidence_kinds| !evidence_kinds.is_empty())?;
-    let trace = up_to(trace, query);
-    let window = window::find(query, evidence_kinds, trace);
-    let mut selector = Selector::new(plan, trace, query, evidence_kinds, window);
-    selector.scan();
-    selector.finding();
-    sort_by_key(&mut selector.picked, |(_, step)| step.event);
-    Some(selector.picked)
-}
-
-fn up_to<'a>(trace: &'a [TraceEvent], query: &ExplainQuery<'_>) -> &'a [TraceEvent] {
-    &trace[..trace.partition_point(|event| event.event <= query.event)]
+    Some(Explanation { steps, records: records(plan, trace, query) })
 }
 
 /// Drops the least important steps, earliest first, until at most [`MAX_STEPS`] remain.
@@ -188,28 +172,20 @@ impl<'a> Selector<'a> {
     }
 
     fn wants(&self, kind: EvidenceKind) -> bool {
-        self.evidence_kinds.contains(&kind)
+        let listed = if kind == EvidenceKind::Election { EvidenceKind::Change } else { kind };
+        self.evidence_kinds.contains(&listed)
     }
 
-    fn pick(
-        &mut self,
-        kind: EvidenceKind,
-        at: usize,
-        description: String,
-        step_state: StepState,
-        fault: Option<String>,
-    ) {
-        let TraceEvent { event, at, host, .. } = &self.trace[at];
-        let step = EvidenceStep {
-            event: *event,
-            at: *at,
-            host: *host,
-            description,
-            state: step_state,
-            fault,
-            label: None,
-        };
-        self.picked.push((kind, step));
+    /// Selects the event at this trace index, if the check wants its kind.
+    fn pick(&mut self, kind: EvidenceKind, at: usize, description: String, state: StepState) {
+        if self.wants(kind) {
+            self.picked.push((kind, EvidenceStep { state, ..self.step(at, description) }));
+        }
+    }
+
+    fn step(&self, at: usize, description: String) -> EvidenceStep {
+        let event = &self.trace[at];
+        EvidenceStep::new(event.event, event.at, event.host, description)
     }
 
     /// Scans the trace once and selects the events that belong to the explanation.
@@ -224,7 +200,7 @@ impl<'a> Selector<'a> {
                 }
                 None => false,
             };
-            if is_change && at >= self.window.start && self.wants(EvidenceKind::Change) {
+            if is_change && at >= self.window.start {
                 self.changed(at, before.as_ref());
             }
             match &event.data {
@@ -241,9 +217,6 @@ impl<'a> Selector<'a> {
     /// Selects an event of a share-partition if it concerns the finding's first record, or all records.
     fn share(&mut self, at: usize, event: &ShareEvent) {
         let Some((offset, _)) = self.query.offsets else { return };
-        if !self.wants(EvidenceKind::Share) {
-            return;
-        }
         let has = |first, last| (first..=last).contains(&offset);
         let is_relevant = match &event.change {
             ShareChange::Loaded { .. } | ShareChange::Written { error: Some(_), .. } => true,
@@ -258,7 +231,7 @@ impl<'a> Selector<'a> {
         };
         let is_of_group = self.query.group.is_none_or(|group| *group == *event.group);
         if is_relevant && is_of_group && self.query.partition == Some(&event.log.partition) {
-            self.pick(EvidenceKind::Share, at, describe_share(event), StepState::default(), None);
+            self.pick(EvidenceKind::Share, at, describe_share(event), StepState::default());
         }
     }
 
@@ -270,11 +243,8 @@ impl<'a> Selector<'a> {
             _ => return,
         };
         let is_relevant = self.query.offsets.is_some_and(|(first, _)| offsets.contains(&first));
-        if is_relevant
-            && self.wants(EvidenceKind::Tiering)
-            && self.query.partition == Some(&event.log.partition)
-        {
-            self.pick(EvidenceKind::Tiering, at, describe_tiered(event), StepState::default(), None);
+        if is_relevant && self.query.partition == Some(&event.log.partition) {
+            self.pick(EvidenceKind::Tiering, at, describe_tiered(event), StepState::default());
         }
     }
 
@@ -286,8 +256,8 @@ impl<'a> Selector<'a> {
                 | StreamEvent::Locked { .. }
                 | StreamEvent::Closed { is_clean: false, .. }
         );
-        if is_transition && self.wants(EvidenceKind::Task) && !self.picked.is_empty() {
-            self.pick(EvidenceKind::Task, at, stream_event.to_string(), StepState::default(), None);
+        if is_transition && !self.picked.is_empty() {
+            self.pick(EvidenceKind::Task, at, stream_event.to_string(), StepState::default());
         }
     }
 
@@ -304,13 +274,8 @@ impl<'a> Selector<'a> {
             });
         let leader = self.state.registration.as_ref().and_then(|state| state.leader);
         let is_election = leader.is_some() && before.is_some_and(|before| before.leader != leader);
-        self.pick(
-            if is_election { EvidenceKind::Election } else { EvidenceKind::Change },
-            at,
-            description,
-            step_state,
-            None,
-        );
+        let kind = if is_election { EvidenceKind::Election } else { EvidenceKind::Change };
+        self.pick(kind, at, description, step_state);
     }
 
     fn world(&mut self, at: usize, data: &WorldEvent) {
@@ -321,17 +286,13 @@ impl<'a> Selector<'a> {
             WorldEvent::Stopped { kind } if at >= self.window.start => self.stopped(at, kind),
             WorldEvent::Started { incarnation } if at >= self.window.start && *incarnation > 0 => {
                 let is_key_host = self.trace[at].host.is_some_and(|host| self.key_hosts.contains(&host));
-                if is_key_host && self.wants(EvidenceKind::Restart) && !self.coincides_with_fault(at) {
-                    self.pick(EvidenceKind::Restart, at, "restarts".to_owned(), StepState::default(), None);
+                if is_key_host && !self.coincides_with_fault(at) {
+                    self.pick(EvidenceKind::Restart, at, "restarts".to_owned(), StepState::default());
                 }
             }
-            WorldEvent::DiskLost { bytes, .. }
-                if at >= self.window.start
-                    && self.wants(EvidenceKind::Lost)
-                    && self.is_on_relevant_host(at) =>
-            {
+            WorldEvent::DiskLost { bytes, .. } if at >= self.window.start && self.is_on_relevant_host(at) => {
                 let description = format!("the disk loses {bytes} unsynced bytes");
-                self.pick(EvidenceKind::Lost, at, description, StepState::default(), None);
+                self.pick(EvidenceKind::Lost, at, description, StepState::default());
             }
             _ => self.healed(at),
         }
@@ -359,7 +320,7 @@ impl<'a> Selector<'a> {
         let step = EvidenceStep {
             fault: Some(format!("{id}#{n}")),
             label: Some(super::describe::firing(id, n)),
-            ..EvidenceStep::new(event.event, event.at, event.host, description.to_owned())
+            ..self.step(at, description.to_owned())
         };
         self.picked.push((EvidenceKind::Fault, step));
     }
@@ -381,8 +342,8 @@ impl<'a> Selector<'a> {
         if at > self.last_change && self.query.partition.is_some() && self.query.check != "reads-monotonic" {
             return;
         }
-        let text = self.describe.healed(&firing.id, firing.n);
-        self.pick(EvidenceKind::Heal, at, text, StepState::default(), firing.start.fault.clone());
+        let step = self.step(at, format!("{} is over", super::describe::firing(&firing.id, firing.n)));
+        self.picked.push((EvidenceKind::Heal, EvidenceStep { fault: firing.start.fault.clone(), ..step }));
     }
 
     /// Returns whether a fault fired at the same time as this event, and so already accounts for it.
@@ -403,8 +364,8 @@ impl<'a> Selector<'a> {
             // The step of the fault or of the other thread covers this.
             StopKind::Crash(_) | StopKind::End | StopKind::OtherThreadFailed => return,
         };
-        if self.is_on_relevant_host(at) && self.wants(EvidenceKind::Fault) {
-            self.pick(EvidenceKind::Fault, at, description, StepState::default(), None);
+        if self.is_on_relevant_host(at) {
+            self.pick(EvidenceKind::Fault, at, description, StepState::default());
         }
     }
 
@@ -413,7 +374,7 @@ impl<'a> Selector<'a> {
         if self.window.others.contains(&at) {
             if let Some((description, epoch)) = self.describe.quorum(observation) {
                 let step_state = StepState { leader_epoch: Some(epoch), ..StepState::default() };
-                self.pick(EvidenceKind::Quorum, at, description, step_state, None);
+                self.pick(EvidenceKind::Quorum, at, description, step_state);
             }
             return;
         }
@@ -422,10 +383,8 @@ impl<'a> Selector<'a> {
         }
         let first = self.query.offsets.map(|(first, _)| first);
         let step_state = StepState { offset: first, ..self.state.step_state(host) };
-        let index = Some(at);
-        if index == self.window.append || index == self.window.overwrite || index == self.window.commit {
-            self.pick_record_event(at, observation, step_state);
-            return;
+        if [self.window.append, self.window.commit, self.window.overwrite].contains(&Some(at)) {
+            return self.pick_record_event(at, observation, step_state);
         }
         if at < self.window.start {
             return;
@@ -434,78 +393,44 @@ impl<'a> Selector<'a> {
             Observation::Truncated { from, to, reason, .. } if *reason != TruncationReason::Recovery => {
                 let reaches = self.query.offsets.is_none_or(|(_, last)| *to <= last)
                     && first.is_none_or(|first| *from > first);
-                if reaches && self.wants(EvidenceKind::Truncation) {
+                if reaches {
                     let step_state = StepState { offset: Some(*to), ..step_state };
-                    self.pick(
-                        EvidenceKind::Truncation,
-                        at,
-                        self.describe.truncation(*from, *to, *reason),
-                        step_state,
-                        None,
-                    );
+                    let description = self.describe.truncation(*from, *to, *reason);
+                    self.pick(EvidenceKind::Truncation, at, description, step_state);
                 }
             }
-            Observation::SegmentCleaned { from, to, records, .. } if self.wants(EvidenceKind::Cleaning) => {
+            Observation::SegmentCleaned { from, to, records, .. } => {
                 let Some(offset) = first.filter(|first| (from..to).contains(&first)) else { return };
                 let outcome =
                     if records.iter().any(|record| record.offset == offset) { "stays" } else { "is removed" };
-                self.pick(
-                    EvidenceKind::Cleaning,
-                    at,
-                    format!("compacts {from}..{to}: offset {offset} {outcome}"),
-                    step_state,
-                    None,
-                );
+                let description = format!("compacts {from}..{to}: offset {offset} {outcome}");
+                self.pick(EvidenceKind::Cleaning, at, description, step_state);
             }
-            Observation::IsrProposed { from, to, .. } if self.wants(EvidenceKind::Proposal) => {
+            Observation::IsrProposed { from, to, .. } => {
                 let description = self.describe.proposal(from, to);
-                self.pick(
-                    EvidenceKind::Proposal,
-                    at,
-                    description,
-                    StepState { offset: None, ..step_state },
-                    None,
-                );
+                self.pick(EvidenceKind::Proposal, at, description, StepState { offset: None, ..step_state });
             }
-            Observation::BecameLeader { .. } | Observation::BecameFollower { .. }
-                if self.wants(EvidenceKind::Role) =>
-            {
+            Observation::BecameLeader { .. } | Observation::BecameFollower { .. } => {
                 let description = self.describe.role(observation);
-                self.pick(
-                    EvidenceKind::Role,
-                    at,
-                    description,
-                    StepState { offset: None, ..step_state },
-                    None,
-                );
+                self.pick(EvidenceKind::Role, at, description, StepState { offset: None, ..step_state });
             }
             _ => {}
         }
     }
 
-    fn pick_record_event(&mut self, at: usize, observation: &Observation, step_state: StepState) {
-        let partition = self.query.partition;
-        let kind = match Some(at) {
-            index if index == self.window.append => EvidenceKind::Append,
-            index if index == self.window.commit => EvidenceKind::Commit,
-            _ => EvidenceKind::Overwrite,
+    fn pick_record_event(&mut self, at: usize, observation: &Observation, mut step_state: StepState) {
+        let (Some(partition), Some(offset)) = (self.query.partition, step_state.offset) else { return };
+        let (kind, description) = if Some(at) == self.window.append {
+            (EvidenceKind::Append, format!("appends {partition}@{offset} as the leader"))
+        } else if Some(at) == self.window.commit {
+            (EvidenceKind::Commit, format!("the high watermark passes {partition}@{offset}: it is committed"))
+        } else {
+            (EvidenceKind::Overwrite, format!("appends a different record at {partition}@{offset}"))
         };
-        if !self.wants(kind) {
-            return;
+        if let Observation::Appended { batch, .. } = observation {
+            step_state.leader_epoch = Some(batch.leader_epoch);
         }
-        let (Some(partition), Some(offset)) = (partition, step_state.offset) else { return };
-        let description = match (kind, observation) {
-            (EvidenceKind::Append, _) => format!("appends {partition}@{offset} as the leader"),
-            (EvidenceKind::Commit, _) => {
-                format!("the high watermark passes {partition}@{offset}: it is committed")
-            }
-            _ => format!("appends a different record at {partition}@{offset}"),
-        };
-        let epoch = match observation {
-            Observation::Appended { batch, .. } => Some(batch.leader_epoch),
-            _ => step_state.leader_epoch,
-        };
-        self.pick(kind, at, description, StepState { leader_epoch: epoch, ..step_state }, None);
+        self.pick(kind, at, description, step_state);
     }
 
     /// Selects a replica's restart without a record that it had. Must run before `state` observes the event,
@@ -518,7 +443,7 @@ impl<'a> Selector<'a> {
         let Some((first, last)) = self.query.offsets else { return };
         let previous_end = self.state.replicas.get(host).map_or(0, |replica| replica.offsets.log_end);
         let is_lost = log.partition == *partition && previous_end > first && *log_end <= last;
-        if !is_lost || at < self.window.start || !self.wants(EvidenceKind::Lost) {
+        if !is_lost || at < self.window.start {
             return;
         }
         let description =
@@ -528,55 +453,35 @@ impl<'a> Selector<'a> {
             log_end: Some(*log_end),
             ..StepState::default()
         };
-        self.pick(EvidenceKind::Lost, at, description, step_state, None);
+        self.pick(EvidenceKind::Lost, at, description, step_state);
     }
 
     fn client(&mut self, at: usize, data: &HistoryEvent) {
-        if self.window.others.contains(&at) && self.wants(EvidenceKind::Read) {
+        if self.window.others.contains(&at) {
             let (description, offset) = self.describe.read(data);
             let step_state = StepState { offset, ..StepState::default() };
-            self.pick(EvidenceKind::Read, at, description, step_state, None);
+            self.pick(EvidenceKind::Read, at, description, step_state);
             return;
         }
-        if Some(at) != self.window.ack || !self.wants(EvidenceKind::Ack) {
+        if Some(at) != self.window.ack {
             return;
         }
-        let (Some(partition), Some((offset, _))) = (self.query.partition, self.query.offsets) else {
-            return;
-        };
-        if !acks(&self.trace[at], partition, offset) {
-            return;
-        }
+        let Some((offset, _)) = self.query.offsets else { return };
         let leader = self.state.registration.as_ref().and_then(|state| state.leader);
         let step_state =
             leader.and_then(|leader| self.plan.node(leader)).map(|host| self.state.step_state(host));
         let holders = self.state.replicas.iter().filter(|(_, replica)| replica.offsets.log_end > offset);
         let holders: Vec<&str> = holders.map(|(host, _)| self.plan.host_name(*host)).collect();
         let description = self.describe.ack(data, offset, &holders);
-        self.pick(
-            EvidenceKind::Ack,
-            at,
-            description,
-            StepState { offset: Some(offset), ..step_state.unwrap_or_default() },
-            None,
-        );
+        let step_state = StepState { offset: Some(offset), ..step_state.unwrap_or_default() };
+        self.pick(EvidenceKind::Ack, at, description, step_state);
     }
 
-    /// Adds the last step, which is the finding itself.
-    fn finding(&mut self) {
-        let ExplainQuery { event, at, host, summary, offsets, .. } = self.query;
-        let (event, at, host): (u64, Instant, Option<HostId>) = (*event, *at, *host);
-        let step_state = host.map(|host| self.state.step_state(host)).unwrap_or_default();
-        let step_state = StepState { offset: offsets.map(|(first, _)| first), ..step_state };
-        let step = EvidenceStep {
-            event,
-            at,
-            host,
-            description: (*summary).to_owned(),
-            state: step_state,
-            fault: None,
-            label: None,
-        };
-        self.picked.push((EvidenceKind::Finding, step));
+    /// Returns the last step, which is the finding itself.
+    fn finding(&self) -> EvidenceStep {
+        let ExplainQuery { event, at, host, summary, offsets, .. } = *self.query;
+        let mut state = host.map(|host| self.state.step_state(host)).unwrap_or_default();
+        state.offset = offsets.map(|(first, _)| first);
+        EvidenceStep { state, ..EvidenceStep::new(event, at, host, summary.to_owned()) }
     }
 }

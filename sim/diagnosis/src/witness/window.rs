@@ -104,7 +104,7 @@ fn appends(event: &TraceEvent, partition: &TopicPartition, offset: Offset) -> Op
 }
 
 /// Returns whether the event acknowledges the record at `offset`.
-pub(super) fn acks(event: &TraceEvent, partition: &TopicPartition, offset: Offset) -> bool {
+fn acks(event: &TraceEvent, partition: &TopicPartition, offset: Offset) -> bool {
     match &event.data {
         EventData::Client(HistoryEvent::Acked { partition: of, base_offset: Some(base), values, .. }) => {
             of == partition && (*base..base + values.len() as Offset).contains(&offset)

@@ -29,6 +29,7 @@ struct NodeMachine(Node);
 impl Program for NodeProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let config = NodeConfig {
+            timing: Default::default(),
             wall_clock_lag: boot.wall_clock_lag,
             delays: Default::default(),
             data: None,
@@ -113,6 +114,7 @@ impl Bench {
         let (slot, mut out) = (&mut self.slots[i], Outputs::default());
         let boot = Boot {
             wall_clock_lag: Default::default(),
+            timing: Default::default(),
             now: self.now,
             disk: &mut slot.disk,
             seed: i as u64 * 100 + u64::from(slot.boots),

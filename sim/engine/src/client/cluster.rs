@@ -9,6 +9,7 @@ use broker::defects::DefectSet;
 use broker::ids::{LeaderEpoch, NodeId, TopicId, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
+use broker::timing::ProcessTiming;
 use broker::wire::messages::MetadataResponse;
 use broker::wire::{Request, Response};
 use plan::config::{Backoff, ConsumerConfig, Rebootstrap};
@@ -196,6 +197,11 @@ impl<T> ClusterClient<T> {
         self.network.set_first_connection_id(first);
     }
 
+    /// Sets the phases of its timers, and the orders that Kafka leaves open.
+    pub fn set_timing(&mut self, timing: ProcessTiming) {
+        self.metadata.timing = timing;
+    }
+
     /// Enables the given injected bugs.
     pub fn enable_defects(&mut self, defects: &DefectSet) {
         self.metadata.enable_defects(defects);
@@ -349,7 +355,6 @@ impl<T> ClusterClient<T> {
     /// Sends a Metadata request if a refresh is due.
     pub fn refresh(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
-        out.report_backoff(self.network.backoff_end().max(self.metadata.backoff_end()), now);
         if self.next_refresh().is_none_or(|at| at > now) {
             return;
         }

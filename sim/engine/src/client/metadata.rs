@@ -14,6 +14,7 @@ use broker::defects::{Defect, DefectSet};
 use broker::ids::{LeaderEpoch, NO_EPOCH, NodeId, TopicId, TopicPartition};
 use broker::io::Address;
 use broker::time::{Duration, Instant};
+use broker::timing::{Periodic, ProcessTiming};
 use broker::wire::messages::metadata_request::MetadataRequestTopic;
 use broker::wire::messages::metadata_response::MetadataResponsePartition;
 use broker::wire::messages::{MetadataRequest, MetadataResponse, TopicName};
@@ -109,6 +110,8 @@ pub struct TopicIdChange {
 #[derive(Debug)]
 pub struct Metadata {
     max_age: Duration,
+    /// The phase of the periodic refresh.
+    pub timing: ProcessTiming,
     backoff: Backoff,
     bootstrap: Vec<NodeId>,
     brokers: VecMap<NodeId, Address>,
@@ -123,7 +126,8 @@ pub struct Metadata {
     is_in_flight: bool,
     attempts: u32,
     not_before: Instant,
-    refreshed_at: Option<Instant>,
+    /// When the last response is older than `metadata.max.age.ms`.
+    expires_at: Instant,
     /// Since when a refresh has been due without a response.
     waiting_since: Option<Instant>,
     version: u64,
@@ -135,6 +139,7 @@ impl Metadata {
     pub fn new(max_age: Duration, backoff: Backoff, bootstrap: Vec<NodeId>) -> Self {
         Metadata {
             max_age,
+            timing: ProcessTiming::REGULAR,
             backoff,
             bootstrap,
             brokers: VecMap::new(),
@@ -146,7 +151,7 @@ impl Metadata {
             is_in_flight: false,
             attempts: 0,
             not_before: Instant::ZERO,
-            refreshed_at: None,
+            expires_at: Instant::ZERO,
             waiting_since: None,
             version: 0,
             defects: DefectSet::none(),
@@ -246,13 +251,7 @@ impl Metadata {
         if self.is_in_flight {
             return None;
         }
-        let aged = self.refreshed_at.map_or(Instant::ZERO, |at| at + self.max_age);
-        Some(if self.needs_update { self.not_before } else { aged.max(self.not_before) })
-    }
-
-    /// Returns the time until which the backoff delays a refresh that was requested or is due by age.
-    pub fn backoff_end(&self) -> Instant {
-        self.due_at().filter(|due| *due == self.not_before).unwrap_or(Instant::ZERO)
+        Some(if self.needs_update { self.not_before } else { self.expires_at.max(self.not_before) })
     }
 
     /// Builds the next Metadata request and marks it as in flight.
@@ -307,7 +306,7 @@ impl Metadata {
             return Vec::new();
         }
         self.waiting_since = None;
-        self.refreshed_at = Some(now);
+        self.expires_at = self.timing.next(Periodic::MetadataRefresh, self.max_age, now);
         self.version += 1;
         self.brokers = response
             .brokers

@@ -27,7 +27,7 @@ use crate::host::Outputs;
 
 /// `socket.connection.setup.timeout.ms` (KIP-601).
 const CONNECTION_SETUP_TIMEOUT: Duration = Duration::from_secs(10);
-/// `socket.connection.setup.timeout.max.ms` (KIP-601).
+/// `socket.connection.setup.timeout.max.ms` (KIP-601), and librdkafka's `socket.connection.setup.timeout.ms`.
 const SETUP_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 
 /// librdkafka's longest reconnect backoff while no broker is connected. It then starts over from
@@ -111,6 +111,8 @@ struct Peer<T> {
     address: Address,
     state: State,
     failures: u32,
+    /// The attempts to connect that have failed since a connection was last open.
+    failed_connects: u32,
     is_wanted: bool,
     in_flight: VecDeque<InFlight<T>>,
     /// The end of quota throttling; nothing is sent before then, even on a new connection.
@@ -124,8 +126,11 @@ impl<T> Peer<T> {
     }
 
     /// Returns the time that an attempt to connect may take.
-    fn setup_timeout(&self) -> Duration {
-        CONNECTION_SETUP_TIMEOUT.saturating_mul(1 << self.failures.min(4)).min(SETUP_TIMEOUT_MAX)
+    fn setup_timeout(&self, settings: &NetworkSettings) -> Duration {
+        if settings.is_librdkafka {
+            return SETUP_TIMEOUT_MAX;
+        }
+        CONNECTION_SETUP_TIMEOUT.saturating_mul(1 << self.failed_connects.min(4)).min(SETUP_TIMEOUT_MAX)
     }
 
     /// Returns whether the open connection can take another request now.
@@ -179,7 +184,6 @@ pub struct Network<T> {
     peers: VecMap<NodeId, Peer<T>>,
     by_connection: VecMap<ConnectionId, NodeId>,
     next_connection: u64,
-    backoff_end: Instant,
     next_correlation: i32,
     transaction_version: i16,
     rng: ChaCha8Rng,
@@ -195,7 +199,6 @@ impl<T> Network<T> {
             peers: VecMap::new(),
             by_connection: VecMap::new(),
             next_connection: 0,
-            backoff_end: Instant::ZERO,
             next_correlation: 0,
             transaction_version: 0,
             rng,
@@ -219,6 +222,7 @@ impl<T> Network<T> {
             address,
             state: State::Down { retry_at: Instant::ZERO },
             failures: 0,
+            failed_connects: 0,
             is_wanted: false,
             in_flight: VecDeque::new(),
             throttled_until: None,
@@ -239,7 +243,8 @@ impl<T> Network<T> {
             State::Down { .. } => {
                 let connection = ConnectionId::outgoing(self.next_connection);
                 self.next_connection += 1;
-                peer.state = State::Connecting { connection, deadline: now + peer.setup_timeout() };
+                peer.state =
+                    State::Connecting { connection, deadline: now + peer.setup_timeout(&self.settings) };
                 peer.is_wanted = false;
                 self.by_connection.insert(connection, node);
                 out.effects.push(Effect::Connect { connection, to: peer.address.clone() });
@@ -267,11 +272,6 @@ impl<T> Network<T> {
     pub fn is_unavailable(&self, node: NodeId, now: Instant) -> bool {
         let state = self.peers.get(&node).map(|peer| &peer.state);
         matches!(state, Some(State::Down { retry_at }) if *retry_at > now)
-    }
-
-    /// Returns the latest end of any reconnect backoff so far.
-    pub fn backoff_end(&self) -> Instant {
-        self.backoff_end
     }
 
     /// Returns whether there is an open connection to this node.
@@ -365,7 +365,7 @@ impl<T> Network<T> {
     fn long_wait(&self, node: NodeId, now: Instant) -> Option<UnansweredRequest> {
         let peer = self.peers.get(&node)?;
         let (api_key, timeout, deadline) = match (&peer.state, peer.in_flight.front()) {
-            (State::Connecting { deadline, .. }, _) => (None, peer.setup_timeout(), *deadline),
+            (State::Connecting { deadline, .. }, _) => (None, peer.setup_timeout(&self.settings), *deadline),
             (_, Some(request)) => (Some(request.api_key), request.timeout, request.deadline),
             _ => return None,
         };
@@ -465,6 +465,8 @@ impl<T> Network<T> {
         let (State::Up { connection } | State::Connecting { connection, .. }) = peer.state else { return };
         self.by_connection.remove(&connection);
         peer.failures = peer.failures.saturating_add(1);
+        let was_open = matches!(peer.state, State::Up { .. });
+        peer.failed_connects = if was_open { 0 } else { peer.failed_connects.saturating_add(1) };
         let retry_at = now + self.settings.reconnect.after(peer.failures, &mut self.rng);
         peer.state = State::Down { retry_at };
         for request in peer.in_flight.drain(..) {
@@ -475,8 +477,6 @@ impl<T> Network<T> {
             && !self.peers.values().any(|peer| matches!(peer.state, State::Up { .. }))
         {
             self.shorten_backoffs(now + ALL_DOWN_BACKOFF);
-        } else {
-            self.backoff_end = self.backoff_end.max(retry_at);
         }
     }
 
@@ -488,7 +488,6 @@ impl<T> Network<T> {
                 *retry_at = until.min(*retry_at);
             }
         }
-        self.backoff_end = until;
     }
 
     /// Returns the next time at which a request or connection attempt times out, a needed node's reconnect

@@ -48,7 +48,8 @@ fn boot(sim: &mut Sim, host: u32) -> Option<StopKind> {
     let seed = core.seed.derive(&format!("node/{host}/{incarnation}"));
     let (program, disk, now) = (&slot.program, &mut slot.disk, slot.clock.read(core.now));
     let wall_clock_lag = slot.clock.wall_clock_lag;
-    match catch_panic(|| program.boot(Boot { now, wall_clock_lag, disk, seed, incarnation, out })) {
+    let timing = slot.timing.of_process(incarnation, seed, now);
+    match catch_panic(|| program.boot(Boot { now, wall_clock_lag, disk, seed, timing, incarnation, out })) {
         Ok(Ok(mut machine)) => {
             machine.set_wall_clock_lag(wall_clock_lag);
             slot.machine = Some(machine);
@@ -112,12 +113,6 @@ fn apply_outputs(sim: &mut Sim, host: u32) -> Option<StopKind> {
             Effect::Close { connection } => net.close(&mut ctx, host, connection),
             Effect::Halt { reason } => stop = Some(StopKind::Halt { reason }),
         }
-    }
-    if let Some(end) = out.backoff_end.take()
-        && let Some(observer) = &mut sim.observer
-    {
-        let end = sim.core.hosts[host as usize].clock.to_world_time(end).map_or(at, Instant);
-        observer.backoff(HostId(host), end);
     }
     let own = out.history.drain(..).map(|event| (HostId(host), event));
     for (thread, mut event) in own.chain(out.thread_history.drain(..)) {

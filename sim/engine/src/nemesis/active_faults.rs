@@ -230,8 +230,9 @@ impl ActiveFaults {
         }
     }
 
-    /// Starts the machines that were shutting down and are now down.
-    pub(super) fn start_pending(&mut self, control: &mut dyn Control) {
+    /// Starts the machines that were shutting down and are now down. Returns whether any has started.
+    pub(super) fn start_pending(&mut self, control: &mut dyn Control) -> bool {
+        let pending = self.pending_restarts.len();
         self.pending_restarts.retain(|host| {
             if control.state(*host) != HostState::Down {
                 return true;
@@ -241,6 +242,7 @@ impl ActiveFaults {
             }
             !control.start(*host)
         });
+        self.pending_restarts.len() < pending
     }
 
     /// Returns whether a machine is waiting to be restarted after its shutdown.

@@ -176,7 +176,9 @@ impl Director {
         }
         self.enforce_grace_periods(now, control);
         self.retry_failed_starts(control);
-        self.active_faults.start_pending(control);
+        if self.active_faults.start_pending(control) {
+            self.settle.last_shutdown_at = now;
+        }
         // A pending unregistration may be retried, which would unregister a broker that was restarted before
         // the response.
         let heals_all = |phase: &PlannedPhase| !matches!(phase.heal, Some(Heal::Faults(_)));
@@ -199,15 +201,6 @@ impl Director {
         }
         if now.as_micros() >= self.plan.time_limit_us && !self.ending.is_ended {
             self.ending.hit_time_limit = true;
-            // Not settling is no failure if the settle timeout has not expired yet.
-            let settle = self.phases.last().filter(|phase| phase.kind == PhaseKind::Settle);
-            self.ending.is_unsettled_by_cause |=
-                settle.is_some_and(|settle| now < self.settle_deadline(settle.start));
-            self.ending.ended_while_progressing = settle.is_some_and(|settle| {
-                now < self.progress_deadline().max(self.settle.extended_deadline)
-                    || now.0 < settle.start.0.saturating_add(self.plan.long_session_us())
-                    || self.awaits_backoff(view, settle.start, now)
-            });
             self.end_run(view, control);
         }
         self.schedule_wake(now, control);

@@ -118,7 +118,7 @@ impl Injection<'_> {
         self.view.partitions().filter(|state| state.replicas.iter().any(|id| nodes.contains(id))).all(
             |state| {
                 let is_affected = |id: &&NodeId| nodes.contains(id) || recovering.contains_key(id);
-                if self.view.has_eligible_replicas() {
+                if self.view.cluster.has_elr() {
                     return state.isr.iter().chain(&state.elr).any(|id| !is_affected(&id));
                 }
                 let affected = state.replicas.iter().filter(is_affected).count();

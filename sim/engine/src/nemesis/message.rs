@@ -93,7 +93,7 @@ pub(super) fn metadata_lag(injection: &mut Injection<'_>, target: &Target) -> In
 /// Drops these brokers' heartbeats. Their connections stay open, and other traffic is not delayed. In ZooKeeper
 /// mode any request counts as a heartbeat, so the brokers are partitioned from the servers.
 pub(super) fn fence(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
-    if injection.view.quorum() == MetadataQuorum::ZooKeeper {
+    if injection.view.cluster.quorum() == MetadataQuorum::ZooKeeper {
         return for_brokers(injection, target, "ZooKeeper unreachable for", |injection, brokers| {
             let servers = injection.plan.zookeepers();
             let cut = |(from, to): (&[HostId], &[HostId])| NetworkPartition {

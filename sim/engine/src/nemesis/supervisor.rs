@@ -4,11 +4,12 @@
 
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
+use broker::timing::{Periodic, ProcessTiming};
 use plan::{HostId, Plan};
 use scenarios::model::{Micros, RestartPolicy};
 
 use super::ClusterView;
-use crate::world::HostState;
+use crate::world::{HostState, HostTiming};
 
 /// The number of consecutive failures that make a crash loop. Source: ours.
 const CRASH_LOOP_FAILURES: u32 = 3;
@@ -18,6 +19,8 @@ const CRASH_LOOP_FAILURES: u32 = 3;
 pub(super) struct Supervisor {
     policy: RestartPolicy,
     state: State,
+    /// The phase of the probes of the first process.
+    timing: ProcessTiming,
     /// The number of failures since the process last ran for `reset_after`.
     failures: u32,
     /// The time of the last start.
@@ -66,8 +69,19 @@ impl Supervisor {
         let mut all = VecMap::new();
         for policy in &plan.restart_policies {
             for host in plan.static_members(&policy.target).into_iter().filter(|host| !is_verifier(host)) {
-                let (policy, state, started_at) = (policy.clone(), State::Stopped, Instant::ZERO);
-                all.insert(host, Supervisor { policy, state, failures: 0, started_at, kill: None });
+                let seed = plan.seed.derive(&format!("probe/{}", host.0));
+                let timing = HostTiming::of(plan, host).of_process(0, seed, Instant::ZERO);
+                all.insert(
+                    host,
+                    Supervisor {
+                        policy: policy.clone(),
+                        state: State::Stopped,
+                        timing,
+                        failures: 0,
+                        started_at: Instant::ZERO,
+                        kill: None,
+                    },
+                );
             }
         }
         all
@@ -108,7 +122,12 @@ impl Supervisor {
         let had_failed = self.has_failed();
         if !matches!(self.state, State::Running(_)) {
             // The view learns of a start only after this instant.
-            let next = self.policy.probe.as_ref().map(|probe| later(now, probe.initial_delay.max(Micros(1))));
+            let timing = std::mem::take(&mut self.timing);
+            let next = self.policy.probe.as_ref().map(|probe| {
+                let phase =
+                    timing.in_startup(Periodic::LivenessProbe, Duration::from_micros(probe.period.0), now);
+                later(phase.unwrap_or(now), probe.initial_delay.max(Micros(1)))
+            });
             (self.state, self.started_at) =
                 (State::Running(ProbeState { next, ..ProbeState::default() }), now);
         }
@@ -128,7 +147,7 @@ impl Supervisor {
             State::Running(probe) => probe,
             _ => return None,
         };
-        let (settings, is_node) = (self.policy.probe.as_ref()?, view.is_server(host));
+        let (settings, is_node) = (self.policy.probe.as_ref()?, view.cluster.is_server(host));
         probe.is_alive |= is_node && now > self.started_at && view.is_in_service(host);
         probe.next.filter(|next| now >= *next)?;
         let problem = match state {

@@ -64,7 +64,7 @@ pub(super) struct ThrottleRemoval {
 impl ThrottleRemoval {
     /// Removes the rates of the brokers that have throttled a replica since the last call.
     pub(super) fn run(&mut self, plan: &Plan, view: &ClusterView, control: &mut dyn Control) {
-        for (host, count) in &view.data_work.throttled {
+        for (host, count) in &view.throttled {
             if self.handled.insert(*host, *count) != Some(*count)
                 && let Some((operator, broker)) = plan.operator.zip(plan.node_id(*host))
             {

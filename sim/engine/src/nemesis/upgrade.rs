@@ -59,14 +59,17 @@ pub(super) fn begin(
     if nodes.is_empty() {
         return InjectionOutcome::NoTarget;
     }
-    for host in nodes.extract_if(.., |host| injection.view.release_of(*host, injection.plan) == release) {
+    for host in
+        nodes.extract_if(.., |host| injection.view.cluster.release_of(*host, injection.plan) == release)
+    {
         // A cancelled upgrade may have installed another release for its next start.
         injection.control.install(host, release);
     }
     if nodes.is_empty() {
         return InjectionOutcome::NoEffect;
     }
-    let is_rollback = nodes.iter().all(|host| injection.view.release_of(*host, injection.plan) > release);
+    let is_rollback =
+        nodes.iter().all(|host| injection.view.cluster.release_of(*host, injection.plan) > release);
     let what = format!(
         "{} of {} to Kafka {release}",
         if is_rollback { "rollback" } else { "upgrade" },
@@ -90,7 +93,7 @@ pub(super) fn begin(
 /// Returns the release whose levels a `finalize` requests.
 pub(super) fn finalized_release(to: Option<&str>, plan: &Plan, view: &ClusterView) -> Release {
     let nodes = plan.brokers().into_iter().chain(plan.controllers());
-    let newest = nodes.map(|host| view.release_of(host, plan)).max().unwrap_or(plan.release);
+    let newest = nodes.map(|host| view.cluster.release_of(host, plan)).max().unwrap_or(plan.release);
     to.and_then(|name| name.parse().ok()).unwrap_or(newest)
 }
 
@@ -113,8 +116,10 @@ pub(super) fn finalized_levels(release: Release, features: FinalizedFeatures) ->
 /// `share.version` to 1.
 pub(super) fn limit(action: &FaultAction, plan: &Plan, view: &ClusterView) -> Option<String> {
     if let Some(release) = action.new_release().and_then(|name| name.parse::<Release>().ok()) {
-        let (name, level) =
-            view.highest_levels().find(|(name, level)| release.supported_levels(name).max < *level)?;
+        let (name, level) = view
+            .cluster
+            .highest_levels()
+            .find(|(name, level)| release.supported_levels(name).max < *level)?;
         return Some(format!(
             "a rollback to Kafka {release} after {name}={level} is not simulated: its nodes do not start while their metadata log has that level"
         ));
@@ -135,7 +140,7 @@ pub(super) fn limit(action: &FaultAction, plan: &Plan, view: &ClusterView) -> Op
     }
     // The active controller knows only its own levels and those of the brokers.
     let is_behind = |host| {
-        let release = view.release_of(host, plan);
+        let release = view.cluster.release_of(host, plan);
         levels.iter().any(|(name, level)| release.supported_levels(name).max < *level)
     };
     let is_refused = plan.brokers().into_iter().filter(|host| !plan.standby.contains(host)).any(is_behind)

@@ -34,6 +34,7 @@ impl Program for ConsumeLoad {
         let (config, topic) = (self.config.clone(), self.topic.clone());
         let mut consumer =
             Consumer::new(config, &self.name, &self.bootstrap, topic, self.partitions.clone(), boot.seed);
+        consumer.set_timing(boot.timing);
         consumer.enable_defects(&self.defects);
         consumer.pump(boot.now, boot.out);
         Ok(Box::new(ConsumeMachine { consumer }))

@@ -108,13 +108,7 @@ fn slow_record(member: &PlannedMember) -> Option<SlowPoll> {
         config.session_timeout.as_millis()
     );
     let setting = Misconfiguration::of_client(reason, "session.timeout.ms", 2 * most.div_ceil(1_000));
-    Some(SlowPoll {
-        host: member.host,
-        limit,
-        awaits_session: false,
-        repeats: always_exceeds(member, limit),
-        setting,
-    })
+    Some(SlowPoll { host: member.host, limit, repeats: always_exceeds(member, limit), setting })
 }
 
 /// Detects processing that exceeds `max.poll.interval.ms` for some polls, such as full ones, or else the session.
@@ -138,12 +132,10 @@ pub fn slow_poll(member: &PlannedMember) -> Option<SlowPoll> {
         ),
     };
     let repeats = always_exceeds(member, limit);
-    let awaits_session =
-        member.client.is_librdkafka() && member.config.typed().consumer.is_assigned_by_broker();
     if Duration::from_micros(most) < limit {
         return None;
     }
-    Some(SlowPoll { host: member.host, limit, awaits_session, repeats, setting })
+    Some(SlowPoll { host: member.host, limit, repeats, setting })
 }
 
 /// Detects a transactional member whose processing of some polls exceeds `transaction.timeout.ms` at every attempt.
@@ -156,7 +148,7 @@ pub fn slow_transaction(member: &PlannedMember, broker: &BrokerConfig) -> Option
     if !(always_exceeds(member, limit) || every_transaction_exceeds(member, limit)) {
         return None;
     }
-    Some(SlowPoll { host: member.host, limit, awaits_session: false, repeats: true, setting })
+    Some(SlowPoll { host: member.host, limit, repeats: true, setting })
 }
 
 /// Returns whether every transaction lasts longer than this. A transaction is open from the first output record

@@ -14,7 +14,6 @@
 //! | `mirror.rs` | [`MirrorLoad`]: runs a MirrorMaker 2 node |
 //! | `application.rs` | processes and commits polled records |
 //! | `misconfiguration.rs` | [`group_misconfiguration`]: configs with which a group can never process a record |
-//! | `refusals.rs` | [`possible_refusals`]: configs for which a coordinator refuses a member |
 //! | `timeouts.rs` | [`consumer_misconfiguration`], [`quorum_misconfiguration`]: timeouts that expire before any response can arrive |
 //! | `keys.rs` | [`Keys`]: no, uniform or skewed keys |
 //! | `gauge.rs` | [`Gauge`]: the progress of a workload, as the run observes it |
@@ -35,7 +34,6 @@ mod mirror;
 mod misconfiguration;
 mod operator;
 mod produce;
-mod refusals;
 mod setup;
 mod share;
 mod stream;
@@ -51,7 +49,6 @@ pub use keys::Keys;
 pub use misconfiguration::{group_misconfiguration, member_misconfiguration, slow_poll, slow_transaction};
 pub use operator::OperatorProgram;
 pub use produce::ProduceLoad;
-pub use refusals::{max_group_size, possible_refusals};
 pub use setup::Setup;
 pub use share::ShareLoad;
 pub use stream::{StreamLoad, ThreadOfInstance};

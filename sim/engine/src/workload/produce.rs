@@ -8,6 +8,7 @@ use broker::IdleTimers;
 use broker::defects::DefectSet;
 use broker::io::{Address, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
+use broker::timing::Periodic;
 use broker::wire::ClientError;
 use bytes::Bytes;
 use plan::history::{HistoryEvent, Value};
@@ -115,6 +116,7 @@ impl Program for ProduceLoad {
         let mut producer =
             Producer::new(self.config.clone(), &self.name, &self.bootstrap, boot.seed, boot.now);
         producer.set_library(self.library);
+        producer.set_timing(boot.timing);
         if self.library.is_librdkafka() {
             producer.use_queue_limits();
             if let Some(count) = self.partitions {
@@ -131,8 +133,10 @@ impl Program for ProduceLoad {
         if let (Some(id), Some(settings)) = (&self.config.transactional_id, self.transactions) {
             producer = producer.transactional(id, settings.version);
         }
-        let start =
-            |settings| Transactions::start(settings, self.checkpoint.clone(), &mut producer, boot.out);
+        let start = |settings| {
+            Transactions::start(settings, self.checkpoint.clone(), boot.timing, &mut producer, boot.out)
+        };
+        let first_send = boot.timing.in_startup(Periodic::Send, self.interval, boot.now).unwrap_or(boot.now);
         let mut machine = ProduceMachine {
             transactions: self.transactions.map(start),
             producer,
@@ -140,7 +144,7 @@ impl Program for ProduceLoad {
             keys: KeySampler::new(&self.keys).with_format(self.key_format.clone()),
             rng: Seed(boot.seed).stream("workload/produce"),
             count: 0,
-            next_at: self.start_at.max(boot.now),
+            next_at: self.start_at.max(first_send),
             held: Range::default(),
             pending: None,
             keys_of: BTreeMap::new(),
@@ -541,6 +545,7 @@ mod tests {
         let now = Instant(1_000_000);
         let machine = load
             .boot(Boot {
+                timing: Default::default(),
                 wall_clock_lag: Default::default(),
                 now,
                 disk: &mut disk,

@@ -43,6 +43,7 @@ impl Program for ShareLoad {
             renew_at: None,
             exit: None,
         };
+        machine.consumer.set_timing(boot.timing);
         machine.run(boot.now, boot.out);
         Ok(Box::new(machine))
     }

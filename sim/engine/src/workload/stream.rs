@@ -1,5 +1,6 @@
 //! Runs an instance of a stream application, and the client that queries it.
 
+use broker::timing::Periodic;
 use std::sync::Arc;
 
 use plan::HostId;
@@ -56,6 +57,7 @@ impl Program for ThreadOfInstance {
 
 impl Program for PullClientConfig {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
-        Ok(Box::new(PullClient::new(self.clone(), boot.incarnation, boot.now)))
+        let first = boot.timing.in_startup(Periodic::Send, self.interval, boot.now).unwrap_or(boot.now);
+        Ok(Box::new(PullClient::new(self.clone(), boot.incarnation, first)))
     }
 }

@@ -32,6 +32,7 @@ impl Program for SubscribeLoad {
         let mut application = Application::new(self, rng);
         let mut consumer =
             GroupConsumer::new(self.member.clone(), self.config.clone(), &self.bootstrap, boot.seed);
+        consumer.set_timing(boot.timing);
         application.run(&mut consumer, boot.now, boot.out);
         Ok(Box::new(SubscribeMachine { consumer, application, is_java: self.member.library.is_java() }))
     }

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::ids::{ProducerEpoch, ProducerId};
 use broker::time::{Duration, Instant};
+use broker::timing::{Periodic, ProcessTiming};
 use plan::PlannedTransactions;
 use plan::history::HistoryEvent;
 
@@ -40,6 +41,7 @@ impl Checkpoint {
 pub(super) struct Transactions {
     settings: PlannedTransactions,
     checkpoint: Checkpoint,
+    timing: ProcessTiming,
     /// When the open transaction is committed.
     commit_at: Instant,
     /// Whether the open transaction takes no more records.
@@ -55,6 +57,7 @@ impl Transactions {
     pub fn start(
         settings: PlannedTransactions,
         checkpoint: Checkpoint,
+        timing: ProcessTiming,
         producer: &mut Producer,
         out: &mut Outputs,
     ) -> Self {
@@ -63,6 +66,7 @@ impl Transactions {
         Transactions {
             settings,
             checkpoint,
+            timing,
             commit_at: Instant::ZERO,
             is_closed: true,
             is_resuming,
@@ -83,7 +87,8 @@ impl Transactions {
         if producer.transaction() == Some(TransactionStage::Ready) {
             producer.begin(out);
             producer.flush(false, now, out);
-            self.commit_at = now + Duration::from_micros(self.settings.commit_interval_us);
+            let interval = Duration::from_micros(self.settings.commit_interval_us);
+            self.commit_at = self.timing.next(Periodic::TransactionCommit, interval, now);
             self.is_closed = false;
         }
     }

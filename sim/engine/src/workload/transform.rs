@@ -81,13 +81,16 @@ impl Program for TransformLoad {
         let producer = Producer::new(self.producer.clone(), name, &self.bootstrap, boot.seed, boot.now);
         let mut producer = producer.transactional(&self.transactional_id, self.transaction_version);
         producer.set_library(self.member.library);
+        producer.set_timing(boot.timing);
         producer.set_first_connection_id(PRODUCER_CONNECTIONS);
         producer.allow_topic_creation(self.creates_topic);
         producer.add_topic(&self.to);
         producer.pump(boot.now, boot.out);
-        let (member, consumer) = (self.member.clone(), self.consumer.clone());
+        let mut consumer =
+            GroupConsumer::new(self.member.clone(), self.consumer.clone(), &self.bootstrap, boot.seed);
+        consumer.set_timing(boot.timing);
         Ok(Box::new(TransformMachine {
-            consumer: GroupConsumer::new(member, consumer, &self.bootstrap, boot.seed),
+            consumer,
             producer,
             number,
             count: 0,

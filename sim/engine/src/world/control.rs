@@ -238,8 +238,6 @@ pub trait Observer: Any + Send {
     fn effect(&mut self, _at: Instant, _host: HostId, _effect: &Effect) {}
     /// Called for each trace event of a node, a client or the simulator.
     fn event(&mut self, at: Instant, host: Option<HostId>, data: EventData);
-    /// Called after a step that leaves a client in a backoff until `end`. Not part of the fingerprint.
-    fn backoff(&mut self, _host: HostId, _end: Instant) {}
     /// Called after a host has handled one input and its effects are applied. Nothing else runs in between,
     /// so a fault can be injected directly after a specific event.
     fn after_step(&mut self, control: &mut dyn Control);

@@ -102,7 +102,7 @@ impl Core {
             let mut disk = SimDisk::new(spec.seed, i, write.clone(), fsync.clone());
             disk.connect(host.object_store, spec.seed, i);
             let clock = SkewedClock::new(host.clock);
-            hosts.push(HostSlot::new(host.name, host.program, host.is_node, clock, disk));
+            hosts.push(HostSlot::new(host.name, host.program, host.is_node, host.timing, clock, disk));
         }
         for process in 0..count {
             for thread in hosts[process].threads.clone() {

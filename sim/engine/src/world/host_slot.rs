@@ -6,6 +6,7 @@ use broker::io::Input;
 use plan::trace::HostState;
 use plan::{HostId, NodeMode};
 
+use super::HostTiming;
 use super::clock::SkewedClock;
 use super::disk::SimDisk;
 use super::event_queue::{Event, EventQueue};
@@ -28,6 +29,7 @@ pub(crate) struct HostSlot {
     pub(crate) name: String,
     pub(crate) program: Box<dyn Program>,
     pub(crate) is_node: bool,
+    pub timing: HostTiming,
     /// The index of the cluster in whose site the machine is. It is set only if metrics are sampled.
     pub(crate) site: usize,
     /// The hosts that stand for its further threads.
@@ -60,6 +62,7 @@ impl HostSlot {
         name: String,
         program: Box<dyn Program>,
         is_node: bool,
+        timing: HostTiming,
         clock: SkewedClock,
         disk: SimDisk,
     ) -> HostSlot {
@@ -69,6 +72,7 @@ impl HostSlot {
             process: None,
             program,
             is_node,
+            timing,
             site: 0,
             mode: None,
             new_release: None,

@@ -5,6 +5,7 @@ use std::ops::Range;
 use broker::IdleTimers;
 use broker::io::{Disk, Effects, Input};
 use broker::time::{Duration, Instant};
+use broker::timing::ProcessTiming;
 use plan::history::{HistoryEvent, Value};
 use plan::{HostId, NodeMode};
 
@@ -21,17 +22,6 @@ pub struct Outputs {
     pub thread_history: Vec<(HostId, HistoryEvent)>,
     /// The thread whose failure halts the process, if it has several.
     pub failed_thread: Option<HostId>,
-    /// The end of the longest backoff that the client is in, by its own clock.
-    pub backoff_end: Option<Instant>,
-}
-
-impl Outputs {
-    /// Reports that a backoff delays a request until `end`, unless that time has passed.
-    pub fn report_backoff(&mut self, end: Instant, now: Instant) {
-        if end > now {
-            self.backoff_end = self.backoff_end.max(Some(end));
-        }
-    }
 }
 
 /// A running state machine: a Kafka node or a client.
@@ -82,6 +72,8 @@ pub struct Boot<'a> {
     pub disk: &'a mut dyn Disk,
     /// The machine's seed, different for each incarnation.
     pub seed: u64,
+    /// The phases of its timers, and the orders that Kafka leaves open.
+    pub timing: ProcessTiming,
     /// The incarnation number; 0 for the first boot.
     pub incarnation: u32,
     /// Receives the effects of booting.

@@ -46,7 +46,7 @@ pub use self::disk::{DiskBackend, Objects, SharedStore, StoreImpairment, StoredF
 pub use self::latency::LatencyDist;
 pub use self::machine::{Boot, Machine, Outputs, Program, StartError};
 pub use self::spec::{
-    ClockSpec, DiskSpec, HostSpec, IdleLimits, IdleSpec, LinkSpec, NetSpec, Timing, WorldSpec,
+    ClockSpec, DiskSpec, HostSpec, HostTiming, IdleLimits, IdleSpec, LinkSpec, NetSpec, Timing, WorldSpec,
 };
 pub use metrics::{FetchLag, SAMPLE_INTERVAL, SampledMetrics, ScrapeTarget};
 pub use net::Traffic;

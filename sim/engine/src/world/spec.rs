@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use broker::collections::VecMap;
-use broker::config::{Delay, Delays};
-use broker::time::Duration;
-use plan::HostId;
+use broker::config::{Delay, Delays, MeasuredDelay};
+use broker::time::{Duration, Instant};
+use broker::timing::ProcessTiming;
 use plan::seed::Seed;
-use scenarios::model::MachineProfile;
+use plan::{HostId, Plan};
+use scenarios::model::{MachineProfile, TimingMode};
 
 use super::latency::LatencyDist;
 use super::machine::Program;
@@ -42,37 +43,52 @@ pub struct Timing {
     pub node: Delays,
     /// TCP's first retransmission timeout while it connects, in microseconds.
     pub syn_rto_us: u64,
+    /// TCP's first retransmission timeout on an established connection. It doubles with each further loss.
+    pub first_rto: Delay,
     /// TCP's longest retransmission timeout, in microseconds.
     pub rto_max_us: u64,
 }
 
+/// The least retransmission timeout. Source: Linux's TCP_RTO_MIN.
+const RTO_MIN: Delay = Delay(200_000, 200_000);
+
 impl Timing {
-    /// The timing of a real Kafka node. Source: measured on Kafka 4.4.0 (`sim/interop/run confirm`); Linux's
-    /// TCP_TIMEOUT_INIT and TCP_RTO_MAX.
+    /// The timing of a real Kafka node. Source: measured on Kafka 4.4.0 and Linux (`sim/interop/run confirm` and `delays`);
+    /// Linux's TCP_TIMEOUT_INIT and TCP_RTO_MAX.
     pub const JVM: Timing = Timing {
         boot: Delay(4_000_000, 5_000_000),
         node: Delays {
             shutdown: Delay(1_000_000, 3_000_000),
             metadata: Delay(1_000, 30_000),
+            role_change: MeasuredDelay([1, 3, 5, 6, 8, 12, 18, 19, 39, 54, 173]),
             session_checks: Some(8),
         },
         syn_rto_us: 1_000_000,
+        // Linux adds the round-trip time to the minimum, and rounds long timers up.
+        first_rto: Delay(209_000, 240_000),
         rto_max_us: 120_000_000,
     };
 
     /// A timing without boot and shutdown delays. Source: ours.
     pub const INSTANT: Timing = Timing {
         boot: Delay::NONE,
-        node: Delays { shutdown: Delay::NONE, metadata: Delay::NONE, session_checks: None },
+        node: Delays {
+            shutdown: Delay::NONE,
+            metadata: Delay::NONE,
+            role_change: MeasuredDelay::NONE,
+            session_checks: None,
+        },
         syn_rto_us: 200_000,
+        first_rto: RTO_MIN,
         rto_max_us: 10_000_000,
     };
 
-    /// Returns the timing for a scenario's `[cluster] machine` setting.
-    pub fn of(profile: MachineProfile) -> Timing {
-        match profile {
-            MachineProfile::Jvm => Timing::JVM,
-            MachineProfile::Instant => Timing::INSTANT,
+    /// Returns the timing for a scenario's `machine` and `timing` settings.
+    pub fn of(plan: &Plan) -> Timing {
+        match (plan.infrastructure.machine, plan.infrastructure.timing) {
+            (MachineProfile::Jvm, TimingMode::Seeded) => Timing::JVM,
+            (MachineProfile::Jvm, TimingMode::Regular) => Timing { first_rto: RTO_MIN, ..Timing::JVM },
+            (MachineProfile::Instant, _) => Timing::INSTANT,
         }
     }
 }
@@ -89,12 +105,50 @@ pub struct HostSpec {
     pub program: Box<dyn Program>,
     /// Whether the machine boots at time 0.
     pub starts: bool,
+    /// What the seed decides about the timing of its processes.
+    pub timing: HostTiming,
     /// Whether the machine has the three Kafka listeners; other machines refuse connections.
     pub is_node: bool,
     /// The offset and drift of the machine's clock.
     pub clock: ClockSpec,
     /// The object store that the machine can reach (KIP-405).
     pub object_store: Option<super::SharedStore>,
+}
+
+/// What the seed decides about the timing of a machine's processes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HostTiming {
+    /// Nothing.
+    Regular,
+    /// The orders that Kafka leaves open, on a machine that a fault starts.
+    StartsLater,
+    /// Those orders, and the phases of the timers of its first process.
+    LongRunning,
+}
+
+impl HostTiming {
+    /// Returns the timing of a host of a plan.
+    pub fn of(plan: &Plan, host: HostId) -> HostTiming {
+        let starts_later = plan.standby.contains(&host)
+            || plan.multi_cluster.moved_clients.contains(&host)
+            || plan.migration_controllers().contains(&host);
+        if plan.infrastructure.timing == TimingMode::Regular {
+            HostTiming::Regular
+        } else if starts_later {
+            HostTiming::StartsLater
+        } else {
+            HostTiming::LongRunning
+        }
+    }
+
+    /// Returns the timing of the process that boots at `now` with this seed.
+    pub fn of_process(self, incarnation: u32, seed: u64, now: Instant) -> ProcessTiming {
+        match (self, incarnation) {
+            (HostTiming::Regular, _) => ProcessTiming::REGULAR,
+            (HostTiming::LongRunning, 0) => ProcessTiming::long_running(seed, now),
+            _ => ProcessTiming::started(seed),
+        }
+    }
 }
 
 /// How a machine's clock differs from simulated time.

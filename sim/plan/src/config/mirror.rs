@@ -237,12 +237,6 @@ impl MirrorConfig {
         format!("{}{TASK_INFIX}{task}", Self::group_id(source))
     }
 
-    /// Returns the source cluster and the task that a `transactional.id` belongs to, if it is that of a source task.
-    pub fn task_of(transactional_id: &str) -> Option<(&str, u32)> {
-        let (group, task) = transactional_id.split_once(TASK_INFIX)?;
-        Some((group.strip_suffix(GROUP_SUFFIX)?, task.parse().ok()?))
-    }
-
     /// The prefixes of the configs of a source task's consumer. The later one has precedence.
     const CONSUMER_PREFIXES: [&str; 2] = ["consumer.", "source.consumer."];
     /// The prefixes of the configs of a source task's producer. The later one has precedence.

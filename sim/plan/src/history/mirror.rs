@@ -22,13 +22,40 @@ pub struct CopiedRecord {
     pub value: Value,
 }
 
+/// The error with which a source task or one of its batches has failed.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct TaskError {
+    /// The error of the send, if a send has failed.
+    pub of_send: Option<ClientError>,
+    /// The name of the exception or the error code, with the config that stopped the retries.
+    pub text: String,
+}
+
+impl From<String> for TaskError {
+    fn from(text: String) -> TaskError {
+        TaskError { of_send: None, text }
+    }
+}
+
+impl From<ClientError> for TaskError {
+    fn from(error: ClientError) -> TaskError {
+        TaskError { of_send: Some(error), text: error.to_string() }
+    }
+}
+
+impl fmt::Display for TaskError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
 /// One event of a MirrorMaker node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum MirrorEvent {
     /// A source task starts on this node with these partitions, each with the last offset that is stored as copied.
     TaskStarted { task: u32, partitions: Vec<(TopicPartition, Option<Offset>)> },
     /// A source task has stopped. With an `error` it is FAILED until its node restarts or its partitions change.
-    TaskStopped { task: u32, error: Option<String> },
+    TaskStopped { task: u32, error: Option<TaskError> },
     /// The consumer of a source task continues at `offset`.
     Positioned { partition: TopicPartition, offset: Offset, reason: PositionReason },
     /// A source task has read these records, and passes them to its producer.
@@ -36,7 +63,7 @@ pub enum MirrorEvent {
     /// The producer of a source task sends the batch with this first and last upstream offset again.
     Retried { partition: TopicPartition, upstream: (Offset, Offset), error: ClientError },
     /// The batch with this first and last upstream offset has failed. Later batches are still sent until the task stops.
-    BatchFailed { partition: TopicPartition, upstream: (Offset, Offset), error: String },
+    BatchFailed { partition: TopicPartition, upstream: (Offset, Offset), error: TaskError },
     /// The target has acknowledged these records. In exactly-once mode their transaction may still abort.
     Copied { partition: TopicPartition, records: Vec<CopiedRecord> },
     /// The last copied offset of a partition is stored: by an offset flush, or by a committed transaction.
@@ -59,8 +86,6 @@ pub enum MirrorEvent {
     TopicConfigsRefused { topic: Arc<str>, error: ClientError },
     /// The node sends CreatePartitions. `copy` is the topic's name on the target, and `count` the new total.
     PartitionsRequested { copy: Arc<str>, count: i32 },
-    /// The producer of offset syncs has given up on at least one.
-    SyncFailed,
 }
 
 /// Returns the first and the last of some offsets as text.
@@ -127,7 +152,6 @@ impl fmt::Display for MirrorEvent {
             TopicConfigsRefused { topic, error } => {
                 write!(f, "cannot create or configure the copy of {topic}: {error}")
             }
-            SyncFailed => f.write_str("fails to send an offset sync"),
             PartitionsRequested { copy, count } => write!(f, "expands the copy {copy} to {count} partitions"),
         }
     }

@@ -70,7 +70,7 @@ pub use external::{
 };
 pub use frames::FrameDecoder;
 pub use in_flight::InFlightRecords;
-pub use mirror::{CopiedRecord, MirrorEvent};
+pub use mirror::{CopiedRecord, MirrorEvent, TaskError};
 pub use share::{ProcessingOutcome, ShareMemberEvent};
 pub use stream::{
     BlockingCall, PullFailure, ServedQuery, StoreRole, StreamEvent, TaskOutput, raw, task_name,

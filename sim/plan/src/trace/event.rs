@@ -230,7 +230,7 @@ impl TraceEvent {
 }
 
 /// The run state of a machine.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum HostState {
     /// Running.
     Up,
@@ -240,6 +240,7 @@ pub enum HostState {
     /// down.
     Starting,
     /// No process is running.
+    #[default]
     Down,
 }
 

@@ -8,7 +8,6 @@
 //! | `fingerprint.rs` | [`Fingerprint`]: rolling digest with checkpoints |
 //! | `hashing.rs` | which parts of an event or input are hashed |
 
-mod blocked;
 mod event;
 mod fingerprint;
 mod hashing;
@@ -16,7 +15,6 @@ mod migration;
 mod share;
 mod tiered;
 
-pub use blocked::Blocked;
 pub use event::{
     CoordinatorError, EventData, HostFailure, HostState, RequestPart, StopKind, TraceEvent, WorldEvent,
 };

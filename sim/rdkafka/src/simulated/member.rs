@@ -10,6 +10,7 @@ use broker::ids::{LeaderEpoch, NO_EPOCH, TopicPartition};
 use broker::io::{Address, Input};
 use broker::log::{Batch, Record, batches};
 use broker::time::Instant;
+use broker::timing::ProcessTiming;
 use engine::client::{ConsumerConfig, GroupConsumer, GroupMember, GroupMetadata, Polled};
 use engine::world::Outputs;
 use plan::history::HistoryEvent;
@@ -43,6 +44,7 @@ pub(crate) struct Member {
     config: ConsumerConfig,
     bootstrap: Vec<Address>,
     seed: u64,
+    timing: ProcessTiming,
     /// `enable.auto.offset.store`.
     pub stores_deliveries: bool,
     /// The consumer, from the subscription until a fatal error.
@@ -87,6 +89,7 @@ impl Member {
             config,
             bootstrap,
             seed,
+            timing: ProcessTiming::REGULAR,
             group: None,
             assigned: BTreeSet::new(),
             is_lost: false,
@@ -110,7 +113,9 @@ impl Member {
                 self.identity.topics =
                     BTreeSet::from_iter(topics).into_iter().map(|topic| Arc::from(*topic)).collect();
                 let (identity, config) = (self.identity.clone(), self.config.clone());
-                self.group = Some(GroupConsumer::new(identity, config, &self.bootstrap, self.seed));
+                let mut group = GroupConsumer::new(identity, config, &self.bootstrap, self.seed);
+                group.set_timing(self.timing);
+                self.group = Some(group);
                 self.with_group(out, |group, out| group.pump(now, out));
                 return Ok(());
             }
@@ -304,6 +309,10 @@ impl Member {
 }
 
 impl Client for Member {
+    fn set_timing(&mut self, timing: ProcessTiming) {
+        self.timing = timing;
+    }
+
     fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
         self.with_group(out, |group, out| group.step(now, input, out));
     }

@@ -7,6 +7,7 @@ use application::client::Client;
 use broker::ids::TopicPartition;
 use broker::io::Input;
 use broker::time::{Duration, Instant, earliest};
+use broker::timing::ProcessTiming;
 use engine::client::{
     GroupMetadata, NewRecord, Producer, ProducerConfig, SendError, TransactionStage as Stage,
 };
@@ -339,6 +340,10 @@ fn append(
 }
 
 impl Client for Sender {
+    fn set_timing(&mut self, timing: ProcessTiming) {
+        self.producer.set_timing(timing);
+    }
+
     fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
         if let Some(reporter) = &mut self.reporter {
             reporter.expire(now, out);

@@ -132,12 +132,15 @@ impl ClusterSet {
         let now = world.now();
         self.step_directors(world);
         let is_polling = self.next_poll.take_if(|at| *at <= now).is_some();
+        // The clusters see the clients that a failover starts only at a later poll.
+        let is_failing_over = !self.failovers.is_empty();
         if is_polling {
             self.advance_failovers(world);
             self.step_directors(world);
         }
         let is_over = self.clusters.iter().all(|cluster| cluster.recorder.nemesis.is_phase_over());
-        if is_over && (!self.is_settling() || is_polling && self.have_sites_settled(now)) {
+        if is_over && (!self.is_settling() || is_polling && !is_failing_over && self.have_flows_settled(now))
+        {
             self.advance_phase(world);
         }
         if self.is_settling() || !self.failovers.is_empty() {
@@ -175,12 +178,12 @@ impl ClusterSet {
         self.clusters[0].recorder.nemesis.is_settling()
     }
 
-    /// Returns whether the flows and the failovers have finished, or have had all the time that they can need.
-    fn have_sites_settled(&self, now: Instant) -> bool {
+    /// Returns whether the flows have finished, or have had all the time that they can need.
+    fn have_flows_settled(&self, now: Instant) -> bool {
         let phase =
             self.clusters[0].recorder.nemesis.phases().last().map_or(Instant::ZERO, |phase| phase.start);
         let is_late = now >= phase.max(self.model.progress_at) + self.model.sites.settle_timeout();
-        self.failovers.is_empty() && (is_late || self.model.have_flows_caught_up(|_, _| true))
+        is_late || self.model.have_flows_caught_up(|_, _| true)
     }
 }
 
@@ -195,10 +198,6 @@ impl Observer for ClusterSet {
 
     fn event(&mut self, at: Instant, host: Option<HostId>, data: EventData) {
         self.route(at, host, data);
-    }
-
-    fn backoff(&mut self, host: HostId, end: Instant) {
-        self.recorder_of(host).backoff(host, end);
     }
 
     fn after_step(&mut self, control: &mut dyn Control) {

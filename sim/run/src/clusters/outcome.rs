@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use broker::collections::sort_by_key;
 use broker::ids::METADATA_TOPIC;
+use broker::trace::PartitionSnapshot;
 use checks::{Finding, WithinLimits};
-use plan::{MirrorConfig, Plan, Site};
+use plan::{Plan, Site};
 use reports::model::{CheckResult, EndReason};
 use scenarios::model::FaultAction;
 use state::FinalCluster;
@@ -69,30 +70,31 @@ impl ClusterSet {
 
 /// Describes what keeps a cluster from serving MirrorMaker at the end of the run.
 fn impairment(recorder: &Recorder, name: &str) -> Option<String> {
-    let (view, [_, blocked]) = (&recorder.view, recorder.checker.blocked());
-    let kept = recorder.nemesis.operations(view).permanent_faults;
+    let view = &recorder.view;
+    let operations = recorder.nemesis.operations(view);
+    let kept = operations.permanent_faults;
     let mut faults = recorder.plan.faults.iter().filter(|fault| kept.contains(&fault.id));
     if let Some(fault) =
         faults.find(|fault| !matches!(fault.action, FaultAction::Crash { .. } | FaultAction::Shutdown { .. }))
     {
         return Some(format!("the fault {} is never healed", fault.id));
     }
-    match (blocked.unwritable.iter().next(), blocked.open_transactions.keys().next()) {
-        _ if recorder.lost_at.is_some() => None,
-        _ if view.is_quorum_lost() || view.is_metadata_lost() => {
-            Some(format!("{name} has lost its metadata quorum"))
-        }
-        _ if view.has_partition_without_eligible_leader() => {
-            Some(format!("a partition of {name} has no eligible leader"))
-        }
-        (Some(partition), _) => Some(format!("{partition} on {name} stays unavailable")),
-        (_, Some(partition)) => Some(format!("a transaction in {partition} on {name} stays open")),
-        _ => blocked
-            .lost_transactions
-            .iter()
-            .find(|id| MirrorConfig::task_of(id).is_some() && view.is_transaction_open(id))
-            .map(|id| format!("{name} has lost the state of the transaction {id}, which stays open")),
+    if recorder.lost_at.is_some() {
+        return None;
     }
+    if view.is_metadata_lost() {
+        return Some(format!("{name} has lost its metadata"));
+    }
+    if view.has_partition_without_eligible_leader() {
+        return Some(format!("a partition of {name} has no eligible leader"));
+    }
+    let is_below_min_isr = |state: &PartitionSnapshot| state.isr.len() < state::effective_min_isr(state);
+    if let Some((partition, _)) =
+        view.partitions.iter().find(|(_, partition)| is_below_min_isr(&partition.state))
+    {
+        return Some(format!("{partition} on {name} stays unavailable"));
+    }
+    operations.unsettled.first().map(|stuck| format!("on {name}, {stuck}"))
 }
 
 /// Adds the findings of the further clusters to those of the first, before the verdict is decided.
@@ -125,6 +127,7 @@ pub(crate) fn merge(outcome: &mut RunOutcome) {
         operations.never_ready.extend(own.never_ready);
         operations.migration.extend(own.migration);
         operations.stuck.extend(own.stuck);
+        operations.unsettled.extend(own.unsettled.iter().map(|stuck| format!("on {}, {stuck}", site.name)));
         for (phase, own) in outcome.phases.iter_mut().zip(&other.phases) {
             phase.is_met &= own.is_met;
         }
@@ -151,8 +154,9 @@ fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
         loss.reason = format!("on {}, {}", site.name, loss.reason);
         loss.cluster = (*loss.partition.topic != *METADATA_TOPIC).then(|| site.name.clone());
     }
-    use CheckResult::{Harm, Held, Vacuous, Violated};
-    let rank = |result| [Vacuous, Held, Harm, Violated].iter().position(|ranked| *ranked == result);
+    use CheckResult::{Harm, Held, NotChecked, Vacuous, Violated};
+    let rank =
+        |result| [Vacuous, Held, NotChecked, Harm, Violated].iter().position(|ranked| *ranked == result);
     if rank(own.result) > rank(finding.result) {
         (finding.result, finding.count) = (own.result, 0);
     }
@@ -163,6 +167,8 @@ fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
     finding.violations.extend(own.violations);
     finding.permitted.extend(own.permitted);
     finding.causes.extend(own.causes);
+    finding.not_checked =
+        finding.not_checked.take().or(own.not_checked.map(|reason| format!("on {}, {reason}", site.name)));
     // One cluster with a group is enough to check `max_lag`.
     finding.unverified.retain(|reason| reason != WithinLimits::NO_GROUP || own.unverified.contains(reason));
     finding.unverified.extend(own.unverified.into_iter().filter(|reason| reason != WithinLimits::NO_GROUP));

@@ -44,7 +44,7 @@ impl Program for ServerProgram {
                 }
             });
         let server = Server::boot(
-            self.config.clone(),
+            ServerConfig { timing: boot.timing, ..self.config.clone() },
             listener,
             boot.disk,
             boot.now,

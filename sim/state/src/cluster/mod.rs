@@ -17,7 +17,7 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{LeaderEpoch, LogId, NodeId, Offset};
 use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, METADATA_VERSION};
 use broker::release::Release;
-use broker::trace::{MetadataEvent, Observation};
+use broker::trace::{Load, MetadataEvent, Observation};
 use broker::zk::ZkModeEvent;
 use broker::zk::migration::MigrationEvent;
 use plan::trace::{CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent};
@@ -37,7 +37,7 @@ pub struct Broker {
 }
 
 /// The state of one machine.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 struct Host {
     state: HostState,
     /// The current or last incarnation; `None` if the machine has never booted.
@@ -50,17 +50,6 @@ struct Host {
     is_shutting_down: bool,
     /// The newest quorum epoch in which the node has persisted a vote.
     voted: Option<LeaderEpoch>,
-}
-
-impl Host {
-    const NEW: Host = Host {
-        state: HostState::Down,
-        incarnation: None,
-        needs_restart: false,
-        has_started: false,
-        is_shutting_down: false,
-        voted: None,
-    };
 }
 
 /// The brokers and the active controller of ZooKeeper or of the KRaft quorum. A migration has both.
@@ -91,7 +80,7 @@ impl ControlPlane {
 }
 
 /// The state of machines, brokers, features and the active controller.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct ClusterNodes {
     /// The offset of the last committed record that changed the metadata.
     pub last_change: Offset,
@@ -108,7 +97,6 @@ pub struct ClusterNodes {
     releases: VecMap<HostId, Release>,
     /// The newest quorum epoch in which a vote was lost together with its voter's disk.
     forgotten_vote: Option<LeaderEpoch>,
-    initial_quorum: MetadataQuorum,
     /// The hosts that can be KRaft controllers.
     controllers: Vec<HostId>,
     ensemble: Ensemble,
@@ -116,6 +104,7 @@ pub struct ClusterNodes {
     stateful: VecSet<LogId>,
     /// See [`ClusterNodes::refused_logs`].
     refused_logs: VecSet<(HostId, LogId)>,
+    loads: VecSet<(HostId, Load)>,
 }
 
 impl ClusterNodes {
@@ -125,21 +114,11 @@ impl ClusterNodes {
         let hosts = nodes.iter().enumerate();
         ClusterNodes {
             host_of: hosts.filter_map(|(host, node)| Some(((*node)?, HostId(host as u32)))).collect(),
-            hosts: vec![Host::NEW; nodes.len()],
+            hosts: vec![Host::default(); nodes.len()],
             nodes,
-            committed: CommittedMetadata::default(),
-            kraft: ControlPlane::default(),
-            zookeeper: ControlPlane::default(),
-            features: VecMap::new(),
-            highest_levels: VecMap::new(),
-            releases: VecMap::new(),
-            forgotten_vote: None,
-            initial_quorum: MetadataQuorum::initial(kinds.clone()),
             controllers: MetadataQuorum::KRaft.hosts(kinds.clone()).collect(),
             ensemble: Ensemble::new(MetadataQuorum::ZooKeeper.hosts(kinds).collect()),
-            stateful: VecSet::new(),
-            refused_logs: VecSet::new(),
-            last_change: 0,
+            ..ClusterNodes::default()
         }
     }
 
@@ -191,6 +170,8 @@ impl ClusterNodes {
                 self.hosts[host.0 as usize].needs_restart = matches!(event, MigrationEvent::Failed(_));
             }
             Observation::LogCreated { log } => _ = self.refused_logs.remove(&(host, log.clone())),
+            Observation::LoadStarted { load, .. } => _ = self.loads.insert((host, load.clone())),
+            Observation::LoadEnded { load, .. } => _ = self.loads.remove(&(host, load.clone())),
             Observation::ZooKeeper(event) => self.ensemble.observe(host, event),
             _ if let Some(broker) = self.noticed_broker(host, event) => {
                 let incarnation = Some(self.incarnation(host));
@@ -241,9 +222,11 @@ impl ClusterNodes {
 
     /// Returns the side to which a controller, or a host that reports metadata, belongs.
     fn quorum_of(&self, host: Option<HostId>) -> MetadataQuorum {
-        match host.is_some_and(|host| self.controllers.contains(&host)) {
-            true => MetadataQuorum::KRaft,
-            false => self.initial_quorum,
+        let is_controller = host.is_some_and(|host| self.controllers.contains(&host));
+        if is_controller || self.ensemble.servers().is_empty() {
+            MetadataQuorum::KRaft
+        } else {
+            MetadataQuorum::ZooKeeper
         }
     }
 
@@ -260,6 +243,9 @@ impl ClusterNodes {
     }
 
     fn world(&mut self, host: HostId, data: &WorldEvent) {
+        if let WorldEvent::Stopped { .. } = data {
+            self.loads.retain(|(other, _)| *other != host);
+        }
         let state = match data {
             WorldEvent::Started { incarnation } => {
                 self.refused_logs.retain(|(other, _)| *other != host);
@@ -341,17 +327,17 @@ impl ClusterNodes {
 
     /// Returns the kind of hosts that keep the metadata now.
     pub fn quorum(&self) -> MetadataQuorum {
-        if self.migration().is_kraft_in_charge() { MetadataQuorum::KRaft } else { self.initial_quorum }
+        if self.is_zookeeper_mode() { MetadataQuorum::ZooKeeper } else { MetadataQuorum::KRaft }
     }
 
     /// Returns whether ZooKeeper keeps the metadata now, and one of the brokers is the controller.
     pub fn is_zookeeper_mode(&self) -> bool {
-        self.quorum() == MetadataQuorum::ZooKeeper
+        !self.ensemble.servers().is_empty() && !self.migration().is_kraft_in_charge()
     }
 
     /// Returns whether the run has both ZooKeeper servers and KRaft controllers.
     pub fn migrates(&self) -> bool {
-        self.initial_quorum == MetadataQuorum::ZooKeeper && !self.controllers.is_empty()
+        !self.ensemble.servers().is_empty() && !self.controllers.is_empty()
     }
 
     /// Returns the state of the migration to KRaft.
@@ -364,14 +350,6 @@ impl ClusterNodes {
         self.quorum_of(Some(host)) == MetadataQuorum::ZooKeeper
             && self.node_of(host).is_some()
             && self.migration().mode(host) != Some(NodeMode::KRaft)
-    }
-
-    /// Returns whether an earlier process of a broker in ZooKeeper mode may still own the broker's znode.
-    pub fn has_stale_znode(&self, host: HostId) -> bool {
-        let broker = self.node_of(host).and_then(|node| self.zookeeper.brokers.get(&node));
-        self.is_zookeeper_broker(host)
-            && broker
-                .is_some_and(|broker| !broker.is_fenced && broker.incarnation != Some(self.incarnation(host)))
     }
 
     /// Returns the state of the ZooKeeper ensemble.
@@ -420,16 +398,6 @@ impl ClusterNodes {
         self.hosts[host.0 as usize].incarnation.is_some()
     }
 
-    /// Returns whether a cluster in ZooKeeper mode has lost every broker that has ever run.
-    pub fn has_no_broker_left(&self, is_out_of_service: impl Fn(HostId) -> bool) -> bool {
-        let hosts = self.nodes().map(|(_, host)| host);
-        let mut brokers =
-            hosts.filter(|host| self.is_zookeeper_broker(*host) && self.has_booted(*host)).peekable();
-        self.is_zookeeper_mode()
-            && brokers.peek().is_some()
-            && brokers.all(|host| is_out_of_service(host) && self.state(host) != HostState::Up)
-    }
-
     /// Returns the current or last incarnation of a machine, counting from 0.
     pub fn incarnation(&self, host: HostId) -> u32 {
         self.hosts[host.0 as usize].incarnation.unwrap_or(0)
@@ -463,6 +431,11 @@ impl ClusterNodes {
     /// with the same name and another topic id.
     pub fn refused_logs(&self, host: HostId) -> impl Iterator<Item = &LogId> {
         self.refused_logs.iter().filter(move |(other, _)| *other == host).map(|(_, log)| log)
+    }
+
+    /// Returns the log recoveries and the loads of coordinators that are in progress.
+    pub fn loads(&self) -> impl Iterator<Item = &Load> {
+        self.loads.iter().map(|(_, load)| load)
     }
 
     /// Returns the committed level of a feature; `None` if none is committed.

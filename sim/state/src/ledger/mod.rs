@@ -30,7 +30,7 @@ pub use batches::{AckedBatch, Departure};
 pub use reads::{LedgerReader, ReaderProgress};
 pub use unplaced::{Absence, UnplacedRecords};
 
-use crate::ranges::{RangeSet, RangeUnion};
+use crate::ranges::RangeSet;
 use crate::{EndOfRun, EventView, FinalLog, Model, ModelStep};
 
 /// The records and the readers of one cluster.
@@ -41,7 +41,7 @@ pub struct Ledger {
     /// What has been observed of records, each with its time. `totals.rs` chooses among several for one record.
     entries: Vec<(RecordOutcome, Range<i64>, Instant)>,
     /// The records that were found in a log. Unlike the other outcomes, that one needs no time.
-    in_log: RangeUnion,
+    in_log: RangeSet,
     acked: BTreeMap<usize, batches::AckedBatches>,
     unplaced: unplaced::Unplaced,
     reads: reads::Reads,
@@ -126,12 +126,8 @@ impl Ledger {
                 !batch.is_in(&leader.chain, log)
             });
             self.comparisons += u64::from(!acked.0.is_empty());
-            step.departures.extend(
-                self.depart(
-                    Departure { log: index, batches, lacked_by: Some(host), is_deleted: false },
-                    model,
-                ),
-            );
+            let departure = Departure { log: index, batches, lacked_by: Some(host), is_deleted: false };
+            step.departures.extend(self.depart(departure, model));
         }
     }
 
@@ -141,12 +137,8 @@ impl Ledger {
         if let Some(host) = log.last_leader.and_then(|node| model.host_of(node)) {
             let leader = log.replica(host).map_or(&log.committed, |replica| &replica.chain);
             let batches = batches.extract_if(.., |batch| batch.was_lost(log, leader)).collect();
-            step.departures.extend(
-                self.depart(
-                    Departure { log: index, batches, lacked_by: Some(host), is_deleted: true },
-                    model,
-                ),
-            );
+            let departure = Departure { log: index, batches, lacked_by: Some(host), is_deleted: true };
+            step.departures.extend(self.depart(departure, model));
         }
         self.comparisons += batches.len() as u64;
         step.departures

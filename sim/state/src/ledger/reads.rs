@@ -7,7 +7,7 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::Offset;
 use plan::HostId;
 use plan::history::{HistoryEvent, PositionReason, ProcessingOutcome, ShareMemberEvent};
-use plan::trace::{StopKind, WorldEvent};
+use plan::trace::{StopKind, WorldEvent, offset_runs};
 use scenarios::model::OnFailure;
 
 use crate::Model;
@@ -95,12 +95,9 @@ impl ReaderProgress {
     }
 
     /// Marks the delivered records of `from..to` as done.
-    fn processed(&mut self, mut from: Offset, to: Offset) {
-        for (gap, end) in self.received.gaps(from, to).into_iter().chain([(to, to)]) {
-            if from < gap {
-                self.done.insert_range(from, gap);
-            }
-            from = end;
+    fn processed(&mut self, from: Offset, to: Offset) {
+        for (from, to) in self.received.overlaps(from, to) {
+            self.done.insert_range(from, to);
         }
     }
 
@@ -125,10 +122,7 @@ impl ReaderProgress {
 
     /// Forgets that records were processed unless a committed offset covers them.
     fn keep_confirmed(&mut self) {
-        let end = self.confirmed.max(self.advanced_to);
-        for range in std::mem::take(&mut self.done).ranges().filter(|range| range.start < end) {
-            self.done.insert_range(range.start, range.end.min(end));
-        }
+        self.done.remove_range(self.confirmed.max(self.advanced_to), Offset::MAX);
     }
 
     fn advance_to(&mut self, offset: Offset, event: u64) {
@@ -205,13 +199,8 @@ impl Reads {
         let reader = &LedgerReader::of(host, model)?;
         match data {
             HistoryEvent::Polled { partition, records, .. } => {
-                for run in records.chunk_by(|record, next| record.0 + 1 == next.0) {
-                    self.on_poll(
-                        (host, reader, model.log_of(partition)?),
-                        run[0].0..run[run.len() - 1].0 + 1,
-                        event,
-                        model,
-                    );
+                for offsets in offset_runs(records) {
+                    self.on_poll((host, reader, model.log_of(partition)?), offsets, event, model);
                 }
             }
             HistoryEvent::Processed { partition, offsets: (from, to) } => {
@@ -332,9 +321,7 @@ impl Reads {
                 }
                 to = poison;
             }
-            if from < to {
-                read.done.insert_range(from, to);
-            }
+            read.done.insert_range(from, to);
         }
     }
 
@@ -347,9 +334,7 @@ impl Reads {
         let (passed, _) = reads.passed_by(log, external);
         let is_reporting = reads.reporting.contains(&(id, partition.topic.clone()));
         let read = self.progress_mut(&LedgerReader::Group(group.into()), log);
-        for range in if is_reporting { &external.processed } else { &passed }.ranges() {
-            read.done.insert_range(range.start, range.end);
-        }
+        read.done.extend(if is_reporting { &external.processed } else { &passed }.ranges());
         read.advanced_to = read.advanced_to.max(external.committed_offset().unwrap_or(0));
     }
 

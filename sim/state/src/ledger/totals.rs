@@ -43,27 +43,25 @@ impl Ledger {
         let mut open = self.sent.clone();
         for outcome in PRECEDENCE {
             let entries = self.entries.iter().filter(|(own, ..)| *own == outcome);
-            let mut claimed = Vec::from_iter(entries.clone().map(|(_, ids, _)| ids.clone()));
+            let mut claimed: RangeSet = entries.clone().map(|(_, ids, _)| ids.clone()).collect();
             match outcome {
                 RecordOutcome::InLog => {
-                    let found =
-                        end.logs.values().flat_map(|log| log.runs(0..Offset::MAX)).map(|(_, ids)| ids);
-                    let found = RangeSet::from_iter(found.chain(self.in_log.ranges()));
-                    let kept = found.ranges().flat_map(|ids| end.lost_with_site.gaps(ids.start, ids.end));
-                    claimed = kept.map(|(from, to)| from..to).collect();
+                    claimed = self.in_log.clone();
+                    let found = end.logs.values().flat_map(|log| log.runs(0..Offset::MAX));
+                    claimed.extend(found.map(|(_, ids)| ids));
+                    for ids in end.lost_with_site.ranges() {
+                        claimed.remove_range(ids.start, ids.end);
+                    }
                 }
                 RecordOutcome::Lost => claimed.extend(end.lost_with_site.ranges()),
                 RecordOutcome::Unknown => claimed.extend(open.ranges()),
                 _ => {}
             }
-            let claimed = RangeSet::from_iter(claimed);
             let own = Vec::from_iter(open.ranges().flat_map(|ids| claimed.overlaps(ids.start, ids.end)));
             *totals.count_mut(outcome) = own.iter().map(|(from, to)| (to - from) as u64).sum();
-            open = open
-                .ranges()
-                .flat_map(|ids| claimed.gaps(ids.start, ids.end))
-                .map(|(from, to)| from..to)
-                .collect();
+            for &(from, to) in &own {
+                open.remove_range(from, to);
+            }
             for &(from, to) in
                 own.iter().take(RecordRange::MAX_PER_OUTCOME).filter(|_| outcome != RecordOutcome::InLog)
             {

@@ -121,7 +121,9 @@ impl Ledger {
     /// Looks for the records without an offset in the final logs, and among the delivered records that were removed.
     pub(super) fn close_unplaced(&mut self, end: &EndOfRun, model: &Model) {
         let unplaced = std::mem::take(&mut self.unplaced);
-        let (mut found, mut above, mut kept) = (Vec::new(), Vec::new(), Vec::new());
+        let mut found = RangeSet::default();
+        let mut above = RangeSet::default();
+        let mut kept = RangeSet::default();
         for (log, delivered) in &unplaced.delivered {
             let log = model.log(*log);
             let leader = model.leader_of(log).and_then(|host| log.replica(host));
@@ -131,24 +133,23 @@ impl Ledger {
                 let id_at = |at: Offset| ids.start.saturating_add(at - offset).clamp(ids.start, ids.end);
                 let split = id_at(removed_end(log));
                 if !log.is_forked_at(*offset) {
-                    found.push(ids.start..split);
+                    found.insert_range(ids.start, split);
                 }
                 for id in id_at(unreadable.start).max(split)..id_at(unreadable.end) {
                     if !log.is_forked_at(offset + (id - ids.start)) {
-                        kept.push(id..id + 1);
+                        kept.insert(id);
                     }
                 }
-                above.push(split..ids.end);
+                above.insert_range(split, ids.end);
             }
         }
-        self.enter(RecordOutcome::Removed, RangeSet::from_iter(found.clone()).ranges(), end.at);
+        self.enter(RecordOutcome::Removed, found.ranges(), end.at);
         if unplaced.records.is_empty() {
             return;
         }
-        self.in_log.extend(kept.iter().cloned());
-        found.extend(kept);
+        self.in_log.extend(kept.ranges());
+        found.extend(kept.ranges());
         found.extend(end.logs.values().flat_map(|log| log.runs(0..Offset::MAX)).map(|(_, ids)| ids));
-        let (found, above) = (RangeSet::from_iter(found), RangeSet::from_iter(above));
         let is_uncertain = Vec::from_iter(
             model.all_logs().map(|(index, log)| unplaced.has_removed_unidentified(index, log)),
         );
@@ -164,7 +165,7 @@ impl Ledger {
             for (from, to) in found.gaps(records.ids.start, records.ids.end) {
                 let absence = if may_be_removed && !above.contains(from) {
                     Absence::MayBeRemoved
-                } else if end.is_drained
+                } else if end.is_final()
                     && end.logs.contains_key(&records.partition)
                     && (is_led || !above.contains(from))
                 {

@@ -16,21 +16,18 @@ pub enum BrokerList {
 impl Model {
     /// Returns the brokers to which a running client is limited now, if it is.
     pub fn broker_list(&self, host: HostId) -> Option<(BrokerList, &[HostId])> {
-        let client = self.client(host);
-        let is_bootstrapping = || {
-            let has_both = self.config.group_of(host).is_some()
-                && self.config.producers.iter().any(|producer| producer.host == host);
-            client.bootstrapped < 1 + i32::from(has_both)
-        };
-        let listed = match self.config.bootstrap_lists.get(&host) {
-            Some(listed) if is_bootstrapping() => Some(listed),
-            _ => None,
-        };
-        let known = client.known_brokers.as_deref().map(|known| (BrokerList::Known, known));
         if !self.is_running(host) {
             return None;
         }
-        listed.map(|listed| (BrokerList::Bootstrap, &listed[..])).or(known)
+        let client = self.client(host);
+        if let Some(listed) = self.config.bootstrap_lists.get(&host) {
+            let has_both = self.config.group_of(host).is_some()
+                && self.config.producers.iter().any(|producer| producer.host == host);
+            if client.bootstrapped < 1 + i32::from(has_both) {
+                return Some((BrokerList::Bootstrap, listed));
+            }
+        }
+        Some((BrokerList::Known, client.known_brokers.as_deref()?))
     }
 
     /// Returns the list of a running client, if no broker in it serves the client although another one would.
@@ -38,27 +35,14 @@ impl Model {
     pub fn unusable_list(&self, client: HostId, is_cut_off: impl Fn(HostId) -> bool) -> Option<BrokerList> {
         let (list, listed) = self.broker_list(client)?;
         let usable = || {
-            let brokers = self.known_brokers().filter(|(node, host)| {
-                self.is_running(*host)
-                    && self.is_serving(*node)
-                    && !self.cluster.has_stale_registration(*node)
-            });
+            let brokers =
+                self.cluster.nodes().filter(|(node, host)| self.is_running(*host) && self.is_serving(*node));
             brokers.map(|(_, host)| host).filter(|host| !is_cut_off(*host))
         };
         if usable().next().is_none() || usable().any(|host| listed.contains(&host)) {
             return None;
         }
         Some(list)
-    }
-
-    /// Returns the list of a running client and its brokers, if none of them is running. The brokers that a
-    /// client knows count only if another one is running, because they usually are all brokers.
-    pub fn stopped_list(&self, client: HostId) -> Option<(BrokerList, &[HostId])> {
-        self.broker_list(client).filter(|(list, listed)| {
-            !listed.iter().any(|broker| self.is_running(*broker))
-                && (*list == BrokerList::Bootstrap
-                    || self.known_brokers().any(|(_, host)| self.is_running(host)))
-        })
     }
 }
 

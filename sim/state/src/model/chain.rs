@@ -137,19 +137,14 @@ impl HashChain {
         hash
     }
 
-    /// Removes every batch that extends above `to`, and returns the number of records removed. Truncating
-    /// below the start resets the chain.
-    pub fn truncate(&mut self, to: Offset) -> u64 {
+    /// Removes every batch that extends above `to`. Truncating below the start resets the chain.
+    pub fn truncate(&mut self, to: Offset) {
         if to < self.start {
-            let removed = self.links.iter().map(|link| u64::from(link.span & !CONTROL)).sum();
             *self = HashChain::starting_at(to, []);
-            return removed;
+            return;
         }
-        let keep = self.count_while(|link| link.end() <= to);
-        let removed = self.links[keep..].iter().map(|link| u64::from(link.span & !CONTROL)).sum();
-        self.links.truncate(keep);
+        self.links.truncate(self.count_while(|link| link.end() <= to));
         self.merged_end = self.merged_end.min(self.end());
-        removed
     }
 
     /// Merges the batches of each leader epoch that end at or below `to`. Control batches stay as they are.
@@ -328,7 +323,8 @@ mod tests {
     fn truncating_and_appending_the_same_batches_gives_the_same_log() {
         let mut a = chain(&[(0, 0, 1), (2, 0, 2), (4, 1, 3)]);
         let before = a.hash();
-        assert_eq!(a.truncate(2), 4);
+        a.truncate(2);
+        assert_eq!(a.end(), 2);
         a.push(&batch(2, 2, 0, 2));
         a.push(&batch(4, 2, 1, 3));
         assert_eq!((a.hash(), a.end()), (before, 6));

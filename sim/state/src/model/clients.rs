@@ -6,16 +6,12 @@ use broker::collections::VecMap;
 use broker::ids::{LogId, Offset, TopicPartition};
 use broker::time::{Duration, Instant};
 use broker::wire::{ClientError, ErrorCode};
-use plan::history::{HistoryEvent, StreamEvent, Value, ValueRange};
+use plan::history::{HistoryEvent, StreamEvent, THROTTLE_GRACE_PERIOD, Value, ValueRange};
 use plan::trace::{RequestPart, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, SlowPoll};
 
 use super::{EventView, Model, ModelStep};
 use crate::GroupSpec;
-
-/// The number of consecutive slow transactions without a commit after which a member counts as stuck. Source:
-/// ours.
-const STUCK_ATTEMPTS: u32 = 3;
 
 /// The state of one client.
 #[derive(Debug, Clone, Default)]
@@ -24,16 +20,10 @@ pub struct Client {
     pub started: u64,
     /// Records that were sent and are neither acknowledged nor failed.
     pub in_flight: u64,
-    /// The time at which the client last started, sent a record or learned the outcome of one.
-    pub active_at: Instant,
     /// The time at which the client last started or sent a record.
     pub last_sent_at: Instant,
     /// The newest record that the client sent, in any incarnation.
     pub newest: Option<Value>,
-    /// The partition number of the newest record of this incarnation.
-    pub last_partition: Option<i32>,
-    /// The log of a deleted partition for which a send of the current transaction has failed.
-    pub failed_in_deleted_log: Option<usize>,
     /// The time until which a broker throttles the client (KIP-219).
     pub throttled_until: Option<Instant>,
     /// The last acknowledged record of each partition, in this incarnation.
@@ -56,16 +46,12 @@ pub struct Client {
     pub stopped_at: Option<Instant>,
     /// The time that the client took to process the records of its last processed poll.
     pub processing_time: Duration,
+    /// The longest such time, in any incarnation.
+    longest_processing_time: Duration,
     /// Whether the client has reported no processed records since its last poll that returned any.
     pub is_processing: bool,
     /// Whether a stream thread is in a round over its tasks.
     pub is_in_round: bool,
-    /// The longest round of a stream thread since its last commit.
-    longest_round: Duration,
-    /// When a long poll was last processed, or a stream thread lost the work of a long round, and how long that took.
-    long_poll: (Instant, Duration),
-    /// Whether this incarnation of a stream thread has begun to work. It waits for the instance's global tables.
-    pub is_thread_started: bool,
     /// How many of this process's consumer and producer know brokers beyond `bootstrap.servers`.
     pub(super) bootstrapped: i32,
     /// The brokers that this incarnation last reported as the only ones that it can connect to.
@@ -74,8 +60,6 @@ pub struct Client {
     /// When the client, or its last committed transaction, started. The coordinator last updated the state of the
     /// `transactional.id` no earlier than this.
     transactional_id_used: Instant,
-    /// The number of transactions that the client has begun since its last commit.
-    transaction_attempts: u32,
     /// The records in flight to each partition, oldest first, with the times at which they were sent.
     pending: VecMap<TopicPartition, VecDeque<(Value, Instant)>>,
     /// For each partition, the last record and the creation time of the split batches that may be in flight, oldest first.
@@ -84,11 +68,9 @@ pub struct Client {
     retries: VecMap<TopicPartition, Vec<(Value, Value)>>,
 }
 
-/// An acknowledged record and its position.
+/// The position of an acknowledged record.
 #[derive(Debug, Clone, Copy)]
 pub struct Acked {
-    /// The record.
-    pub value: Value,
     /// The partition's newest log at that time.
     pub log: Option<usize>,
     /// The offset of the record.
@@ -117,22 +99,9 @@ pub struct DeletedReads {
 }
 
 impl Client {
-    /// Returns the time of the last poll's processing. A member that has lost the work of a long poll reaches the same
-    /// records again through shorter polls, so the long one counts for twice its length.
-    fn repeated_processing_time(&self, now: Instant) -> Duration {
-        let (ended_at, took) = self.long_poll;
-        self.processing_time.max(if now - ended_at < took * 2 { took } else { Duration::ZERO })
-    }
-
-    fn note_long_poll(&mut self, now: Instant, took: Duration) {
-        if took > self.repeated_processing_time(now) / 2 {
-            self.long_poll = (now, took);
-        }
-    }
-
-    /// Returns whether a fault has answered a request with this error at or after a time.
-    pub fn was_injected(&self, error: ErrorCode, since: Instant) -> bool {
-        self.injected.get(&(error.code(), None)).is_some_and(|(_, at)| *at >= since)
+    fn set_processing_time(&mut self, time: Duration) {
+        self.processing_time = time;
+        self.longest_processing_time = self.longest_processing_time.max(time);
     }
 
     /// Returns whether a fault has answered the batch that ends with this record with this error.
@@ -153,11 +122,6 @@ impl Client {
         Some([*pending.front()?, *pending.back()?])
     }
 
-    /// Returns when the oldest record in flight was sent.
-    pub fn oldest_in_flight(&self) -> Option<Instant> {
-        self.pending.values().filter_map(|pending| Some(pending.front()?.1)).min()
-    }
-
     fn sent_at(&self, partition: &TopicPartition, record: Value) -> Option<Instant> {
         let pending = self.pending.get(partition)?;
         Some(pending[pending.binary_search_by_key(&record, |(value, _)| *value).ok()?].1)
@@ -168,13 +132,13 @@ impl Client {
             .get_or_insert_with(partition, VecDeque::new)
             .extend(values.iter().map(|value| (value, now)));
         self.in_flight += values.count();
-        (self.newest, self.last_partition) = (Some(values.last), Some(partition.partition));
-        (self.active_at, self.last_sent_at) = (now, now);
+        self.newest = Some(values.last);
+        self.last_sent_at = now;
     }
 
     /// Removes a batch from the records in flight. Returns when its first record was sent.
-    fn resolve(&mut self, partition: &TopicPartition, values: &[Value], now: Instant) -> Option<Instant> {
-        (self.in_flight, self.active_at) = (self.in_flight.saturating_sub(values.len() as u64), now);
+    fn resolve(&mut self, partition: &TopicPartition, values: &[Value]) -> Option<Instant> {
+        self.in_flight = self.in_flight.saturating_sub(values.len() as u64);
         let (pending, first, last) = (self.pending.get_mut(partition)?, values.first()?, values.last()?);
         let batch = pending.partition_point(|(value, _)| value < first)
             ..pending.partition_point(|(value, _)| value <= last);
@@ -194,7 +158,6 @@ impl Client {
         partition: &TopicPartition,
         values: &[Value],
         is_definite: bool,
-        now: Instant,
         step: &mut ModelStep,
     ) {
         let Some((&first, &last)) = values.first().zip(values.last()) else { return };
@@ -210,7 +173,7 @@ impl Client {
             .map(|(_, at)| *at)
             .chain(self.sent_at(partition, first))
             .min();
-        step.sent_at = self.resolve(partition, values, now);
+        step.sent_at = self.resolve(partition, values);
     }
 
     fn unassign(&mut self, keeps: impl Fn(usize) -> bool) {
@@ -218,39 +181,32 @@ impl Client {
             read.position = None;
         }
     }
-}
 
-/// Every client, indexed by host.
-#[derive(Debug, Clone)]
-pub(super) struct Clients(Vec<Client>);
-
-impl Clients {
-    pub(super) fn new(hosts: usize) -> Clients {
-        Clients(vec![Client::default(); hosts])
-    }
-
-    pub(super) fn on_world_event(&mut self, event: &TraceEvent, host: HostId, data: &WorldEvent) {
-        let Some(client) = self.0.get_mut(host.0 as usize) else { return };
+    pub(super) fn on_world_event(&mut self, event: &TraceEvent, data: &WorldEvent) {
         match data {
             WorldEvent::Started { .. } => {
-                (client.started, client.active_at, client.last_partition) = (event.event, event.at, None);
-                (client.last_sent_at, client.transactional_id_used) = (event.at, event.at);
-                (client.started_at, client.bootstrapped, client.known_brokers) = (event.at, 0, None);
-                (client.failed_in_deleted_log, client.is_thread_started) = (None, false);
-                client.acked.clear();
-                client.injected.clear();
+                self.started = event.event;
+                self.started_at = event.at;
+                self.last_sent_at = event.at;
+                self.transactional_id_used = event.at;
+                self.bootstrapped = 0;
+                self.known_brokers = None;
+                self.acked.clear();
+                self.injected.clear();
             }
             WorldEvent::ErrorInjected { error: ClientError::Code(error), parts, .. } => {
                 for part in parts.iter().copied().map(Some).chain([None]) {
-                    client.injected.insert((error.code(), part), (event.event, event.at));
+                    self.injected.insert((error.code(), part), (event.event, event.at));
                 }
             }
             WorldEvent::Stopped { kind } if *kind != StopKind::End => {
-                (client.in_flight, client.pending, client.processing_time) =
-                    (0, VecMap::new(), Duration::ZERO);
-                (client.stopped_at, client.is_processing, client.is_in_round) =
-                    (Some(event.at), false, false);
-                client.unassign(|_| false);
+                self.stopped_at = Some(event.at);
+                self.in_flight = 0;
+                self.pending.clear();
+                self.processing_time = Duration::ZERO;
+                self.is_processing = false;
+                self.is_in_round = false;
+                self.unassign(|_| false);
             }
             _ => {}
         }
@@ -265,12 +221,12 @@ impl Model {
 
     /// Returns the state of the client on a host of the plan.
     pub fn client(&self, host: HostId) -> &Client {
-        &self.clients.0[host.0 as usize]
+        &self.clients[host.0 as usize]
     }
 
     /// Returns the state of every host as a client. That of a node stays empty.
     pub fn clients(&self) -> impl Iterator<Item = (HostId, &Client)> {
-        (0..).map(HostId).zip(&self.clients.0)
+        (0..).map(HostId).zip(&self.clients)
     }
 
     /// Returns the offset after the highest record of a log that any member of a group received.
@@ -279,29 +235,21 @@ impl Model {
         members.filter_map(|host| Some(self.client(*host).reads.get(&log)?.highest)).max().unwrap_or(0)
     }
 
+    /// Returns whether a broker throttles a client, or has done so until a short time ago.
+    pub fn was_throttled_recently(&self, host: HostId) -> bool {
+        self.client(host).throttled_until.is_some_and(|until| until + THROTTLE_GRACE_PERIOD >= self.now())
+    }
+
     /// Returns a member of the group whose last processed poll exceeded `max.poll.interval.ms`.
     pub fn slow_poll<'a>(&self, group: &'a GroupSpec) -> Option<&'a SlowPoll> {
         group.processing.slow_polls.iter().find(|slow| self.client(slow.host).processing_time >= slow.limit)
     }
 
-    /// Returns a member whose last poll exceeded `max.poll.interval.ms` or `transaction.timeout.ms`, as it
-    /// will when the records are delivered again.
+    /// Returns a member that has exceeded `max.poll.interval.ms` or `transaction.timeout.ms` with a poll, as it will
+    /// when the records are delivered again.
     pub fn repeated_slow_poll<'a>(&self, group: &'a GroupSpec) -> Option<&'a SlowPoll> {
-        let transactions =
-            group.transform.slow_transactions.iter().filter(|slow| self.is_always_aborted(slow));
-        let mut all = group.processing.slow_polls.iter().chain(transactions);
-        all.find(|slow| {
-            slow.repeats && self.client(slow.host).repeated_processing_time(self.now()) >= slow.limit
-        })
-    }
-
-    /// Returns whether a member's slow transactions are not expected to commit. The coordinator looks for
-    /// expired transactions periodically, so one that ends before the next check commits despite its timeout.
-    fn is_always_aborted(&self, slow: &SlowPoll) -> bool {
-        let client = self.client(slow.host);
-        let interval = self.config.nodes().map(|node| node.transaction_abort_interval).min();
-        client.repeated_processing_time(self.now()) >= slow.limit + interval.unwrap_or_default()
-            || client.transaction_attempts > STUCK_ATTEMPTS
+        let mut all = group.processing.slow_polls.iter().chain(&group.transform.slow_transactions);
+        all.find(|slow| slow.repeats && self.client(slow.host).longest_processing_time >= slow.limit)
     }
 
     /// Returns whether a member is processing a poll beyond `max.poll.interval.ms`, and for no longer than the plan
@@ -337,19 +285,19 @@ impl Model {
         data: &HistoryEvent,
         step: &mut ModelStep,
     ) {
-        let Some(client) = self.clients.0.get_mut(host.0 as usize) else { return };
-        if let HistoryEvent::TransactionEnded { .. } = data {
-            client.failed_in_deleted_log = None;
-        }
+        let Some(client) = self.clients.get_mut(host.0 as usize) else { return };
         match data {
             HistoryEvent::Sent { values, partition } => client.send(partition, *values, event.at),
             HistoryEvent::Acked { partition, base_offset, values, is_idempotent, .. } => {
-                step.sent_at = client.resolve(partition, values, event.at);
+                step.sent_at = client.resolve(partition, values);
                 client.indeterminate.remove(partition);
-                if *is_idempotent && let Some((base, value)) = base_offset.zip(values.last().copied()) {
-                    let (log, offset) =
-                        (self.log_index.newest.get(partition).copied(), base + values.len() as Offset - 1);
-                    client.acked.insert(partition.clone(), Acked { value, log, offset });
+                if *is_idempotent
+                    && let Some(base) = base_offset
+                    && !values.is_empty()
+                {
+                    let log = self.log_index.newest.get(partition).copied();
+                    let offset = base + values.len() as Offset - 1;
+                    client.acked.insert(partition.clone(), Acked { log, offset });
                 }
                 if !is_idempotent
                     && let Some(base) = *base_offset
@@ -360,10 +308,7 @@ impl Model {
                 }
             }
             HistoryEvent::Failed { partition, values, is_definite, .. } => {
-                let deleted =
-                    self.log_index.newest.get(partition).copied().filter(|log| self.logs[*log].is_deleted);
-                client.failed_in_deleted_log = deleted.or(client.failed_in_deleted_log);
-                client.fail(partition, values, *is_definite, event.at, step)
+                client.fail(partition, values, *is_definite, step)
             }
             HistoryEvent::Retried { partition, records, error } => {
                 let retries = client.retries.entry(partition.clone()).or_default();
@@ -389,35 +334,26 @@ impl Model {
             }
             HistoryEvent::TransactionBegun => {
                 client.transaction_began = event.at;
-                client.transaction_attempts += 1;
             }
             HistoryEvent::TransactionEnded { is_committed: Some(true) } => {
-                (client.transaction_attempts, client.longest_round) = (0, Duration::ZERO);
                 (client.transactional_id_used, client.processing_time) =
                     (client.transaction_began, Duration::ZERO)
             }
-            HistoryEvent::Stream(StreamEvent::Busy(_)) => client.is_thread_started = true,
             HistoryEvent::Stream(StreamEvent::RoundStarted { since_poll }) => {
                 let polled_at = Instant::ZERO + (event.at - Instant::ZERO).saturating_sub(*since_poll);
                 (client.polled_at, client.is_processing, client.is_in_round) = (polled_at, true, true)
             }
             HistoryEvent::Stream(StreamEvent::RoundEnded { took, .. }) => {
-                (client.processing_time, client.is_processing, client.is_in_round) = (*took, false, false);
-                client.longest_round = client.longest_round.max(*took);
-            }
-            HistoryEvent::Stream(StreamEvent::Closed { is_clean, .. }) => {
-                let round = std::mem::take(&mut client.longest_round);
-                if !is_clean {
-                    client.note_long_poll(event.at, round);
-                }
+                client.set_processing_time(*took);
+                client.is_processing = false;
+                client.is_in_round = false;
             }
             HistoryEvent::Derived { .. } => {
-                client.note_long_poll(event.at, event.at - client.polled_at);
-                client.processing_time = client.processing_time.max(event.at - client.polled_at)
+                client.set_processing_time(client.processing_time.max(event.at - client.polled_at))
             }
             HistoryEvent::Processed { .. } => {
-                client.note_long_poll(event.at, event.at - client.polled_at);
-                (client.processing_time, client.is_processing) = (event.at - client.polled_at, false)
+                client.set_processing_time(event.at - client.polled_at);
+                client.is_processing = false;
             }
             HistoryEvent::Polled { partition, records, .. } => {
                 (client.polled_at, client.is_processing) = (event.at, true);
@@ -455,7 +391,7 @@ impl Model {
             return None;
         }
         let log = self.log_of(partition)?;
-        Some((log, self.clients.0[host.0 as usize].reads.entry(log).or_default()))
+        Some((log, self.clients[host.0 as usize].reads.entry(log).or_default()))
     }
 
     fn on_deleted_read(
@@ -466,7 +402,7 @@ impl Model {
         records: usize,
     ) {
         if matches!(self.event_view(event), EventView::DeletedTopic) {
-            let reads = self.clients.0[host.0 as usize].deleted_reads.entry(partition.clone()).or_default();
+            let reads = self.clients[host.0 as usize].deleted_reads.entry(partition.clone()).or_default();
             (reads.records, reads.highest) = (reads.records + records as u64, reads.highest.max(position));
             if records > 0 {
                 reads.last_poll = Some((event.event, position));
@@ -481,19 +417,5 @@ impl Model {
             let own = records.iter().filter(|(_, value)| value.load() == producer.number);
             self.logs[log].delivered.extend(own.copied());
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_long_poll_counts_for_twice_its_length() {
-        let (mut client, took) = (Client::default(), Duration::from_secs(10));
-        let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
-        client.note_long_poll(at(100), took);
-        client.note_long_poll(at(101), took / 10);
-        assert_eq!([119, 120].map(|now| client.repeated_processing_time(at(now))), [took, Duration::ZERO]);
     }
 }

@@ -84,19 +84,10 @@ impl Model {
         self.clock_at(host, self.now).gain
     }
 
-    /// Returns the time that slow clocks have lost so far, of nodes and of clients. It extends the bounds on waits for timers.
-    pub fn clock_loss(&self) -> Duration {
-        self.nodes_clock_loss() + self.max_clock_loss(|host| !self.is_server(host))
-    }
-
     /// Returns the most time that the clock of a node or ZooKeeper server has lost so far.
     pub fn nodes_clock_loss(&self) -> Duration {
-        self.max_clock_loss(|host| self.is_server(host))
-    }
-
-    fn max_clock_loss(&self, is_selected: impl Fn(HostId) -> bool) -> Duration {
-        let hosts = self.clocks.keys().filter(|host| is_selected(**host));
-        hosts.map(|host| self.clock_at(*host, self.now).loss).max().unwrap_or_default()
+        let servers = self.clocks.keys().filter(|host| self.is_server(**host));
+        servers.map(|host| self.clock_at(*host, self.now).loss).max().unwrap_or_default()
     }
 
     /// Returns the time on the wall clock of a host, in milliseconds since 1970. Rounding can add 1.
@@ -149,11 +140,5 @@ impl Model {
         let producer = self.config.producers.iter().find(|producer| producer.host == client);
         let id = producer.and_then(|producer| producer.transactional_id.as_deref()).unwrap_or_default();
         self.now - since + self.coordinator_clock_error(TRANSACTION_STATE_TOPIC, id, since)
-    }
-
-    /// Returns by how much the clocks of a coordinator and of its members can have shortened a session since an instant.
-    pub fn session_clock_error(&self, coordinator: HostId, members: &[HostId], since: Instant) -> Duration {
-        let losses = members.iter().map(|member| self.clock_drift(*member, since).1);
-        self.clock_drift(coordinator, since).0 + losses.max().unwrap_or_default()
     }
 }

@@ -3,11 +3,12 @@
 use broker::ids::{LogId, NodeId};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::time::Instant;
-use broker::trace::{ConfigResource, Election, MetadataEvent, Observation, PartitionSnapshot};
+use broker::trace::{ConfigResource, Election, MetadataEvent, PartitionSnapshot};
 use plan::HostId;
-use plan::trace::{CrashMode, EventData, StopKind, TraceEvent, WorldEvent};
+use plan::trace::{CrashMode, StopKind, TraceEvent, WorldEvent};
 
 use super::{ContributingEvent, LogModel, Model, ModelStep, PartitionStep, UncleanElection, UncleanShutdown};
+use crate::node_ids;
 
 /// The last changes of the settings that clear eligible leader replicas (ELR-5, KIP-966).
 #[derive(Debug, Clone, Default)]
@@ -112,8 +113,7 @@ impl Model {
         state: &PartitionSnapshot,
         step: &mut ModelStep,
     ) {
-        let index = self.index(id);
-        step.log = Some(index);
+        let index = self.event_log(id, step);
         self.log_index.newest.insert(id.partition.clone(), index);
         let in_sync = state.isr.iter().filter(|member| self.is_serving(**member));
         let in_sync: Vec<HostId> = in_sync.filter_map(|member| self.host_of(*member)).collect();
@@ -146,28 +146,25 @@ impl Model {
         }
         if state.leader_epoch != log.newest_epoch {
             (log.epoch_start, log.takeover.caught_up_at) = (None, None);
-            if let EventData::Node(Observation::MetadataCommitted { offset, .. }) = event.data {
-                log.takeover.epoch_record = offset;
-            }
         }
         log.newest_epoch = state.leader_epoch;
         if let Some(leader) = state.leader {
             log.leaders.entry(state.leader_epoch).or_insert(leader);
             log.last_leader = Some(leader);
             if election == Election::Unclean {
-                let (epoch, event, at) = (state.leader_epoch, event.event, event.at);
-                log.unclean_election = Some(UncleanElection { epoch, event, at, leader });
+                log.unclean_election = Some(UncleanElection { epoch: state.leader_epoch, leader });
             }
         }
         let how = if election == Election::Unclean { "unclean election: " } else { "" };
         let leader = state.leader.map_or("none".to_owned(), |leader| leader.to_string());
-        let isr: Vec<i32> = state.isr.iter().map(|member| member.0).collect();
-        let mut description =
-            format!("{how}{id}: leader {leader}, epoch {}, ISR {isr:?}", state.leader_epoch);
+        let mut description = format!(
+            "{how}{id}: leader {leader}, epoch {}, ISR {:?}",
+            state.leader_epoch,
+            node_ids(&state.isr)
+        );
         for (label, members) in [("elr", &state.elr), ("last known leader", &state.last_known_elr)] {
             if !members.is_empty() {
-                let members: Vec<i32> = members.iter().map(|member| member.0).collect();
-                description.push_str(&format!(", {label} {members:?}"));
+                description.push_str(&format!(", {label} {:?}", node_ids(members)));
             }
         }
         self.record_evidence(event, Some(index), description);
@@ -208,7 +205,6 @@ impl Model {
         step: &mut ModelStep,
     ) {
         self.track_faults(event, data);
-        self.record_disturbance(host, data, step);
         if let WorldEvent::FaultFired { id, what: description, .. } = data {
             self.recent_events.end_startup();
             self.record_evidence(event, None, format!("{description} ({id})"));
@@ -217,6 +213,7 @@ impl Model {
             self.detailed_at = *detailed_at;
         }
         let Some(id) = host else { return };
+        self.track_dropped_connections(id, data);
         let Some(host) = self.hosts.get_mut(id.0 as usize) else { return };
         match data {
             WorldEvent::Started { .. } => {
@@ -277,9 +274,7 @@ impl Model {
             _ => {}
         }
     }
-}
 
-impl Model {
     fn unclean_shutdown(&mut self, event: &TraceEvent, host: HostId, is_unregistered: bool) {
         let unclean_shutdown = UncleanShutdown { event: event.event, at: event.at, is_unregistered };
         for replica in self.logs.iter_mut().filter_map(|log| log.replicas.get_mut(&host)) {
@@ -313,9 +308,6 @@ impl Model {
     fn stop_replicas(&mut self, event: &TraceEvent, id: HostId, kind: &StopKind) {
         let is_wipe = *kind == StopKind::Crash(CrashMode::Wipe);
         let is_power_loss = is_wipe || *kind == StopKind::Crash(CrashMode::Power);
-        if is_power_loss {
-            self.hosts[id.0 as usize].lost_power_at = Some(event.at);
-        }
         if !kind.is_controlled_shutdown() {
             self.unclean_shutdown(event, id, false);
         }

@@ -26,8 +26,8 @@ pub struct Compacted {
     pub predates_run: bool,
     /// The cleaning passes in progress, by host.
     pub active_passes: VecMap<HostId, CleaningPass>,
-    /// The removed offsets, as non-adjacent ranges from start to end.
-    removed: BTreeMap<Offset, Offset>,
+    /// The removed offsets.
+    removed: RangeSet,
     /// Base offset, leader epoch and checksum of batches as cleaners wrote them.
     rewritten_batches: BTreeSet<(Offset, LeaderEpoch, u32)>,
     /// The removed transaction markers: the producer id, by offset.
@@ -100,38 +100,17 @@ impl CleaningPass {
 impl Compacted {
     /// Returns the first offset from `offset` on that no cleaner has removed.
     pub fn next_retained(&self, offset: Offset) -> Offset {
-        self.removed.range(..=offset).next_back().map_or(offset, |(_, end)| offset.max(*end))
+        self.removed.range_of(offset).map_or(offset, |removed| removed.end)
     }
 
     /// Returns the start of the removed range just below `offset`, or `offset` if there is none.
     pub(super) fn gap_before(&self, offset: Offset) -> Offset {
-        self.removed
-            .range(..offset)
-            .next_back()
-            .filter(|(_, end)| offset <= **end)
-            .map_or(offset, |(first, _)| *first)
+        self.removed.range_of(offset - 1).map_or(offset, |removed| removed.start)
     }
 
     /// Returns the ranges within `from..to` that no cleaner has removed.
     pub fn retained_ranges(&self, from: Offset, to: Offset) -> impl Iterator<Item = (Offset, Offset)> {
-        let run = move |from: Offset| {
-            let first = self.next_retained(from);
-            if first < to {
-                Some((first, self.removed.range(first..to).next().map_or(to, |(next, _)| *next)))
-            } else {
-                None
-            }
-        };
-        std::iter::successors(run(from), move |(_, end)| run(*end))
-    }
-
-    fn remove(&mut self, offset: Offset) {
-        let before = self.removed.range(..=offset).next_back().map(|(first, end)| (*first, *end));
-        if before.is_none_or(|(_, end)| end <= offset) {
-            let first = before.filter(|(_, end)| *end == offset).map_or(offset, |(first, _)| first);
-            let end = self.removed.remove(&(offset + 1)).unwrap_or(offset + 1);
-            self.removed.insert(first, end);
-        }
+        self.removed.iter_gaps(from, to)
     }
 }
 
@@ -243,7 +222,6 @@ impl Model {
         data: &Observation,
         step: &mut ModelStep,
     ) {
-        step.log = Some(index);
         let log = &mut self.logs[index];
         match *data {
             Observation::CleaningBegan { to, delete_retention_ms, ref records, .. } => {
@@ -264,7 +242,7 @@ impl Model {
                 step.removed =
                     before.iter().filter(|(record, _)| !kept.contains(&record.offset)).copied().collect();
                 for (record, _) in &step.removed {
-                    log.compacted.remove(record.offset);
+                    log.compacted.removed.insert(record.offset);
                 }
                 log.compacted
                     .rewritten_batches

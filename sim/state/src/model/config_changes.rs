@@ -102,11 +102,6 @@ impl Model {
                     MetadataEvent::ConfigChanged { resource, name, value } => {
                         self.on_config_record(resource, (name.clone(), value.clone()))
                     }
-                    MetadataEvent::FeatureChanged { name, level: 1.. }
-                        if self.firings.requests().next().is_some() =>
-                    {
-                        self.settings.enabled_at.insert(name.clone(), event.at);
-                    }
                     // A client may have created it, without overrides. Those of the plan follow in the same batch.
                     MetadataEvent::TopicCreated { topic, .. } if self.is_topic_deleted(topic) => {
                         self.change_configs(&ConfigResource::Topic(topic.clone()), ConfigMap::clear)

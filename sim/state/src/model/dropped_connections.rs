@@ -21,7 +21,7 @@ pub struct DroppedConnection {
 
 impl Model {
     pub(super) fn track_dropped_connections(&mut self, client: HostId, data: &WorldEvent) {
-        let all = &mut self.disturbances.dropped_connections;
+        let all = &mut self.dropped_connections;
         let mut open = all.iter_mut().filter(|dropped| dropped.client == client && dropped.to.is_none());
         match *data {
             WorldEvent::DroppedConnectionUsed { connection: id, idle_timeout, .. }
@@ -45,13 +45,12 @@ impl Model {
 
     /// Returns the dropped connections that clients have used, oldest first.
     pub fn dropped_connections(&self) -> &[DroppedConnection] {
-        &self.disturbances.dropped_connections
+        &self.dropped_connections
     }
 
     /// Returns a dropped connection that one of these clients is using now.
     pub fn open_dropped_connection(&self, clients: &[HostId]) -> Option<&DroppedConnection> {
-        self.disturbances
-            .dropped_connections
+        self.dropped_connections
             .iter()
             .rfind(|dropped| dropped.to.is_none() && clients.contains(&dropped.client))
     }
@@ -59,8 +58,7 @@ impl Model {
     /// Returns for how much of a period a client was using at least one dropped connection.
     pub fn time_on_dropped_connections(&self, client: HostId, (from, to): (Instant, Instant)) -> Duration {
         let (mut counted_to, mut time) = (from, Duration::ZERO);
-        for dropped in self.disturbances.dropped_connections.iter().filter(|dropped| dropped.client == client)
-        {
+        for dropped in self.dropped_connections.iter().filter(|dropped| dropped.client == client) {
             let end = dropped.to.unwrap_or(to).min(to);
             time += end.saturating_since(dropped.from.max(counted_to));
             counted_to = counted_to.max(end);

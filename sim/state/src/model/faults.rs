@@ -1,29 +1,21 @@
-//! The faults that are active, each with its size and its reach.
-//!
-//! A *minor* fault only delays messages, by too little for a timeout: it extends time bounds by [`Model::fault_delay`]
-//! and suspends nothing. Any other fault suspends the bounds of the hosts that it reaches.
+//! The network, disk and clock faults that are active, and the groups that failovers have moved.
 
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
-use plan::trace::{TraceEvent, WorldEvent};
-use plan::{HostId, HostKind};
+use plan::trace::{HostState, StopKind, TraceEvent, WorldEvent};
 use scenarios::model::FaultAction;
 
-use super::{ContributingEvent, LogModel, Model, ModelStep};
+use super::{ContributingEvent, Model, ModelStep};
 use crate::Firing;
-
-/// The most delayed messages in a row that one bounded action needs, such as the start of a consumer. Source: ours.
-const MESSAGES_PER_BOUND: u32 = 60;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Faults {
     active: Vec<Firing>,
-    /// The highest sum of the sizes of minor faults that were active together.
-    max_delay: Duration,
-    /// The time in which the minor faults that are healed have delayed messages.
-    past_time: Duration,
-    /// The last time that a lasting fault was healed, or a node started, stopped, paused or resumed.
+    /// The last time that a fault of the cluster fired or ended, a node started, stopped or resumed, or the controller
+    /// changed.
     changed_at: Instant,
+    /// Whether a controller has been active.
+    has_had_controller: bool,
 }
 
 /// The groups that failovers have moved from and to this cluster.
@@ -37,39 +29,33 @@ pub struct GroupMoves {
 
 impl Model {
     /// Records a fault that has just fired or been healed.
-    pub(super) fn on_firing(&mut self, mut firing: Firing, step: &mut ModelStep) {
-        let clock =
-            if let Some(FaultAction::Clock(clock)) = firing.action() { Some(clock.clone()) } else { None };
-        let size = firing.planned.as_ref().and_then(|planned| self.config.plan.max_delay_of(planned));
+    pub(super) fn on_firing(&mut self, firing: Firing, step: &mut ModelStep) {
         if firing.healed_at.is_some() {
             step.fault = self.faults.active.extract_if(.., |fault| fault.start == firing.start).next();
-            match &step.fault {
-                Some(fault) if fault.size.is_none() => self.faults.changed_at = self.now,
-                Some(fault) => self.faults.past_time += self.delaying_time(fault),
-                None => {}
-            }
         } else if !firing.is_instant() {
-            let others: Duration = self.faults.active.iter().filter_map(|fault| fault.size).sum();
-            firing.size = size.filter(|size| others + *size <= self.config.harmless_delay);
-            self.faults.max_delay = self.faults.max_delay.max(others + firing.size.unwrap_or_default());
             self.faults.active.push(firing.clone());
             step.fault = Some(firing.clone());
-        } else if size.is_some() {
-            firing.size = size;
-            step.fault = Some(firing.clone());
         }
-        if let Some(clock) = clock {
-            self.change_clocks(&firing, &clock);
-            if size.is_none() && firing.targets.iter().any(|host| self.is_server(*host)) {
-                self.faults.changed_at = self.now;
-            }
+        if let Some(FaultAction::Clock(clock)) = firing.action() {
+            self.change_clocks(&firing, clock);
         }
-        self.record_fault_disturbance(&firing, step.fault.is_some());
+        let has_node = firing.targets.iter().any(|host| self.is_server(*host));
+        if step.fault.is_some() || has_node || firing.operation().is_some() {
+            self.faults.changed_at = self.now;
+        }
+    }
+
+    /// Notes that a controller has become active or has resigned.
+    pub(super) fn on_controller_changed(&mut self) {
+        if self.faults.has_had_controller {
+            self.faults.changed_at = self.now;
+        }
+        self.faults.has_had_controller = true;
     }
 
     pub(super) fn track_faults(&mut self, event: &TraceEvent, data: &WorldEvent) {
         match data {
-            WorldEvent::FaultFired { .. } => {}
+            WorldEvent::Started { incarnation: 0 } | WorldEvent::Stopped { kind: StopKind::End } => {}
             WorldEvent::GroupMoved { group } => {
                 let moved = ContributingEvent::event(event, format!("a failover moves group {group}"));
                 self.group_moves.departures.insert(group.clone(), moved);
@@ -79,7 +65,11 @@ impl Model {
                 self.group_moves.arrivals.insert(group.clone(), event.event);
                 self.add_failback_topics();
             }
-            _ if event.host.is_some_and(|host| self.is_server(host)) => self.faults.changed_at = event.at,
+            WorldEvent::Started { .. } | WorldEvent::Stopped { .. } | WorldEvent::Resumed
+                if event.host.is_some_and(|host| self.is_server(host)) =>
+            {
+                self.faults.changed_at = event.at
+            }
             _ => {}
         }
     }
@@ -137,49 +127,25 @@ impl Model {
         &self.faults.active
     }
 
-    /// Returns whether an active fault [disturbs](Firing::disturbs) one of the selected hosts.
-    pub fn is_disturbed(&self, is_needed: impl Fn(HostId) -> bool) -> bool {
-        self.faults.active.iter().any(|fault| fault.disturbs(&is_needed))
+    /// Returns whether a network, disk or clock fault is active. No time bound runs meanwhile.
+    pub fn has_active_fault(&self) -> bool {
+        !self.faults.active.is_empty()
     }
 
-    /// Returns whether a partition needs this host to commit records and to elect a leader: it has a replica, or can
-    /// keep the metadata.
-    pub fn is_needed_by(&self, log: &LogModel, host: HostId) -> bool {
-        match self.config.plan.hosts.get(host.0 as usize).map(|host| &host.kind) {
-            Some(HostKind::Node { node_id, is_controller: false, .. }) if !self.uses_zookeeper() => {
-                log.partition.as_ref().is_none_or(|state| state.replicas.contains(node_id))
-            }
-            _ => self.is_server(host),
-        }
-    }
-
-    /// Returns the time by which the minor faults so far extend a time bound.
-    pub fn fault_delay(&self) -> Duration {
-        self.delay_of(MESSAGES_PER_BOUND)
-    }
-
-    /// Returns the most that the minor faults so far delay this many messages in a row: no longer than they have lasted.
-    fn delay_of(&self, messages: u32) -> Duration {
-        let active: Duration = self.faults.active.iter().map(|fault| self.delaying_time(fault)).sum();
-        (self.faults.max_delay * messages).min(self.faults.past_time + active)
-    }
-
-    /// Returns the time from the start of a minor fault until the arrival of a message that is sent now.
-    fn delaying_time(&self, fault: &Firing) -> Duration {
-        fault.size.map_or(Duration::ZERO, |size| self.now - fault.start.at + size)
-    }
-
-    /// Returns the longest usual time for this many round trips in a row, with the minor faults so far.
-    pub fn round_trips(&self, count: u32) -> Duration {
-        self.config.round_trip * count + self.delay_of(2 * count)
-    }
-
-    /// Returns the time since which no network, disk or clock fault has been active and no node has changed
-    /// its state. Returns `None` while such a fault is active.
-    pub fn undisturbed_since(&self) -> Option<Instant> {
-        if self.is_disturbed(|_| true) {
+    /// Returns the time from which every time bound counts: the last fault, or the last change of a node or of the
+    /// controller. Returns `None` while a network, disk or clock fault is active or a node is paused, and in a network
+    /// that is too slow or lossy for the configured timeouts.
+    pub fn fault_free_since(&self) -> Option<Instant> {
+        let is_paused = |host| self.is_server(host) && self.cluster.state(host) == HostState::Paused;
+        let has_pause = self.config.plan.hosts().any(|(host, _)| is_paused(host));
+        if self.has_active_fault() || has_pause || !self.config.has_reliable_network() {
             return None;
         }
         Some(self.faults.changed_at)
+    }
+
+    /// Returns whether the cluster has been [fault-free](Self::fault_free_since) for this long, or since the start.
+    pub fn is_fault_free_for(&self, time: Duration) -> bool {
+        self.fault_free_since().is_some_and(|since| since == Instant::ZERO || self.now - since > time)
     }
 }

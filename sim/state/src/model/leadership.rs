@@ -18,8 +18,6 @@ pub struct Takeover {
     /// The newest epoch during which a broker began to lead without a new leader epoch, as a restarted leader
     /// can.
     pub resumed_epoch: LeaderEpoch,
-    /// The offset in the metadata log of the record that began the newest epoch.
-    pub epoch_record: Offset,
     /// The event at which a replica last became the leader.
     pub event: u64,
     /// The time at which the newest leader's high watermark reached the start of its epoch.
@@ -32,23 +30,17 @@ impl Default for Takeover {
             newest_leader: None,
             started_epoch: NO_EPOCH,
             resumed_epoch: NO_EPOCH,
-            epoch_record: 0,
             event: 0,
             caught_up_at: None,
         }
     }
 }
 
-/// When a log's high watermark has moved, and since when it is due to move.
+/// Since when a log's high watermark is due to move.
 #[derive(Debug, Clone, Default)]
 pub struct CommitProgress {
     /// Since when a leader has had records above its high watermark without advancing it.
     uncommitted_since: Option<Instant>,
-    /// The last time that the high watermark advanced after being stuck below the log end offset for a second
-    /// or more.
-    pub resumed_at: Instant,
-    /// The time at which the current leader last moved the high watermark.
-    pub committed_at: Instant,
 }
 
 impl CommitProgress {
@@ -60,11 +52,6 @@ impl CommitProgress {
         self.uncommitted_since.is_some_and(|since| now - since < Self::MAX_IN_FLIGHT_TIME)
     }
 
-    /// Returns since when a leader has had records above the high watermark without moving it.
-    pub fn uncommitted_since(&self) -> Option<Instant> {
-        self.uncommitted_since
-    }
-
     /// Records that a leader has appended records that are not yet committed.
     pub fn record_leader_append(&mut self, now: Instant) {
         self.uncommitted_since.get_or_insert(now);
@@ -72,11 +59,6 @@ impl CommitProgress {
 
     /// Records that the newest epoch's leader has committed everything below `high_watermark`.
     pub fn record_commit(&mut self, high_watermark: Offset, leader_end: Offset, now: Instant) {
-        self.committed_at = now;
-        let since = self.uncommitted_since.take();
-        if since.is_some_and(|since| now - since >= Self::MAX_IN_FLIGHT_TIME) {
-            self.resumed_at = now;
-        }
         self.uncommitted_since = (high_watermark < leader_end).then_some(now);
     }
 }

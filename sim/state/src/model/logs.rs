@@ -7,17 +7,11 @@ use plan::trace::TraceEvent;
 
 use super::aborted::InheritedBatches;
 use super::{
-    AppendedBatch, CommittedLoss, EpochAppends, Fork, HashChain, LogModel, LogStartAdvance, LostTail,
-    RecoveredLog, Replica,
+    AppendedBatch, EpochAppends, Fork, HashChain, LogModel, LogStartAdvance, LostTail, RecoveredLog, Replica,
 };
 use crate::{Model, ModelStep};
 
 impl LogModel {
-    /// Returns whether a committed record at this offset was ever discarded.
-    pub fn was_discarded(&self, offset: Offset) -> bool {
-        self.forks.iter().any(|fork| fork.offsets.contains(&offset))
-    }
-
     /// Notes a replica that an earlier run has left, whose local log begins at `local_start`.
     fn inherit(&mut self, local_start: Offset, batches: &[BatchSummary]) {
         // Only committed records are deleted from a disk.
@@ -153,8 +147,6 @@ impl Model {
             AppendRole::Leader(epoch) => {
                 let appends = log.appends_by_epoch.entry(epoch).or_insert_with(|| EpochAppends {
                     leader: host,
-                    event: event.event,
-                    at: event.at,
                     batches: Vec::new(),
                     rewritten_from: None,
                     resumes_at: None,
@@ -214,7 +206,7 @@ impl Model {
         replica.remember_truncation(replica.chain.clone());
         match rebuilt {
             Some(chain) => replica.chain = chain,
-            None => _ = replica.chain.truncate(to),
+            None => replica.chain.truncate(to),
         }
         replica.start = if is_reset { to } else { replica.start };
         replica.local_start = replica.local_start.min(to);
@@ -325,24 +317,24 @@ impl Model {
             return;
         }
         let Some(replica) = replicas.get(&host) else { return };
-        let loss = if !replica.chain.contains(committed) {
-            let (from, to) = (replica.chain.divergence_offset(committed), committed.end());
-            let last_epoch = committed.last_epoch().unwrap_or(epoch - 1);
+        let mut loss = None;
+        if !replica.chain.contains(committed) {
+            let from = replica.chain.divergence_offset(committed);
+            loss = Some(Fork {
+                offsets: from..committed.end(),
+                epoch: committed.last_epoch().unwrap_or(epoch - 1),
+            });
             let is_merged = from < committed.merged_end();
             committed.truncate(from);
             if committed.end() < from {
                 // The new leader's log begins within a batch of the old one, or ends within merged batches.
                 *committed = HashChain::starting_at(from, is_merged.then_some(&replica.chain));
             }
-            Some(CommittedLoss { log: index, host, epoch, from, to, last_epoch })
-        } else {
-            None
-        };
+        }
         // The new leader may never report again what it learned to be committed as a follower.
         committed.extend_from(&replica.chain, replica.high_watermark);
-        step.fork =
-            loss.as_ref().map(|loss| log.fork(Fork { offsets: loss.from..loss.to, epoch: loss.last_epoch }));
-        step.takeover = Some(loss);
+        step.fork = loss.map(|fork| log.fork(fork));
+        step.takeover = Some(host);
     }
 
     /// Records that the log start offset on `host` advanced to `to`, and whether retention caused it.

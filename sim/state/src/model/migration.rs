@@ -10,13 +10,9 @@ use broker::zk::{ZkModeEvent, ZnodeWrite};
 use broker::zookeeper::{Version, Zxid};
 use plan::HostId;
 use plan::trace::{EventData, MigrationStep, TraceEvent, WorldEvent};
-use reports::model::WaitReason;
 use scenarios::model::FaultType;
 
 use super::{ContributingEvent, LogModel, Model, ModelStep};
-
-/// The longest wait for the migration driver that does not count as a disturbance. Source: ours.
-const USUAL_WRITE_BEHIND: Duration = Duration::from_secs(1);
 
 /// The reason why the controller does not elect a leader for a partition, or remove a failed follower.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,10 +47,6 @@ pub(super) struct MigrationModel {
     stale_requests: VecMap<NodeId, u64>,
     /// The logs that were copied without a leader, until the quorum next unfences a broker.
     copied_without_leader: VecSet<LogId>,
-    /// The last event at which the side in charge has changed.
-    handover: Option<ContributingEvent>,
-    /// The last fault that changed a znode by hand.
-    znode_fault: Option<ContributingEvent>,
 }
 
 impl Model {
@@ -63,11 +55,6 @@ impl Model {
         match &event.data {
             EventData::World(WorldEvent::MigrationStep { step: MigrationStep::Provision }) => {
                 self.begin_metadata_log()
-            }
-            EventData::World(WorldEvent::FaultFired { id, n, kind, what, .. })
-                if *kind == FaultType::Znode =>
-            {
-                self.migration.znode_fault = Some(ContributingEvent::fault(event, id, *n, what));
             }
             EventData::Node(Observation::ZkMode(ZkModeEvent::ControlRequest {
                 is_kraft: true,
@@ -95,16 +82,17 @@ impl Model {
         if self.migration.handovers != self.cluster.migration().handovers() {
             self.on_handover(event);
         }
-        if step.is_new_metadata {
-            let (cluster, fenced) = (&self.cluster, &mut self.migration.fenced_before_copy);
-            let is_renewed = |node| matches!(&event.data, EventData::Node(data) if registers(data, node));
-            if let EventData::Node(Observation::MetadataCommitted { record, .. }) = &event.data {
-                self.migration.copied_without_leader.retain(|id| !triggers_election(record, id));
+        if let EventData::Node(Observation::MetadataCommitted { record, .. }) = &event.data
+            && step.is_new_metadata
+        {
+            self.migration.copied_without_leader.retain(|id| !triggers_election(record, id));
+            self.migration.fenced_before_copy.retain(|node| self.cluster.is_fenced(*node) == Some(true));
+            if let MetadataEvent::BrokerRegistered { broker, .. } = record {
+                self.migration.fenced_before_copy.remove(broker);
             }
-            fenced.retain(|node| cluster.is_fenced(*node) == Some(true) && !is_renewed(*node));
         }
         if self.migration.undelivered.is_some() && !(self.is_dual_writing() && self.has_zookeeper_brokers()) {
-            self.end_write_behind();
+            self.migration.undelivered = None;
         }
     }
 
@@ -127,11 +115,13 @@ impl Model {
                     _ => {}
                 }
             }
-            ZkModeEvent::Migration(MigrationEvent::State(DriverState::DualWrite)) => self.end_write_behind(),
+            ZkModeEvent::Migration(MigrationEvent::State(DriverState::DualWrite)) => {
+                self.migration.undelivered = None
+            }
             ZkModeEvent::Migration(MigrationEvent::Written { offset, .. })
                 if self.migration.undelivered.is_some_and(|(last, _)| last <= *offset) =>
             {
-                self.end_write_behind()
+                self.migration.undelivered = None
             }
             _ => {}
         }
@@ -156,18 +146,10 @@ impl Model {
                 state.partition_epoch = znode.0;
             }
         }
-        self.disturbances.controller_changed(event.at);
+        self.on_controller_changed();
         let side = if is_kraft { "the KRaft quorum" } else { "ZooKeeper" };
         let description = format!("{side} has the valid metadata from here on");
-        self.migration.handover = Some(ContributingEvent::event(event, description.clone()));
         self.record_evidence(event, None, description);
-    }
-
-    fn end_write_behind(&mut self) {
-        if let Some(since) = self.long_write_behind() {
-            self.disturbances.add_past(since, self.now);
-        }
-        self.migration.undelivered = None;
     }
 
     /// Returns whether the quorum has the valid metadata, and writes it to ZooKeeper.
@@ -185,11 +167,6 @@ impl Model {
     /// Returns since when brokers in ZooKeeper mode have been waiting for changes that the quorum has committed.
     pub fn write_behind_since(&self) -> Option<Instant> {
         self.migration.undelivered.map(|(_, since)| since)
-    }
-
-    /// Like [`Model::write_behind_since`], if the wait is long enough to delay clients.
-    pub(super) fn long_write_behind(&self) -> Option<Instant> {
-        self.write_behind_since().filter(|since| self.now - *since > USUAL_WRITE_BEHIND)
     }
 
     /// Returns whether a broker has been fenced since before the copy, so that it may still be in ISRs.
@@ -234,14 +211,10 @@ impl Model {
         Some(ElectionBlock::FencedBeforeCopy)
     }
 
-    /// Returns the last event at which the side in charge has changed.
-    pub fn handover(&self) -> Option<&ContributingEvent> {
-        self.migration.handover.as_ref()
-    }
-
     /// Returns the last fault that changed a znode by hand, which a rollback does too.
     pub fn znode_fault(&self) -> Option<&ContributingEvent> {
-        self.migration.znode_fault.as_ref()
+        let last = self.firings.0.iter().rfind(|firing| firing.kind == FaultType::Znode)?;
+        self.cluster.migrates().then_some(&last.start)
     }
 
     /// Returns the number of times that a host has lost its metadata log and `quorum-state`: with its disk, or as
@@ -267,18 +240,15 @@ fn triggers_election(record: &MetadataEvent, id: &LogId) -> bool {
     }
 }
 
-fn registers(event: &Observation, node: NodeId) -> bool {
-    use MetadataEvent::BrokerRegistered;
-    matches!(event, Observation::MetadataCommitted { record: BrokerRegistered { broker, .. }, .. } if *broker == node)
-}
-
 impl ElectionBlock {
-    /// Returns the name of this cause in reports.
-    pub fn outage(self) -> WaitReason {
+    /// Describes the state of the partition.
+    pub fn text(self) -> &'static str {
         match self {
-            ElectionBlock::HighQuorumEpoch => WaitReason::HighQuorumEpoch,
-            ElectionBlock::FencedBeforeCopy => WaitReason::FencedBeforeCopy,
-            ElectionBlock::UnfencedBeforeCopy => WaitReason::UnfencedBeforeCopy,
+            ElectionBlock::HighQuorumEpoch => "the rollback left a higher epoch, KAFKA-20488",
+            ElectionBlock::FencedBeforeCopy => {
+                "the migration copied an ISR with a broker that was already fenced"
+            }
+            ElectionBlock::UnfencedBeforeCopy => "the migration copied the partition without a leader",
         }
     }
 }

@@ -12,7 +12,7 @@ use broker::collections::VecMap;
 use broker::group::{OFFSETS_TOPIC, partition_of};
 use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
-use broker::time::{Duration, Instant};
+use broker::time::Instant;
 use broker::trace::QuorumRole;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
@@ -32,13 +32,10 @@ mod compacted;
 mod config_changes;
 mod data_work;
 mod dead_letters;
-mod dependencies;
-mod disturbances;
 mod dropped_connections;
 mod evidence;
 mod external;
 mod faults;
-mod impairments;
 mod leadership;
 mod log_index;
 mod logs;
@@ -63,8 +60,8 @@ mod topics;
 mod transaction_owners;
 mod zookeeper;
 
-use crate::CheckerConfig;
-use clients::Clients;
+use crate::{CheckerConfig, effective_min_isr};
+use clients::Client;
 use commits::Commits;
 use faults::Faults;
 use settings::Settings;
@@ -84,10 +81,9 @@ pub use leadership::{CommitProgress, Copies, Takeover};
 pub use migration::ElectionBlock;
 pub use offset_expiry::OffsetExpiryTracker;
 pub use offset_resets::{GroupRequest, OffsetMove};
-pub use permanent::{OutOfService, PermanentOutage};
+pub use permanent::OutOfService;
 pub use replica::{
-    AppendedBatch, CommittedLoss, EpochAppends, Fork, LogModel, LostTail, Replica, UncleanElection,
-    UncleanShutdown,
+    AppendedBatch, EpochAppends, Fork, LogModel, LostTail, Replica, UncleanElection, UncleanShutdown,
 };
 pub use resent_writes::ResentWrite;
 pub use settings::LOAD_TIME;
@@ -122,11 +118,12 @@ pub struct Model {
     /// The groups that failovers have moved.
     pub group_moves: GroupMoves,
     losses: permanent::Losses,
-    data_work: data_work::DataWork,
-    disturbances: disturbances::Disturbances,
+    throttled: VecMap<ThrottledFollower, data_work::Period>,
+    dropped_connections: Vec<dropped_connections::DroppedConnection>,
 
     topics: Topics,
-    clients: Clients,
+    /// Every client, indexed by host.
+    clients: Vec<Client>,
     commits: Commits,
     offset_resets: offset_resets::OffsetResets,
     stream_records: VecMap<String, StreamRecords>,
@@ -167,11 +164,11 @@ impl Model {
             ledger: Default::default(),
             group_moves: Default::default(),
             losses: Default::default(),
-            data_work: data_work::DataWork::default(),
-            disturbances: disturbances::Disturbances::default(),
+            throttled: VecMap::new(),
+            dropped_connections: Vec::new(),
 
             topics: Topics::default(),
-            clients: Clients::new(count),
+            clients: vec![Client::default(); count],
             commits: Commits::default(),
             offset_resets: offset_resets::OffsetResets::default(),
             stream_records: VecMap::new(),
@@ -347,14 +344,14 @@ impl Model {
         self.now < self.detailed_at
     }
 
+    /// Returns whether the settle phase has begun.
+    pub fn is_settling(&self) -> bool {
+        self.is_settling
+    }
+
     /// Returns the time of the last event.
     pub fn now(&self) -> Instant {
         self.now
-    }
-
-    /// Returns the instant that was this long ago, or the start of the run.
-    pub fn ago(&self, time: Duration) -> Instant {
-        Instant::ZERO + (self.now - Instant::ZERO).saturating_sub(time)
     }
 
     /// Returns whether this broker may have expired a producer whose last batch has this timestamp (KIP-854).
@@ -390,21 +387,6 @@ impl Model {
         self.cluster.state(host) == HostState::Up
     }
 
-    /// Returns whether a stream application has running instances, and all of them still wait for their global tables.
-    pub fn awaits_global_tables(&self, application: &str) -> bool {
-        let has_tables = self
-            .config()
-            .streams
-            .get(application)
-            .is_some_and(|spec| !spec.topology.global_tables.is_empty());
-        if !has_tables {
-            return false;
-        }
-        let members = self.config().groups.get(application).map(|spec| &spec.members);
-        let mut running = members.into_iter().flatten().filter(|host| self.is_running(**host)).peekable();
-        running.peek().is_some() && running.all(|host| !self.client(*host).is_thread_started)
-    }
-
     /// Returns whether the last process that stopped on a host was shut down on request.
     pub fn was_shut_down(&self, host: HostId) -> bool {
         self.hosts[host.0 as usize].was_clean_shutdown
@@ -412,8 +394,7 @@ impl Model {
 
     /// Returns whether no process is expected on a client's host: it was shut down on request, or has never started.
     pub fn is_retired(&self, host: HostId) -> bool {
-        self.cluster.state(host) == HostState::Down
-            && (self.was_shut_down(host) || self.client(host).stopped_at.is_none())
+        self.cluster.state(host) == HostState::Down && (self.was_shut_down(host) || !self.has_stopped(host))
     }
 
     /// Returns whether a host's disk was ever replaced by an empty one.
@@ -494,7 +475,7 @@ impl Model {
         };
         log.partition.as_ref().is_some_and(|state| {
             state.leader.is_some()
-                && state.isr.len() as i32 >= state.min_isr.min(state.replicas.len() as i32)
+                && state.isr.len() >= effective_min_isr(state)
                 && state.isr.iter().all(is_working)
                 && !log.is_stopped_by_resent_write(|node| !is_working(node))
         })
@@ -517,8 +498,6 @@ impl Model {
     /// Processes one event and records its effect in `step`, which must be empty.
     pub fn observe(&mut self, event: &TraceEvent, step: &mut ModelStep) {
         self.now = event.at;
-        self.end_overdue_loads();
-        self.track_failures(event);
         if let (EventData::Node(observation), Some(host)) = (&event.data, event.host) {
             step.started_serving = if self.cluster.is_zookeeper_mode() {
                 self.cluster.noticed_broker(host, observation)
@@ -555,8 +534,10 @@ impl Model {
                 // The network does not know which thread of a process gets an error.
                 let is_of_process = matches!(data, WorldEvent::ErrorInjected { .. });
                 for thread in host.iter().flat_map(|host| self.config.threads_with(*host)) {
-                    if is_of_process || Some(thread) == host {
-                        self.clients.on_world_event(event, thread, data);
+                    if let Some(client) = self.clients.get_mut(thread.0 as usize)
+                        && (is_of_process || Some(thread) == host)
+                    {
+                        client.on_world_event(event, data);
                     }
                 }
             }
@@ -578,6 +559,11 @@ impl Model {
     /// Returns the index of a log, and adds the log if it is new.
     fn index(&mut self, id: &LogId) -> usize {
         self.log_index.find_or_add(id, &mut self.logs)
+    }
+
+    /// Like [`Model::index`], and notes that the event is about this log.
+    fn event_log(&mut self, id: &LogId, step: &mut ModelStep) -> usize {
+        *step.log.insert(self.index(id))
     }
 
     /// Returns whether a node considers itself the leader of the metadata quorum.

@@ -1,6 +1,6 @@
 //! Applies the events of Kafka nodes to the model.
 
-use broker::trace::{Load, Observation, QuorumRole, TruncationReason};
+use broker::trace::{Observation, QuorumRole, TruncationReason};
 use plan::HostId;
 use plan::trace::TraceEvent;
 
@@ -22,34 +22,28 @@ impl Model {
     ) {
         match observation {
             Observation::LogOpened { log, log_start, log_end, high_watermark, batches } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 self.on_log_opened(index, host, (*log_start, *log_end, *high_watermark), batches, step);
                 self.on_producer_expiry(event, index, host);
                 self.on_log_start_advanced(event, index, host, *log_start, step);
             }
             Observation::LogCreated { log } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 self.on_log_opened(index, host, (0, 0, 0), &[], step);
             }
             Observation::LogDeleted { log } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 let log = &mut self.logs[index];
                 if let Some(replica) = log.replicas.remove(&host) {
                     log.keep_former_chains(replica.before_truncations.into_iter().chain([replica.chain]));
                 }
             }
             Observation::Appended { log, role, batch } => {
-                let index = self.index(log);
-                step.log = Some(index);
-                self.hosts[host.0 as usize].appended_bytes += u64::from(batch.bytes);
+                let index = self.event_log(log, step);
                 self.on_append(event, index, host, *role, batch, step);
             }
             Observation::Truncated { log, from, to, reason } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 if *reason != TruncationReason::Recovery {
                     step.high_watermark_before_truncation =
                         self.logs[index].replica(host).map(|replica| replica.high_watermark);
@@ -80,14 +74,12 @@ impl Model {
                 }
             }
             Observation::Flushed { log, up_to } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 let replica = self.logs[index].replica_mut(host);
                 replica.flushed = replica.flushed.max(*up_to);
             }
             Observation::HighWatermark { log, to, leader, .. } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 if Some(index) == self.log_index.metadata {
                     self.on_metadata_fetched(host, *to);
                 }
@@ -117,8 +109,7 @@ impl Model {
                 }
             }
             Observation::BecameLeader { log, leader_epoch, epoch_start, .. } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 let description =
                     format!("{} leads {log} in epoch {leader_epoch} from {epoch_start}", self.name(host));
                 self.record_evidence(event, Some(index), description);
@@ -138,8 +129,7 @@ impl Model {
                 self.on_become_leader(index, host, *leader_epoch, step);
             }
             Observation::LogStartAdvanced { log, to, .. } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 self.on_log_start_advanced(event, index, host, *to, step);
                 self.logs[index].replica_mut(host).start = *to;
                 if self.config.has_external_clients {
@@ -147,8 +137,7 @@ impl Model {
                 }
             }
             Observation::TransactionAborted { log, producer_id, first_offset, last_offset } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 self.logs[index].record_abort(host, *producer_id, *first_offset, *last_offset);
             }
             Observation::CleaningBegan { log, .. }
@@ -156,7 +145,7 @@ impl Model {
             | Observation::Cleaning { log, .. }
             | Observation::Uncleanable { log, .. }
             | Observation::FoundCompacted { log, .. } => {
-                let index = self.index(log);
+                let index = self.event_log(log, step);
                 self.on_cleaner_event(event, (index, host), observation, step);
             }
             Observation::OffsetCommitAccepted { group, partition, offset, member, .. } => {
@@ -172,39 +161,33 @@ impl Model {
                 );
             }
             Observation::FirstUndecided { log, offset } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 self.logs[index].replica_mut(host).first_unstable_offset = *offset;
             }
             Observation::IsrProposed { log, from, to, .. } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 let joining = to.iter().filter(|node| !from.contains(node));
                 for host in joining.filter_map(|node| self.cluster.host_of(*node)) {
                     self.logs[index].align_below_log_start(host);
                 }
             }
             Observation::FetcherChanged { log, leader_epoch, leader } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 if let Some(replica) = self.logs[index].replicas.get_mut(&host) {
                     replica.fetch_epoch = leader.map(|_| *leader_epoch);
                 }
             }
             Observation::BecameFollower { log, .. } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 if let Some(replica) = self.logs[index].replicas.get_mut(&host) {
                     replica.resign(event);
                 }
             }
             Observation::SegmentsExpired { log, .. } => {
-                let index = self.index(log);
-                (step.log, self.expiring) = (Some(index), Some((index, host)));
+                self.expiring = Some((self.event_log(log, step), host));
             }
             Observation::IsrCommitted { log, isr, .. } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 if let Some(replica) = self.logs[index].replicas.get_mut(&host) {
                     replica.known_isr_size = isr.len();
                 }
@@ -215,13 +198,7 @@ impl Model {
             Observation::ReplicaThrottled { log, follower, side, rate } => {
                 self.on_throttled(host, log, *follower, *side, *rate)
             }
-            Observation::LoadStarted { load: Load::Coordinator(partition), .. } => {
-                self.on_load_started(host, partition)
-            }
-            Observation::LoadEnded { load: Load::Coordinator(partition), .. } => {
-                self.end_loads(host, Some(partition))
-            }
-            Observation::ControllerActive { .. } => self.disturbances.controller_changed(event.at),
+            Observation::ControllerActive { .. } => self.on_controller_changed(),
             Observation::MetadataCommitted { record, .. } if step.is_new_metadata => {
                 self.on_metadata_record(event, record, step)
             }
@@ -243,8 +220,7 @@ impl Model {
             }
             Observation::Tiered(tiered) => self.on_tiered_event(event, host, tiered, step),
             Observation::DeadLettersAppended { log, batches } => {
-                let index = self.index(log);
-                step.log = Some(index);
+                let index = self.event_log(log, step);
                 for batch in broker::log::batches(batches.clone()).map_while(Result::ok) {
                     let letters = self.dead_letters_in(index, &batch);
                     self.shares.uncommitted_letters.extend(letters);

@@ -11,7 +11,6 @@ use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LogId, NodeId, TopicId};
-use broker::time::Instant;
 use broker::trace::Observation;
 use broker::zk::ZkModeEvent;
 use plan::HostId;
@@ -32,8 +31,6 @@ pub struct PartialTopic {
     pub listed_since: Option<ContributingEvent>,
     /// The numbers of partitions that brokers have listed.
     pub counts: VecSet<usize>,
-    /// When the last such broker got the rest. `None` while one lacks them.
-    pub ended_at: Option<Instant>,
 }
 
 /// The metadata of one broker process.
@@ -148,21 +145,12 @@ impl Model {
                 event,
                 format!("{name} lacks partitions of {topic} in its metadata"),
             );
-            let new = || PartialTopic {
-                since: now.clone(),
-                listed_since: None,
-                counts: VecSet::new(),
-                ended_at: None,
-            };
+            let new = || PartialTopic { since: now.clone(), listed_since: None, counts: VecSet::new() };
             let known = topics.entry(topic).or_insert_with(new);
             if count > 0 {
                 known.listed_since.get_or_insert(now);
                 known.counts.insert(count);
             }
-        }
-        for (topic, known) in topics.iter_mut() {
-            let lasts = caches.values().any(|cache| cache.partial.contains(topic));
-            known.ended_at = if lasts { None } else { known.ended_at.or(Some(event.at)) };
         }
     }
 

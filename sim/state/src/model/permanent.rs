@@ -2,16 +2,10 @@
 
 use broker::collections::VecMap;
 use broker::ids::{NodeId, Offset};
-use broker::time::Duration;
-use broker::trace::{Load, Observation};
-use plan::trace::{EventData, HostFailure, StopKind, TraceEvent, WorldEvent};
+use plan::trace::{HostFailure, TraceEvent};
 use plan::{HostId, MetadataQuorum};
-use reports::model::ProcessExit;
 
 use super::{ContributingEvent, LogModel, Model};
-
-/// The time that a broker gets to be unfenced, beyond the expiry of its old session. Source: ours.
-const STARTUP_TIME: Duration = Duration::from_secs(20);
 
 /// A host that stays down, paused or isolated.
 #[derive(Debug, Clone)]
@@ -20,21 +14,6 @@ pub struct OutOfService {
     pub since: ContributingEvent,
     /// The failure that keeps the host down, unless the scenario removed it.
     pub failure: Option<HostFailure>,
-}
-
-/// The reason why a partition never accepts writes again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PermanentOutage {
-    /// Every replica that may be elected is out of service.
-    Offline,
-    /// Fewer replicas remain than this `min.insync.replicas`.
-    BelowMinIsr(i32),
-    /// The partition needs a new leader or ISR, and the metadata quorum is lost.
-    NoQuorum(MetadataQuorum),
-    /// A [`super::ResentWrite`] has left the partition without a leader, or with an ISR that cannot commit.
-    ResentWrite,
-    /// The partition needs a new leader or ISR, and the migration keeps the controller from changing it.
-    ElectionBlocked(super::ElectionBlock),
 }
 
 /// The hosts, disks and voters that the cluster has lost for good.
@@ -51,55 +30,6 @@ pub(super) struct Losses {
 }
 
 impl Model {
-    /// Notes whether a process that exits or is killed by its probe should have been working. Call it before the
-    /// event changes the model.
-    pub(super) fn track_failures(&mut self, event: &TraceEvent) {
-        let Some(id) = event.host else { return };
-        let index = id.0 as usize;
-        let is_overdue = match &event.data {
-            EventData::Node(Observation::LoadStarted { load: Load::Logs, .. }) => {
-                self.hosts[index].recovered_at = Some(event.at + self.max_recovery_time(id));
-                return;
-            }
-            EventData::World(WorldEvent::FaultFired { id: fault, .. }) if fault == ProcessExit::PROBE => {
-                self.hosts[index].was_killed_by_probe = true;
-                let ready = self.undisturbed_since().max(self.hosts[index].recovered_at);
-                let allowed = self.config.broker_session_timeout + STARTUP_TIME;
-                self.is_running(id)
-                    && match self.node_of(id) {
-                        Some(_) => ready.is_some_and(|ready| event.at > ready + allowed),
-                        None => self.is_poll_overdue(id),
-                    }
-            }
-            EventData::World(WorldEvent::Stopped { kind: kind @ StopKind::Halt { .. } }) => {
-                // In ZooKeeper mode a broker cannot start while its previous session lasts.
-                self.is_server(id) && !kind.is_controlled_shutdown() && !self.cluster.has_stale_znode(id)
-            }
-            EventData::World(WorldEvent::Started { .. }) => {
-                if let Some(host) = self.hosts.get_mut(index) {
-                    host.was_killed_by_probe = false;
-                }
-                return;
-            }
-            _ => return,
-        };
-        let is_healthy = self.undisturbed_since().is_some()
-            && self.cluster.controller().is_some()
-            && (!self.uses_zookeeper() || self.has_zookeeper_quorum());
-        let failures = &mut self.hosts[index].unexplained_failures;
-        *failures = if is_overdue && is_healthy { *failures + 1 } else { 0 };
-    }
-
-    /// Returns whether a process is in a crash loop that neither a fault nor its start-up explains.
-    pub fn fails_without_reason(&self, host: HostId) -> bool {
-        self.hosts.get(host.0 as usize).is_some_and(|host| host.unexplained_failures >= 2)
-    }
-
-    /// Returns whether a host's liveness probe has killed it since its last start.
-    pub fn was_killed_by_probe(&self, host: HostId) -> bool {
-        self.hosts.get(host.0 as usize).is_some_and(|host| host.was_killed_by_probe)
-    }
-
     /// Returns the hosts that the settle phase does not bring back.
     pub fn out_of_service(&self) -> impl Iterator<Item = (HostId, &OutOfService)> {
         self.losses.out_of_service.iter().map(|(host, state)| (*host, state))
@@ -149,22 +79,11 @@ impl Model {
         self.losses.out_of_service.contains_key(&host) || self.losses.replaced_voters.contains_key(&host)
     }
 
-    /// Returns whether all brokers in ZooKeeper mode are gone for good. With no controller, the znodes keep
-    /// their last leaders.
-    pub fn has_no_broker_left(&self) -> bool {
-        self.cluster.has_no_broker_left(|host| self.losses.out_of_service.contains_key(&host))
-    }
-
     /// Returns whether at least half of the ZooKeeper servers are out of service.
     pub(super) fn lacks_zookeeper_majority(&self) -> bool {
         let servers = self.cluster.ensemble().servers();
         2 * servers.iter().filter(|host| self.losses.out_of_service.contains_key(*host)).count()
             >= servers.len()
-    }
-
-    /// Returns whether brokers will never again get changes of the metadata.
-    pub fn is_quorum_lost_permanently(&self) -> bool {
-        self.lost_quorum().is_some()
     }
 
     /// Returns the quorum that the brokers need, and that will never have a leader again. During dual writes, those
@@ -203,69 +122,23 @@ impl Model {
             && configs.iter().all(|config| config.unclean_leader_election)
     }
 
-    /// Returns whether a broker has learned that the record with a partition's newest leader epoch is committed.
-    /// Until then it neither leads nor fetches in that epoch.
-    fn knows_leader_epoch(&self, log: &LogModel, node: NodeId) -> bool {
-        let host = self.host_of(node);
-        if host.is_some_and(|host| self.cluster.is_zookeeper_broker(host)) {
-            return match host == self.leader_of(log) {
-                true => log.epoch_start.is_some(),
-                false => host.and_then(|host| log.replica(host)?.fetch_epoch) == Some(log.newest_epoch),
+    /// Returns whether the cluster is fully healed: no network, disk or clock fault is left, and every node that is a
+    /// voter, a ZooKeeper server or a replica is in service.
+    pub fn is_healed(&self) -> bool {
+        let is_member = |host: HostId| {
+            let Some(node) = self.node_of(host) else { return self.is_server(host) };
+            let mut partitions = self.logs().filter_map(|(_, log)| log.partition.as_ref());
+            let is_voter = match &self.losses.recorded_voters {
+                Some((_, voters)) => voters.contains(&node),
+                None => self.controllers().any(|controller| controller == host),
             };
-        }
-        let copy = self.metadata_log().and_then(|(_, metadata)| metadata.replica(self.host_of(node)?));
-        copy.is_some_and(|copy| copy.high_watermark > log.takeover.epoch_record)
-    }
-
-    /// Returns why a partition cannot become writable without the hosts that are out of service, if so.
-    pub fn permanent_outage(&self, log: &LogModel) -> Option<PermanentOutage> {
-        if log.is_deleted || log.id.is_metadata() {
-            return None;
-        }
-        let state = log.partition.as_ref()?;
-        let is_lost = |node: &NodeId| self.is_node_out_of_service(*node);
-        if log.is_stopped_by_resent_write(is_lost) {
-            return Some(PermanentOutage::ResentWrite);
-        }
-        if let Some(quorum) = self.lost_quorum() {
-            let works = |node: &NodeId| {
-                self.is_serving(*node) && !is_lost(node) && self.knows_leader_epoch(log, *node)
-            };
-            let is_intact = state.isr.iter().all(works);
-            return if !is_intact || !self.is_writable(log) {
-                Some(PermanentOutage::NoQuorum(quorum))
-            } else {
-                None
-            };
-        }
-        if self.has_no_broker_left() {
-            return Some(PermanentOutage::Offline);
-        }
-        let needs_change = state.leader.is_none() || state.isr.iter().any(is_lost);
-        if needs_change && let Some(block) = self.election_block(log) {
-            return Some(PermanentOutage::ElectionBlocked(block));
-        }
-        if state.leader.is_none() {
-            let can_lead =
-                |node: &NodeId| self.is_serving(*node) && !is_lost(node) && !self.is_offline(log, *node);
-            if self.elects_uncleanly_at_once(log) && state.replicas.iter().any(can_lead) {
-                return None;
-            }
-            // The last known leader is a candidate only if there is no other (KIP-966).
-            let others = [&state.isr[..], &state.elr[..]].concat();
-            let candidates = if others.is_empty() { &state.last_known_elr[..] } else { &others[..] };
-            return if !candidates.is_empty() && candidates.iter().all(is_lost) {
-                Some(PermanentOutage::Offline)
-            } else {
-                None
-            };
-        }
-        let remaining =
-            state.replicas.iter().filter(|node| !is_lost(node) || state.isr.contains(node)).count();
-        let is_too_few = (remaining as i32) < state.min_isr.min(state.replicas.len() as i32);
-        if !is_too_few {
-            return None;
-        }
-        Some(PermanentOutage::BelowMinIsr(state.min_isr))
+            is_voter || partitions.any(|state| state.replicas.contains(&node))
+        };
+        let is_missing =
+            |host: &HostId| self.losses.out_of_service.contains_key(host) || !self.is_running(*host);
+        let hosts = self.config.plan.hosts().map(|(host, _)| host);
+        !self.has_active_fault()
+            && self.losses.replaced_voters.is_empty()
+            && !hosts.filter(is_missing).any(is_member)
     }
 }

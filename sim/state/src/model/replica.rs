@@ -181,10 +181,6 @@ pub struct Leaderless {
 pub struct EpochAppends {
     /// The host of the leader.
     pub leader: HostId,
-    /// The event of the leader's first append.
-    pub event: u64,
-    /// The simulated time of the first append.
-    pub at: Instant,
     /// The batches, in offset order.
     pub batches: Vec<AppendedBatch>,
     /// The lowest offset from which the leader has continued the epoch after losing its later batches. The
@@ -213,29 +209,8 @@ impl EpochAppends {
 pub struct UncleanElection {
     /// The leader epoch of the election.
     pub epoch: LeaderEpoch,
-    /// The event at which the election was committed.
-    pub event: u64,
-    /// The simulated time at which the election was committed.
-    pub at: Instant,
     /// The elected broker.
     pub leader: NodeId,
-}
-
-/// Committed records that a new leader does not have.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CommittedLoss {
-    /// The index of the log.
-    pub log: usize,
-    /// The new leader.
-    pub host: HostId,
-    /// The new leader's epoch.
-    pub epoch: LeaderEpoch,
-    /// The divergence offset.
-    pub from: Offset,
-    /// The end of the committed records.
-    pub to: Offset,
-    /// The leader epoch of the last missing batch.
-    pub last_epoch: LeaderEpoch,
 }
 
 /// The model of one log, across all its replicas.
@@ -379,11 +354,6 @@ impl LogModel {
             format!("{setting} changes, and {} has no eligible leader", self.id),
         );
         self.leaderless.get_or_insert(Leaderless { setting, had_no_leader: self.lacks_last_leader, since });
-    }
-
-    /// Returns whether some replica holds an open transaction.
-    pub fn has_open_transaction(&self) -> bool {
-        self.replicas.values().any(|replica| replica.first_unstable_offset.is_some())
     }
 
     /// Returns whether the controller would elect this broker because no other one is in sync: it is the only

@@ -14,6 +14,7 @@ use plan::HostId;
 use plan::trace::TraceEvent;
 
 use super::{ContributingEvent, LogModel, Model, ModelStep};
+use crate::effective_min_isr;
 
 /// A state of a partition that is in ZooKeeper, but that its leader has not been told.
 #[derive(Debug, Clone)]
@@ -159,13 +160,9 @@ impl LogModel {
     /// Returns whether a [`ResentWrite`] stops `acks=all` writes: no broker leads, or the ISR that the leader
     /// keeps is too small or has an absent member.
     pub fn is_stopped_by_resent_write(&self, is_absent: impl Fn(&NodeId) -> bool) -> bool {
-        if self.resent_write.is_none() {
-            return false;
-        }
-        let Some(state) = self.partition.as_ref() else {
-            return false;
-        };
-        let (kept, wanted) = (self.kept_isr(), state.min_isr.min(state.replicas.len() as i32).max(1));
-        (kept.len() as i32) < wanted || kept.iter().any(is_absent)
+        let Some(state) = &self.partition else { return false };
+        let kept = self.kept_isr();
+        self.resent_write.is_some()
+            && (kept.len() < effective_min_isr(state).max(1) || kept.iter().any(is_absent))
     }
 }

@@ -30,20 +30,10 @@ impl Model {
         setting.cloned()
     }
 
-    /// Returns whether a group has `auto.offset.reset=none`, and a position in this log that may be out of range:
-    /// its committed offset is below the log start offset, or the log has lost committed records.
-    pub fn may_stop_out_of_range(&self, group: &str, log: usize) -> bool {
-        let log = self.log(log);
+    /// Returns whether a group has `auto.offset.reset=none`, and no committed offset at or above the log start offset.
+    pub fn lacks_valid_offset(&self, group: &str, log: &LogModel) -> bool {
         self.config.groups.get(group).is_some_and(has_no_reset_policy)
-            && self
-                .committed_offset(group, log)
-                .is_some_and(|offset| offset < log.start || !log.forks.is_empty())
-    }
-
-    /// Returns whether a group has `auto.offset.reset=none`, and has never committed an offset of this log.
-    pub fn lacks_start_offset(&self, group: &str, log: usize) -> bool {
-        self.config.groups.get(group).is_some_and(has_no_reset_policy)
-            && self.committed_offset(group, self.log(log)).is_none()
+            && self.committed_offset(group, log).is_none_or(|offset| offset < log.start)
     }
 
     fn committed_offset(&self, group: &str, log: &LogModel) -> Option<Offset> {

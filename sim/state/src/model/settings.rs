@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use broker::collections::VecMap;
-use broker::config::{BrokerConfig, ThrottleSide, TopicConfig};
+use broker::config::{BrokerConfig, TopicConfig};
 use broker::ids::Offset;
 use broker::time::{Duration, Instant};
 use broker::trace::ConfigResource;
@@ -80,9 +80,6 @@ pub(super) struct Settings {
     pub last_request: u64,
     /// The static configs of the nodes that have been upgraded, with the defaults of their present release.
     upgraded: VecMap<HostId, BrokerConfig>,
-    /// When each feature was last turned on, if it was off before.
-    pub enabled_at: VecMap<String, Instant>,
-    has_throttled_replicas: bool,
     /// The end of the metadata log after each change, and its time.
     changes: Vec<(Offset, Instant)>,
     /// For each node, the times by which it had applied the changes.
@@ -130,7 +127,6 @@ impl Settings {
     fn resolve_topic(&mut self, name: &str) {
         let mut topic = self.topic(name).cloned().unwrap_or_default();
         let own = &self.values[&ConfigResource::Topic(name.to_owned())];
-        self.has_throttled_replicas |= own.keys().any(|name| super::is_throttle_config(name));
         for (node, history) in &self.nodes {
             let Some(Ok(config)) = history.0.last().map(|(node, _)| TopicConfig::resolve(node, own)) else {
                 continue;
@@ -186,17 +182,6 @@ impl Model {
             .flat_map(move |(topic, history)| history.after(applied).map(|index| &topic.past[*index]))
     }
 
-    /// Returns the newest configuration of a topic on one broker, which it may not have [applied](Self::are_settings_applied).
-    pub fn topic_config_on(&self, host: HostId, topic: &str) -> Option<TopicConfig> {
-        self.topic_configs_on(host, topic, self.now).last().cloned()
-    }
-
-    /// Returns the configurations that a broker may have had since an instant, oldest first.
-    pub fn broker_configs_on(&self, host: HostId, since: Instant) -> impl Iterator<Item = &BrokerConfig> {
-        let history = self.settings.nodes.get(&(host, Role::Broker));
-        history.into_iter().flat_map(move |history| history.after(self.settings.applied_by(host, since)))
-    }
-
     /// Returns the lowest rate of a client's quota that a broker may have applied since an instant, in bytes per second.
     pub fn lowest_quota(&self, host: HostId, client_id: &str, name: &str, since: Instant) -> Option<u64> {
         let by_precedence = [Some(client_id), None].map(quota_resource);
@@ -206,20 +191,6 @@ impl Model {
                 by_precedence.iter().find_map(|owner| quotas.get(owner)?.get(name)?.parse().ok())
             })
             .min()
-    }
-
-    /// Returns whether any topic has had a list of throttled replicas.
-    pub fn has_throttle_configs(&self) -> bool {
-        self.settings.has_throttled_replicas
-    }
-
-    /// Returns whether a broker may have had its replica of a log listed as throttled since an instant (KIP-73).
-    pub fn is_throttled_replica(&self, log: usize, host: HostId, side: ThrottleSide, since: Instant) -> bool {
-        let (partition, Some(broker)) = (&self.log(log).id.partition, self.node_of(host)) else {
-            return false;
-        };
-        self.topic_configs_on(host, &partition.topic, since)
-            .any(|config| side.applies_to(config, partition.partition, broker))
     }
 
     /// Returns whether an unclean leader election is allowed for this topic now: it is enabled, or an operator waits for one.
@@ -287,15 +258,6 @@ impl Model {
         self.settings.next_check = Some(self.now);
     }
 
-    /// Returns whether a broker may consider a feature to be off: it is, or it was until recently.
-    pub fn may_be_feature_off(&self, feature: &str) -> bool {
-        let is_recent = |at: &Instant| {
-            self.undisturbed_since().is_none_or(|since| self.now < since.max(*at) + PROPAGATION_TIME)
-        };
-        !self.cluster.is_feature_enabled(feature)
-            || self.settings.enabled_at.get(feature).is_some_and(is_recent)
-    }
-
     /// Records a new high watermark of a node's metadata log.
     pub(super) fn on_metadata_fetched(&mut self, host: HostId, end: Offset) {
         let (fetched, at) = self.hosts[host.0 as usize].fetched_metadata;
@@ -336,14 +298,13 @@ impl Model {
         if is_reported && self.hosts[host.0 as usize].applied_metadata >= end {
             return true;
         }
-        let bound = self.config.broker_session_timeout + self.nodes_clock_loss() + PROPAGATION_TIME;
+        let bound = self.config.broker_session_timeout + PROPAGATION_TIME;
         let is_following = match self.cluster.state(host) {
             HostState::Up => self.node_of(host).and_then(|node| self.cluster.is_fenced(node)) != Some(true),
             state => state == HostState::Down,
         };
         is_following
-            && self.undisturbed_since().is_some_and(|since| self.now > since.max(at) + bound)
-            && self.config.has_steady_network
+            && self.fault_free_since().is_some_and(|since| self.now > since.max(at) + bound)
             && self.cluster.controller().is_some_and(|controller| self.is_running(controller))
             && (!self.uses_zookeeper() || self.has_zookeeper_quorum())
             && self.write_behind_since().is_none()

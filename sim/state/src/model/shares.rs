@@ -243,9 +243,7 @@ impl SharePartition {
                 let pending = self.pending.remove(&(host, *write));
                 step.stored = if error.is_none() { pending } else { None };
                 for stored in step.stored.iter().filter(|stored| !stored.offsets.is_empty()) {
-                    for range in &stored.offsets {
-                        self.acknowledged.insert_range(range.start, range.end);
-                    }
+                    self.acknowledged.extend(stored.offsets.iter().cloned());
                     self.acknowledgements.push(stored.clone());
                 }
             }
@@ -330,14 +328,12 @@ impl Model {
         self.coordinator_log(SHARE_STATE_TOPIC, &coordinator_key(group, &self.log(*log).id))
     }
 
-    /// Returns whether no recent fault or leader change can make a request of these members, or one that a leader sends
-    /// for them, fail or wait.
-    pub fn do_share_requests_succeed(&self, members: &[HostId]) -> bool {
+    /// Returns whether no recent fault or leader change can make a request fail that a leader sends for a share group.
+    pub fn do_share_requests_succeed(&self) -> bool {
         let is_stable = |log: &LogModel| {
             self.is_writable(log) && (log.newest_epoch == 0 || self.now - log.changed_at > RECOVERY)
         };
-        self.is_fault_free_for(RECOVERY, members)
-            && self.logs().all(|(_, log)| log.id.is_metadata() || is_stable(log))
+        self.is_fault_free_for(RECOVERY) && self.logs().all(|(_, log)| log.id.is_metadata() || is_stable(log))
     }
 
     /// Returns whether a partition was added to its topic after the state of a share group had been initialized for that.
@@ -400,11 +396,6 @@ impl Model {
         };
         let Some(key) = self.share_key(host, log) else { return };
         let partition = self.shares.partitions.entry(key.clone()).or_default();
-        let insert = |set: &mut RangeSet| {
-            for run in offset_runs(records) {
-                set.insert_range(run.start, run.end);
-            }
-        };
         match event {
             ShareMemberEvent::Processed { outcome: ProcessingOutcome::Accepted, .. } => {
                 for (from, to) in
@@ -412,7 +403,7 @@ impl Model {
                 {
                     partition.processed_again.insert_range(from, to);
                 }
-                insert(&mut partition.processed);
+                partition.processed.insert_polled(records);
                 let values = self.shares.processed_values.entry(key.0).or_default();
                 for run in records.chunk_by(|record, next| record.1.0.wrapping_add(1) == next.1.0) {
                     values.insert_range(run[0].1.0 as i64, run[0].1.0 as i64 + run.len() as i64);
@@ -420,12 +411,12 @@ impl Model {
             }
             ShareMemberEvent::Processed { outcome: ProcessingOutcome::Released, .. } => {}
             ShareMemberEvent::Processed { outcome, .. } => {
-                insert(&mut partition.unprocessable);
+                partition.unprocessable.insert_polled(records);
                 if *outcome == ProcessingOutcome::Poison {
-                    insert(&mut partition.poison);
+                    partition.poison.insert_polled(records);
                 }
             }
-            _ => insert(&mut partition.polled),
+            _ => partition.polled.insert_polled(records),
         }
     }
 

@@ -6,7 +6,7 @@ use broker::trace::{Election, Observation, PartitionSnapshot, QuorumRole, Record
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 
-use super::{CommittedLoss, Fork, RecordStatus, TopicDeletion};
+use super::{Fork, RecordStatus, TopicDeletion};
 
 /// The model's state of one host.
 #[derive(Debug, Clone, Default)]
@@ -23,17 +23,6 @@ pub struct Host {
     pub last_voters: Vec<NodeId>,
     /// Whether the host's last stop was a clean shutdown.
     pub(super) was_clean_shutdown: bool,
-    /// When the host last lost power, which closes no connection.
-    pub lost_power_at: Option<Instant>,
-    /// The bytes that the node has appended to all its logs during the run.
-    pub(super) appended_bytes: u64,
-    /// The time at which the node's last log recovery was due to end.
-    pub recovered_at: Option<Instant>,
-    /// The number of consecutive exits and liveness probe kills that neither a fault nor the host's start-up
-    /// explains.
-    pub(super) unexplained_failures: u32,
-    /// Whether its liveness probe has killed it since its last start.
-    pub(super) was_killed_by_probe: bool,
     /// A recent high watermark of the node's metadata log, with its time.
     pub(super) fetched_metadata: (Offset, Instant),
     /// The offset below which the node must have applied the metadata log.
@@ -127,9 +116,8 @@ pub struct ModelStep {
     pub conflict: Option<Offset>,
     /// The node's previous quorum state in this incarnation, if its role changed.
     pub quorum_state_before: Option<QuorumState>,
-    /// Set if a new leader took over: the committed records that it lacks, or `Some(None)` if it has them
-    /// all.
-    pub takeover: Option<Option<CommittedLoss>>,
+    /// The new leader that took over. `fork` has the committed records that it lacks.
+    pub takeover: Option<HostId>,
     /// The committed offsets that the current leader turned out to lack at this event, including those that a
     /// stale leader has just committed.
     pub fork: Option<Fork>,
@@ -154,8 +142,6 @@ pub struct ModelStep {
     pub is_remote_deletion: bool,
     /// The network, disk or clock fault that the event has started or healed.
     pub fault: Option<crate::Firing>,
-    /// Whether the event ends a pause that was too short for any timeout.
-    pub is_short_pause: bool,
     /// The acknowledged batches that have left their log at this event.
     pub departures: Vec<crate::ledger::Departure>,
     /// The topic that the event deleted.

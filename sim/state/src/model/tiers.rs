@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use broker::collections::{VecMap, VecSet, sort_by_key};
+use broker::collections::{VecMap, VecSet};
 use broker::config::{Tiering, TopicConfig};
 use broker::ids::{Offset, Uuid};
 use broker::tiered::{PrefixSource, RemoteSegment, SegmentState, TieredChange, TieredEvent};
@@ -11,6 +11,7 @@ use plan::HostId;
 use plan::trace::{TraceEvent, describe_tiered};
 
 use super::{HashChain, LogModel, Model, ModelStep};
+use crate::ranges::RangeSet;
 
 /// Returns the limits of a topic whose segments are uploaded (KIP-405, KIP-950, KIP-1241). This does not use
 /// [`TopicConfig::tiering`], which is under test.
@@ -42,8 +43,6 @@ pub struct KnownSegment {
     pub is_stored: bool,
     /// The event at which its upload began; `None` if that was before the run.
     pub began: Option<u64>,
-    /// Whether another upload has had some of its offsets, or its deletion overtook it. Kafka may then forget it, and never delete it.
-    pub is_overlapped: bool,
 }
 
 /// The remote segments of one log.
@@ -70,24 +69,8 @@ impl RemoteTier {
             state: SegmentState::CopyStarted,
             is_stored: false,
             began: None,
-            is_overlapped: false,
         };
         self.segments.entry(segment.id).or_insert(new)
-    }
-
-    fn store(&mut self, segment: &Arc<RemoteSegment>) {
-        let mut is_overlapped = false;
-        for other in self.segments.values_mut().filter(|other| other.is_stored) {
-            if other.segment.offsets.start < segment.offsets.end
-                && segment.offsets.start < other.segment.offsets.end
-            {
-                (other.is_overlapped, is_overlapped) = (true, true);
-            }
-        }
-        let known = self.entry(segment);
-        // The upload of a stale leader can end after its successor has deleted the objects.
-        (known.is_stored, known.is_overlapped) =
-            (true, is_overlapped || known.state >= SegmentState::DeleteStarted);
     }
 
     /// Applies a state, and returns whether it ends the time in which the segment could be read.
@@ -126,16 +109,9 @@ impl LogModel {
     /// Returns the parts of `offsets` above the log start offset whose records in `chain` no readable segment has.
     pub fn not_uploaded(&self, chain: &HashChain, offsets: Range<Offset>) -> Vec<Range<Offset>> {
         let readable = self.remote.segments.values().filter(|known| known.is_readable());
-        let mut covered = Vec::from_iter(
-            readable.map(|known| agreeing(&known.segment, chain)).filter(|own| !own.is_empty()),
-        );
-        sort_by_key(&mut covered, |own| own.start);
-        let (mut gaps, mut next) = (Vec::new(), offsets.start.max(self.start).max(chain.start()));
-        for own in covered.into_iter().chain(std::iter::once(offsets.end..offsets.end)) {
-            gaps.extend(Some(next..own.start.min(offsets.end)).filter(|gap| !gap.is_empty()));
-            next = next.max(own.end);
-        }
-        gaps
+        let covered: RangeSet = readable.map(|known| agreeing(&known.segment, chain)).collect();
+        let first = offsets.start.max(self.start).max(chain.start());
+        covered.iter_gaps(first, offsets.end).map(|(from, to)| from..to).collect()
     }
 }
 
@@ -157,17 +133,14 @@ impl Model {
         step: &mut ModelStep,
     ) {
         // The metadata topic also has the segments of topics that were deleted before the run.
-        let is_unknown =
-            |id| matches!(tiered.change, TieredChange::Recorded(..)) && self.index_of(id).is_none();
-        if is_unknown(&tiered.log) {
+        if matches!(tiered.change, TieredChange::Recorded(..)) && self.index_of(&tiered.log).is_none() {
             return;
         }
-        let index = self.index(&tiered.log);
-        step.log = Some(index);
+        let index = self.event_log(&tiered.log, step);
         let log = &mut self.logs[index];
         match &tiered.change {
             TieredChange::UploadBegan(segment) => log.remote.entry(segment).began = Some(event.event),
-            TieredChange::Stored(segment) => log.remote.store(segment),
+            TieredChange::Stored(segment) => log.remote.entry(segment).is_stored = true,
             TieredChange::Removed(segment) => log.remote.entry(segment).is_stored = false,
             TieredChange::Recorded(segment, state) => {
                 step.is_remote_deletion = log.remote.record(segment, *state)

@@ -4,7 +4,7 @@
 
 use broker::collections::VecMap;
 use broker::ids::{TopicId, TopicPartition};
-use broker::time::{Duration, Instant};
+use broker::time::Instant;
 use broker::trace::{MetadataEvent, Observation};
 use broker::wire::ClientError;
 use plan::history::{AdminRequest, ExternalEvent, HistoryEvent};
@@ -76,14 +76,6 @@ impl Model {
     /// Returns the event and the time at which a topic of this name was last deleted.
     pub fn last_deletion(&self, topic: &str) -> Option<(u64, Instant)> {
         self.topics.deleted.get(topic).copied()
-    }
-
-    /// Returns when a share group has given up initializing its deleted topics. Its other partitions wait for that request.
-    pub fn share_retries_end(&self, group: &str) -> Option<Instant> {
-        /// Twice the time that the retries of a request to the share coordinator take.
-        const RETRIES: Duration = Duration::from_secs(60);
-        let topics = self.config.share_groups.get(group)?.members.iter().flat_map(|member| &member.topics);
-        topics.filter_map(|topic| Some(self.last_deletion(topic)?.1 + RETRIES)).max()
     }
 
     /// Returns the key of the partition that has this name now.

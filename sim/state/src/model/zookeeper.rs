@@ -65,8 +65,6 @@ struct ZooKeeperMode {
     released: VecMap<(usize, LeaderEpoch), Vec<NodeId>>,
     /// The event at which each broker last got its first request from the controller.
     noticed: VecMap<NodeId, u64>,
-    /// The brokers that have applied UpdateMetadata since a broker, topic or partition last changed.
-    informed: VecSet<HostId>,
     /// The last expansion of an ISR, by log and broker.
     expansions: VecMap<(usize, NodeId), Expansion>,
 }
@@ -99,14 +97,9 @@ impl Model {
             {
                 state.known_dead.insert(*broker);
             }
-            Observation::ZkMode(ZkModeEvent::ControlRequest {
-                api, controller_epoch, error: None, ..
-            }) => {
+            Observation::ZkMode(ZkModeEvent::ControlRequest { controller_epoch, error: None, .. }) => {
                 if *controller_epoch > state.first_request.0 {
                     state.first_request = (*controller_epoch, event.event);
-                }
-                if *api == "UpdateMetadata" {
-                    state.informed.extend(event.host);
                 }
                 if let Some(broker) = step.started_serving {
                     self.on_broker_registered(broker);
@@ -131,15 +124,6 @@ impl Model {
             Observation::HighWatermark { leader: Some(view), to, .. } => {
                 if let Some(index) = step.log {
                     self.on_leader_commit(event, index, view.leader_epoch, *to);
-                }
-            }
-            // A restarted leader continues its epoch, so no change of the partition marks the end of its
-            // outage.
-            Observation::BecameLeader { leader_epoch, .. } => {
-                let resumed = step.log.map(|index| &mut self.logs[index]);
-                let resumed = resumed.filter(|log| log.takeover.resumed_epoch == *leader_epoch);
-                if let Some(log) = resumed {
-                    log.progress.resumed_at = event.at;
                 }
             }
             Observation::ZooKeeper(_) => {
@@ -237,17 +221,12 @@ impl Model {
             && self.zookeeper.mode.controller_event == 0
     }
 
-    /// Returns whether a broker has been sent metadata since the last change that the controller announces.
-    pub(super) fn is_informed(&self, host: HostId) -> bool {
-        self.zookeeper.mode.informed.contains(&host)
-    }
-
     /// Returns whether the ZooKeeper controller may still treat a broker as live whose znode is gone. It learns of
     /// the deletion through a watch, and may first have to find a working server, which takes up to a session.
     pub fn may_seem_live(&self, broker: NodeId) -> bool {
-        let bound = self.config.broker_session_timeout + self.nodes_clock_loss() + CONTROLLER_DELAY;
+        let bound = self.config.broker_session_timeout + CONTROLLER_DELAY;
         let expired_at = self.zookeeper.mode.expired_at.get(&broker);
-        expired_at.is_some_and(|at| self.now - *at <= bound || !self.is_fault_free_for(bound, &[]))
+        expired_at.is_some_and(|at| self.now - *at <= bound || !self.is_fault_free_for(bound))
     }
 
     /// Returns whether the controller has learned that a broker's session has ended. It then removes the
@@ -315,7 +294,6 @@ impl LogModel {
 impl ZooKeeperMode {
     fn on_metadata_record(&mut self, event: &TraceEvent, record: &MetadataEvent, step: &ModelStep) {
         match record {
-            MetadataEvent::ConfigChanged { .. } | MetadataEvent::ProducerIdsAllocated { .. } => return,
             // The KRaft controller has taken over.
             MetadataEvent::MigrationStateChanged { .. } => self.controller_event = event.event,
             MetadataEvent::BrokerRegistered { broker, broker_epoch } => {
@@ -334,6 +312,5 @@ impl ZooKeeperMode {
             }
             _ => {}
         }
-        self.informed.clear();
     }
 }

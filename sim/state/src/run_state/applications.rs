@@ -5,7 +5,7 @@ use std::sync::Arc;
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use plan::history::{ExternalEvent, HistoryEvent};
-use plan::trace::{Blocked, EventData, StopKind, WorldEvent};
+use plan::trace::{EventData, StopKind, WorldEvent};
 use plan::{HostId, PlannedApplication};
 
 use super::{ClusterState, StateChanges};
@@ -104,7 +104,7 @@ impl ClusterState {
     }
 
     /// Returns what the applications have left to do, one line each.
-    pub fn unfinished_applications(&self, blocked: &Blocked) -> impl Iterator<Item = String> {
+    pub fn unfinished_applications(&self) -> impl Iterator<Item = String> {
         let processes = self.applications.iter().filter_map(|instance| {
             let name = &self.names[instance.planned.host.0 as usize];
             let exit = instance.error.as_ref().map(|error| format!("{name} has exited: {error}"));
@@ -122,7 +122,7 @@ impl ClusterState {
                 let (group, reads) = (committing_group.as_deref().unwrap_or(&planned.group), &planned.reads);
                 let partitions =
                     self.expected.keys().filter(|partition| reads.iter().any(|topic| **topic == *partition.topic));
-                partitions.filter(|partition| !blocked.unreadable.contains(*partition)).filter_map(move |partition| {
+                partitions.filter_map(move |partition| {
                     let lag = self.partition_lag(group, partition).filter(|lag| *lag > 0)?;
                     Some(match committing_group.is_none() && planned.group == planned.name {
                         true => format!(

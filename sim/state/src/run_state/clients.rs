@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use broker::collections::{VecMap, VecSet};
-use broker::ids::{Offset, TopicPartition};
+use broker::collections::VecSet;
+use broker::ids::TopicPartition;
 use broker::wire::ClientError;
 use plan::HostId;
-use plan::history::{ExternalEvent, HistoryEvent, StreamEvent};
-use plan::trace::Blocked;
+use plan::history::{ExternalEvent, HistoryEvent, PositionReason, StreamEvent};
 use scenarios::model::NodeState;
 
 use super::{ClusterState, OperatorResult, StateChanges};
@@ -36,7 +35,7 @@ impl ClusterState {
             }
             HistoryEvent::Acked { partition, values, .. } => {
                 self.records.resolve(host, values.len() as u64);
-                self.progress_count += u64::from(!self.is_transforming(host));
+                self.progress_count += u64::from(!self.writers.hosts.contains(&host));
                 self.records.count_acked(&partition.topic, values.len() as u64);
             }
             HistoryEvent::External(ExternalEvent::Acked { batch, .. }) => {
@@ -52,6 +51,9 @@ impl ClusterState {
             }
             HistoryEvent::CaughtUp { partition, offset } => {
                 self.positions.caught_up.entry(partition.clone()).or_default().insert(host, *offset);
+            }
+            HistoryEvent::Positioned { partition, reason: PositionReason::Sought, .. } => {
+                self.positions.caught_up.entry(partition.clone()).or_default().remove(&host);
             }
             HistoryEvent::TopicFound { topic, topic_id } => {
                 self.positions.record_topic_id(host, topic, *topic_id)
@@ -77,15 +79,16 @@ impl ClusterState {
             }
             HistoryEvent::TransactionEnded { is_committed } => {
                 self.records.resolve(host, 1);
-                if *is_committed == Some(true) {
-                    self.count_progress(host);
-                } else if !self.is_streaming(host) {
+                if *is_committed != Some(true) && !self.writers.streams.contains(&host) {
                     // The application will reread its input. A streams application closes its tasks for that.
                     self.positions.forget(host, None);
                 }
             }
-            HistoryEvent::OffsetsCommitted { .. } if self.members.workers.contains(&host) => {
-                self.count_progress(host)
+            HistoryEvent::OffsetsCommitted { offsets, .. } if self.members.workers.contains(&host) => {
+                for (partition, offset) in offsets {
+                    self.progress_count +=
+                        u64::from(self.positions.committed.advance(host, partition, *offset));
+                }
             }
             HistoryEvent::OffsetsCommitted { group, .. } if !self.awaited_offsets.is_empty() => {
                 self.awaited_offsets.retain(|id| **id != **group)
@@ -97,7 +100,8 @@ impl ClusterState {
 
             HistoryEvent::GroupRevoked { .. } => self.set_assignment(host, VecSet::new()),
             HistoryEvent::Polled { partition, records, .. } => {
-                self.record_position(host, partition, records.last().map_or(0, |(offset, _)| offset + 1));
+                let next = records.last().map_or(0, |(offset, _)| offset + 1);
+                self.progress_count += u64::from(self.positions.polled.advance(host, partition, next));
                 return StateChanges::NONE;
             }
             HistoryEvent::GroupFenced { .. }
@@ -131,35 +135,28 @@ impl ClusterState {
         StateChanges::CLIENTS
     }
 
-    /// Sets the clients, groups and partitions that the end of the run does not wait for: those blocked
-    /// permanently (index 0), and those blocked at present (index 1).
-    pub fn set_blocked(&mut self, blocked: [Blocked; 2]) {
-        if self.blocked != blocked {
-            self.blocked = blocked;
-            self.change = self.change.union(StateChanges::CLIENTS);
-        }
-    }
-
-    /// Returns the clients that have records or a transaction in flight and are not blocked.
-    pub fn busy_clients(&self, blocked: &Blocked) -> impl Iterator<Item = HostId> {
-        let busy = self
-            .records
-            .in_flight
-            .iter()
-            .filter(|(host, records)| **records > 0 && !blocked.clients.contains(host));
+    /// Returns the awaited clients that have records or a transaction in flight.
+    pub fn busy_clients(&self) -> impl Iterator<Item = HostId> {
+        let busy =
+            self.records.in_flight.iter().filter(|(host, records)| **records > 0 && self.is_awaited(**host));
         busy.map(|(host, _)| *host)
     }
 
-    /// Returns the transactions that will complete and have not yet.
-    pub fn incomplete_transactions(&self, blocked: &Blocked) -> impl Iterator<Item = &Arc<str>> {
-        self.transactions.open.keys().filter(|id| !self.is_transaction_blocked(id, blocked))
+    /// Returns whether a client must finish its work before the cluster counts as drained. One that is down counts until
+    /// the settle phase, which starts all clients that will ever run again.
+    pub fn is_awaited(&self, client: HostId) -> bool {
+        if self.is_out_of_service(client) {
+            return false;
+        }
+        let is_global_thread =
+            || self.reads.iter().any(|reads| reads.host == client && reads.is_global_thread);
+        self.state(client) != NodeState::Down
+            || !(self.absences.is_settling || self.is_standby(client) || is_global_thread())
     }
 
-    /// Returns whether a consumer must read its partitions to their end before the run can end.
-    pub fn is_awaited(&self, reader: HostId, blocked: &Blocked) -> bool {
-        let is_global_thread =
-            || self.reads.iter().any(|reads| reads.host == reader && reads.is_global_thread);
-        !(blocked.clients.contains(&reader) || self.state(reader) == NodeState::Down && is_global_thread())
+    /// Returns whether a consumer is the simulator's own.
+    pub fn is_verifier(&self, consumer: HostId) -> bool {
+        self.reads.iter().any(|reads| reads.host == consumer && reads.is_verifier)
     }
 
     /// Returns the last error with which the coordinator refused a member that kept trying to join.
@@ -170,18 +167,5 @@ impl ClusterState {
     /// Returns the name of a host.
     pub fn name(&self, host: HostId) -> &str {
         &self.names[host.0 as usize]
-    }
-
-    /// Counts an application's commit as progress, if it has a processing time.
-    fn count_progress(&mut self, host: HostId) {
-        self.progress_count += u64::from(self.members.workers.contains(&host));
-    }
-
-    /// Records a consumer's position. Rereading the same records does not count as progress.
-    fn record_position(&mut self, host: HostId, partition: &TopicPartition, offset: Offset) {
-        let readers = self.positions.farthest.get_or_insert_with(partition, VecMap::new);
-        let farthest = readers.entry(host).or_default();
-        self.progress_count += u64::from(*farthest < offset);
-        *farthest = offset.max(*farthest);
     }
 }

@@ -7,7 +7,7 @@ use plan::history::{HistoryEvent, PositionReason};
 use plan::{HostId, Plan};
 
 /// The members of the plan's groups, as they see themselves.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Members {
     /// The current assignment of each group member.
     pub(super) assignments: VecMap<HostId, VecSet<TopicPartition>>,
@@ -27,11 +27,9 @@ impl Members {
         let share_consumers = plan.share_members().map(|(_, member)| member.host);
         let workers = plan.members.iter().filter(|member| member.work().is_some());
         Members {
-            assignments: VecMap::new(),
             has_joined: consumers.chain(share_consumers).map(|host| (host, false)).collect(),
-            refusals: VecMap::new(),
             workers: workers.map(|member| member.host).collect(),
-            busy_workers: VecSet::new(),
+            ..Members::default()
         }
     }
 

@@ -15,12 +15,11 @@
 //! | `required_topics.rs` | the topics that must be healthy at the end of a run |
 //! | `shares.rs` | how far share groups have got |
 //! | `state_hash.rs` | a hash of the state that ignores absolute offsets, epochs and times |
-//! | `writers.rs` | the read-process-write applications and transactional producers |
+//! | `writers.rs` | the read-process-write applications, and the open transactions |
 
 mod applications;
 mod change;
 mod clients;
-mod data_work;
 mod groups;
 mod members;
 mod migration;
@@ -35,10 +34,11 @@ mod state_hash;
 mod writers;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use broker::SHUTTING_DOWN;
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{LogId, NodeId, Offset, TopicPartition};
+use broker::ids::{LogId, Offset, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::tiered::{RemoteSegments, TieredChange};
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole};
@@ -50,7 +50,7 @@ use crate::cluster::ReplicaOffsets;
 
 pub use self::change::StateChanges;
 pub use self::groups::GroupState;
-use plan::trace::{Blocked, CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent};
+use plan::trace::{CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent};
 use plan::{HostId, Plan};
 
 use self::clients::ExternalClients;
@@ -61,7 +61,7 @@ use self::processes::Absences;
 use self::quorum::Quorum;
 use self::record_counts::RecordCounts;
 use self::required_topics::RequiredTopics;
-use self::writers::Transactions;
+use self::writers::Writers;
 use crate::cluster::{ClusterNodes, Commit};
 
 /// The committed state of one partition.
@@ -90,18 +90,21 @@ struct ConsumerReads {
     partitions: Option<Vec<u32>>,
     /// Whether it is the global thread of a stream instance, which has nothing to read while it is down.
     is_global_thread: bool,
+    /// Whether the simulator has added it to read back what was written.
+    is_verifier: bool,
 }
 
 /// A consumer group. A partition counts as read when any member has read it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct GroupReads {
     pub name: String,
     pub members: VecSet<HostId>,
-    pub topics: VecSet<String>,
+    /// The members that subscribe to each topic.
+    pub subscribers: VecMap<String, Vec<HostId>>,
 }
 
 /// The cluster state that conditions and targets refer to. Metadata is what the quorum has committed.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct ClusterState {
     /// The remote segments of each tiered log.
     pub remote_segments: VecMap<LogId, RemoteSegments>,
@@ -138,16 +141,15 @@ pub struct ClusterState {
     pub replicas: VecMap<TopicPartition, Vec<ReplicaOffsets>>,
     /// The number of messages that each fault has intercepted.
     intercepted: VecMap<String, u64>,
-    /// The clients, groups and partitions that cannot make progress for a known cause: permanently (index 0),
-    /// and at present (index 1).
-    pub blocked: [Blocked; 2],
-    transactions: Transactions,
+    /// The `transactional.id`s whose transaction is open, or lacks a marker.
+    open_transactions: VecSet<Arc<str>>,
+    writers: Writers,
     positions: ReadPositions,
     members: Members,
     /// A progress counter: increases when records are newly processed, written, read or replicated.
     progress_count: u64,
-    /// The loads and throttles of brokers.
-    pub data_work: data_work::DataWork,
+    /// How often each broker has reported that it throttles a replica.
+    pub throttled: VecMap<HostId, u64>,
     change: StateChanges,
 }
 
@@ -167,6 +169,7 @@ fn global_reads(plan: &Plan) -> impl Iterator<Item = ConsumerReads> {
             topic: topic.name.clone(),
             partitions: Some((0..topic.partitions).collect()),
             is_global_thread: true,
+            is_verifier: false,
         })
     })
 }
@@ -174,16 +177,13 @@ fn global_reads(plan: &Plan) -> impl Iterator<Item = ConsumerReads> {
 fn groups_of(plan: &Plan) -> Vec<GroupReads> {
     let mut groups: Vec<GroupReads> = Vec::new();
     for member in &plan.members {
-        match groups.iter_mut().find(|group| group.name == member.group) {
-            Some(group) => {
-                group.members.insert(member.host);
-                group.topics.extend(member.topics.iter().cloned());
-            }
-            None => groups.push(GroupReads {
-                name: member.group.clone(),
-                members: VecSet::from_iter([member.host]),
-                topics: member.topics.iter().cloned().collect(),
-            }),
+        let index = groups.iter().position(|group| group.name == member.group).unwrap_or(groups.len());
+        if index == groups.len() {
+            groups.push(GroupReads { name: member.group.clone(), ..GroupReads::default() });
+        }
+        groups[index].members.insert(member.host);
+        for topic in &member.topics {
+            groups[index].subscribers.entry(topic.clone()).or_default().push(member.host);
         }
     }
     groups
@@ -208,6 +208,7 @@ impl ClusterState {
                 topic: consumer.topic.clone(),
                 partitions: consumer.partitions.clone(),
                 is_global_thread: false,
+                is_verifier: consumer.is_verifier,
             })
             .chain(global_reads(plan))
             .collect();
@@ -216,18 +217,15 @@ impl ClusterState {
             let of_it = expected.keys().filter(|partition| own.covers(partition));
             readers.extend(of_it.map(|partition| (own.host, partition.clone())));
         }
-        let groups = groups_of(plan);
         ClusterState {
             names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
             cluster: ClusterNodes::new(plan.hosts.iter().map(|host| &host.kind)),
             migration_logs: MigrationLogs::new(plan),
-            is_new_metadata: false,
             expected,
             required: RequiredTopics::new(plan),
             reads,
             readers,
-            remote_segments: VecMap::new(),
-            groups,
+            groups: groups_of(plan),
             share_groups: plan
                 .share_groups
                 .iter()
@@ -237,27 +235,14 @@ impl ClusterState {
                 .collect(),
             awaited_offsets: plan.initial_offsets().into_keys().collect(),
             group_states: groups::GroupStates::if_needed(plan),
-            external: ExternalClients::default(),
             applications: plan.applications.iter().map(applications::Instance::new).collect(),
-            no_eligible_leader: VecSet::new(),
-
-            operator_results: Vec::new(),
             absences: Absences::new(plan),
             records: RecordCounts::new(plan),
-            partitions: VecMap::new(),
             quorum: Quorum::new(plan),
-
-            replicas: VecMap::new(),
-            intercepted: VecMap::new(),
-            blocked: Default::default(),
-
-            transactions: Transactions::new(plan),
-            positions: ReadPositions::default(),
-
+            writers: Writers::new(plan),
             members: Members::new(plan),
-            progress_count: 0,
-            data_work: Default::default(),
             change: StateChanges::ALL,
+            ..ClusterState::default()
         }
     }
 
@@ -277,10 +262,9 @@ impl ClusterState {
         };
         let change =
             change.union(host.map_or(StateChanges::NONE, |host| self.observe_application(host, data)));
-        let work = host.map_or(StateChanges::NONE, |host| self.data_work.observe(host, data));
         let logs = host.map_or(StateChanges::NONE, |host| self.migration_logs.observe(host, data));
         let groups = self.group_states.as_mut().map_or(StateChanges::NONE, |all| all.observe(data));
-        self.change = self.change.union(change).union(work).union(logs).union(groups);
+        self.change = self.change.union(change).union(logs).union(groups);
     }
 
     fn replica(&mut self, host: HostId, log: &LogId) -> &mut ReplicaOffsets {
@@ -344,13 +328,11 @@ impl ClusterState {
                 let committed = self.replica(host, &LogId::metadata()).high_watermark;
                 return self.quorum.commit_voters(host, committed);
             }
-            Observation::TransactionChanged { transactional_id, state, partitions, .. } => {
-                self.transactions.on_change(transactional_id, state, partitions);
+            Observation::TransactionChanged { transactional_id, state, .. } => {
+                self.on_transaction(transactional_id, *state);
             }
             Observation::LogDirFailed { .. } => {
-                if let Some(node) = self.node_of(host) {
-                    self.absences.recovering.entry(node).or_default();
-                }
+                self.mark_recovering(host, false);
                 return StateChanges::METADATA;
             }
             Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { .. }) => {
@@ -370,6 +352,11 @@ impl ClusterState {
                     self.remote_segments.entry(event.log.clone()).or_default().apply(segment, *state);
                 }
                 return StateChanges::NONE;
+            }
+            Observation::LoadStarted { .. } | Observation::LoadEnded { .. } => return StateChanges::HOSTS,
+            Observation::ReplicaThrottled { .. } => {
+                *self.throttled.entry(host).or_default() += 1;
+                return StateChanges::HOSTS;
             }
             Observation::Share(event) => return self.on_share_event(host, event),
             Observation::ControllerActive { .. } | Observation::BrokerReplaced => {
@@ -403,14 +390,14 @@ impl ClusterState {
             MetadataEvent::PartitionChanged { log, state, .. } => {
                 let partition = Partition { log: log.clone(), state: state.clone() };
                 self.partitions.insert(log.partition.clone(), partition);
-                match state.has_no_eligible_leader(self.has_eligible_replicas()) {
+                match state.has_no_eligible_leader(self.cluster.has_elr()) {
                     true => self.mark_no_eligible_leader(&log.partition),
                     false => self.expect_partition(&log.partition, state.replicas.len()),
                 }
                 self.forget_recovered();
             }
             MetadataEvent::FeatureChanged { name, .. } if name == ELIGIBLE_LEADER_REPLICAS => {
-                let is_on = self.has_eligible_replicas();
+                let is_on = self.cluster.has_elr();
                 let lost = self
                     .partitions
                     .iter()
@@ -434,23 +421,25 @@ impl ClusterState {
     /// transactions do not, nor do MirrorMaker's heartbeats and the internal topics that track them.
     fn is_finite(&self, log: &LogId) -> bool {
         let topic = &*log.partition.topic;
-        !topic.starts_with("__") && !self.required.is_of_mirror(topic) && !self.is_application_output(topic)
+        !topic.starts_with("__") && !self.required.is_of_mirror(topic) && !self.writers.topics.contains(topic)
+    }
+
+    /// Notes the failure of a broker, which is recovering until it is back in all its ISRs.
+    fn mark_recovering(&mut self, host: HostId, may_have_lost_data: bool) {
+        if let Some(node) = self.node_of(host) {
+            *self.absences.recovering.entry(node).or_default() |= may_have_lost_data;
+        }
     }
 
     /// Forgets the crashes of brokers that have fully recovered.
     fn forget_recovered(&mut self) {
-        let is_recovered = |view: &ClusterState, node: NodeId| {
-            let is_in =
-                |state: &PartitionSnapshot| !state.replicas.contains(&node) || state.isr.contains(&node);
-            view.host_of(node)
-                .is_some_and(|host| view.is_in_service(host) && !view.cluster.needs_restart(host))
-                && view.partitions().all(is_in)
-        };
-        let recovered: Vec<NodeId> =
-            self.absences.recovering.keys().copied().filter(|node| is_recovered(self, *node)).collect();
-        for node in &recovered {
-            self.absences.recovering.remove(node);
-        }
+        let mut recovering = std::mem::take(&mut self.absences.recovering);
+        recovering.retain(|node, _| {
+            self.host_of(*node).is_none_or(|host| {
+                !self.is_in_service(host) || self.cluster.needs_restart(host) || !self.is_ready(host)
+            })
+        });
+        self.absences.recovering = recovering;
     }
 
     /// Marks a partition as having no eligible leader; only an unclean election can recover it.
@@ -502,7 +491,7 @@ impl ClusterState {
 
     /// Returns the highest offset that a consumer has reached in a partition.
     pub fn reached_offset(&self, host: HostId, partition: &TopicPartition) -> Offset {
-        let polled = self.positions.farthest.get(partition).and_then(|readers| readers.get(&host));
+        let polled = self.positions.polled.get(host, partition);
         self.caught_up_offset(host, partition).max(polled.copied().unwrap_or(0))
     }
 
@@ -517,12 +506,6 @@ impl ClusterState {
     }
 
     fn world(&mut self, host: Option<HostId>, data: &WorldEvent) -> StateChanges {
-        if let (WorldEvent::Stopped { kind: StopKind::Crash(mode) }, Some(host)) = (data, host)
-            && let Some(node) = self.node_of(host)
-            && !self.is_absent(host)
-        {
-            *self.absences.recovering.entry(node).or_default() |= *mode != CrashMode::Process;
-        }
         match (data, host) {
             (WorldEvent::FaultFired { kind, targets, .. }, _) if *kind == FaultType::Shutdown => {
                 self.records.sent.retain(|host, _| !targets.contains(host))
@@ -532,15 +515,17 @@ impl ClusterState {
                 WorldEvent::MigrationStep { step: MigrationStep::RemoveQuorum | MigrationStep::Provision },
                 _,
             ) => self.forget_quorum(),
-            (WorldEvent::LogDirWiped { .. }, Some(host)) => {
-                self.absences.recovering.extend(self.node_of(host).map(|node| (node, true)))
+            (WorldEvent::PhaseStarted { name }, _) => {
+                self.absences.is_settling = self.absences.settle_phases.contains(name)
             }
+            (WorldEvent::Stopped { kind: StopKind::Crash(mode) }, Some(host)) if !self.is_absent(host) => {
+                self.mark_recovering(host, *mode != CrashMode::Process)
+            }
+            (WorldEvent::LogDirWiped { .. }, Some(host)) => self.mark_recovering(host, true),
             (WorldEvent::Stopped { kind: kind @ StopKind::Halt { .. } }, Some(host))
                 if !kind.is_controlled_shutdown() =>
             {
-                if let Some(node) = self.node_of(host) {
-                    self.absences.recovering.entry(node).or_default();
-                }
+                self.mark_recovering(host, false);
             }
             _ => {}
         }

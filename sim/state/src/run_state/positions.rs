@@ -11,10 +11,30 @@ use plan::HostId;
 pub(super) struct ReadPositions {
     /// For each partition, the offset at which each consumer last caught up.
     pub(super) caught_up: BTreeMap<TopicPartition, VecMap<HostId, Offset>>,
-    /// For each partition, the highest offset that each consumer has ever reached.
-    pub(super) farthest: VecMap<TopicPartition, VecMap<HostId, Offset>>,
+    /// How far each consumer has ever polled.
+    pub(super) polled: Farthest,
+    /// How far each consumer with a processing time has ever committed.
+    pub(super) committed: Farthest,
     /// The topic id that each client associates with each topic name.
     pub(super) topic_ids: VecMap<HostId, VecMap<String, TopicId>>,
+}
+
+/// The highest offset of each consumer in each partition. Repeating the same records is no progress.
+#[derive(Debug, Clone, Default, Hash)]
+pub(super) struct Farthest(VecMap<TopicPartition, VecMap<HostId, Offset>>);
+
+impl Farthest {
+    pub(super) fn get(&self, host: HostId, partition: &TopicPartition) -> Option<&Offset> {
+        self.0.get(partition)?.get(&host)
+    }
+
+    /// Notes an offset, and returns whether it is the consumer's highest.
+    pub(super) fn advance(&mut self, host: HostId, partition: &TopicPartition, offset: Offset) -> bool {
+        let farthest = self.0.get_or_insert_with(partition, VecMap::new).entry(host).or_default();
+        let is_further = *farthest < offset;
+        *farthest = offset.max(*farthest);
+        is_further
+    }
 }
 
 impl ReadPositions {

@@ -1,10 +1,11 @@
 //! The hosts that stay out of service, and the work that clients have left.
 
 use broker::collections::{VecMap, VecSet};
-use broker::ids::{NodeId, TopicPartition};
+use broker::ids::{LogId, NodeId, Offset, TopicPartition};
 use broker::trace::PartitionSnapshot;
 use plan::trace::HostState;
 use plan::{HostId, Plan};
+use scenarios::model::PhaseKind;
 
 use super::ClusterState;
 
@@ -22,12 +23,18 @@ pub(super) struct Absences {
     /// Brokers that crashed and are not yet back in the ISR of all their partitions; `true` if they may have
     /// lost data.
     pub(super) recovering: VecMap<NodeId, bool>,
+    /// The names of the settle phases.
+    pub(super) settle_phases: Vec<String>,
+    /// Whether one of them has begun.
+    pub(super) is_settling: bool,
 }
 
 impl Absences {
     pub(super) fn new(plan: &Plan) -> Absences {
         let standby = plan.standby.iter().chain(&plan.multi_cluster.moved_clients).copied().collect();
-        Absences { standby, ..Absences::default() }
+        let settle = plan.phases.iter().filter(|phase| phase.kind == PhaseKind::Settle);
+        let settle_phases = settle.map(|phase| phase.name.clone()).collect();
+        Absences { standby, settle_phases, ..Absences::default() }
     }
 }
 
@@ -42,14 +49,10 @@ impl ClusterState {
 
     /// Describes what keeps a host from being [ready](Self::is_ready), if anything does.
     pub fn why_not_ready(&self, host: HostId) -> Option<String> {
-        let missing = self.node_of(host).and_then(|node| self.partition_awaiting(node));
-        if self.is_ready(host) {
-            return None;
+        if let Some(node) = self.node_of(host) {
+            return Some(format!("it is not in the ISR of {}", self.partition_awaiting(node)?));
         }
-        Some(match missing {
-            Some(partition) => format!("it is not in the ISR of {partition}"),
-            None => "it has not joined its group".to_owned(),
-        })
+        (!self.is_ready(host)).then(|| "it has not joined its group".to_owned())
     }
 
     /// Returns a partition that has a replica on this broker outside its ISR.
@@ -80,12 +83,7 @@ impl ClusterState {
 
     /// Returns whether any node stays out of service during the final recovery (settle) phase.
     pub fn has_node_out_of_service(&self) -> bool {
-        self.absences.out_of_service.iter().any(|host| self.is_server(*host))
-    }
-
-    /// Returns whether too many voters stay out of service for the metadata quorum to have a leader.
-    pub fn is_quorum_lost(&self) -> bool {
-        self.blocked[0].is_quorum_lost
+        self.absences.out_of_service.iter().any(|host| self.cluster.is_server(*host))
     }
 
     /// Returns whether a host is out of service and its process does not run.
@@ -93,14 +91,23 @@ impl ClusterState {
         self.is_out_of_service(host) && self.cluster.state(host) != HostState::Up
     }
 
-    /// See [`ClusterNodes::has_no_broker_left`](crate::cluster::ClusterNodes::has_no_broker_left).
-    pub fn has_no_broker_left(&self) -> bool {
-        self.cluster.has_no_broker_left(|host| self.is_out_of_service(host))
+    /// Returns the highest offset of the metadata log that a node knows to be committed.
+    pub fn committed_metadata_end(&self) -> Offset {
+        let replicas = self.replicas.get(&LogId::metadata().partition).into_iter().flatten();
+        replicas.map(|replica| replica.high_watermark).max().unwrap_or(0)
     }
 
-    /// Returns whether the ISR of a partition cannot change, so that an operator may wait for it in vain.
-    pub fn has_stuck_partition(&self) -> bool {
-        !self.blocked[0].stuck.is_empty()
+    /// Returns the running nodes that do not know the metadata log to be committed up to `end`.
+    pub fn nodes_without_metadata(&self, end: Offset) -> Vec<HostId> {
+        let partition = LogId::metadata().partition;
+        let mut hosts = Vec::new();
+        for (_, host) in self.cluster.nodes() {
+            let is_running = self.cluster.state(host) == HostState::Up && !self.is_out_of_service(host);
+            if is_running && self.high_watermark(&partition, Some(host)).unwrap_or(0) < end {
+                hosts.push(host);
+            }
+        }
+        hosts
     }
 
     /// Returns whether there is an active controller, and neither it nor its majority is gone.
@@ -111,24 +118,14 @@ impl ClusterState {
     }
 
     /// Returns whether a partition has a leader and its ISR is as complete as the nodes that are out of service
-    /// allow. `replicas` is the expected replica count. Also true if the partition can never have a leader.
-    pub fn has_best_isr(
-        &self,
-        partition: &TopicPartition,
-        state: &PartitionSnapshot,
-        replicas: usize,
-    ) -> bool {
-        if self.blocked[0].stuck.contains(partition) {
-            return true;
-        }
+    /// allow. `replicas` is the expected replica count.
+    pub fn has_best_isr(&self, state: &PartitionSnapshot, replicas: usize) -> bool {
         // The ZooKeeper controller completes a reassignment in several writes after the last ISR change.
-        if self.cluster.is_zookeeper_mode() && is_completing_reassignment(state) && !self.has_no_broker_left()
-        {
+        if self.cluster.is_zookeeper_mode() && is_completing_reassignment(state) {
             return false;
         }
-        // Without any broker there is no ZooKeeper controller, which would remove the leader.
-        if state.leader.is_none() || self.has_no_broker_left() {
-            return self.blocked[0].unreadable.contains(partition);
+        if state.leader.is_none() {
+            return false;
         }
         let lost = || self.absences.out_of_service.iter().filter_map(|host| self.node_of(*host));
         let absent = lost().filter(|node| state.replicas.contains(node) && !state.isr.contains(node)).count();
@@ -149,10 +146,8 @@ impl ClusterState {
     pub fn has_waiting_records(&self, host: HostId) -> bool {
         let own = self.readers.iter().filter(|(reader, _)| *reader == host).map(|(_, partition)| partition);
         let is_unread = |partition: &TopicPartition| {
-            let polled =
-                self.positions.farthest.get(partition).and_then(|readers| readers.get(&host)).copied();
-            let position = self.caught_up_offset(host, partition).max(polled.unwrap_or(0));
-            self.last_stable_offset(partition, None).is_some_and(|end| position < end)
+            self.last_stable_offset(partition, None)
+                .is_some_and(|end| self.reached_offset(host, partition) < end)
         };
         self.records.in_flight.get(&host).is_some_and(|records| *records > 0)
             || self.members.busy_workers.contains(&host)

@@ -53,8 +53,7 @@ impl ClusterState {
         };
         // A topic can be created while a broker is fenced. The view lacks partitions that come from a snapshot.
         let is_in_sync = |partition: &TopicPartition| {
-            self.partition(partition)
-                .is_none_or(|state| self.has_best_isr(partition, state, state.replicas.len()))
+            self.partition(partition).is_none_or(|state| self.has_best_isr(state, state.replicas.len()))
         };
         let mut brokers = plan.brokers().into_iter().filter(|host| !plan.standby.contains(host));
         let declared =
@@ -72,7 +71,7 @@ impl ClusterState {
 
     /// Returns the `transactional.id`s whose transaction is open, or not all of whose markers are written.
     pub fn open_transactions(&self) -> impl Iterator<Item = &str> {
-        self.transactions.open.keys().map(|id| &**id)
+        self.open_transactions.iter().map(|id| &**id)
     }
 
     /// Returns the committed state of every partition.
@@ -86,24 +85,14 @@ impl ClusterState {
         &self.absences.recovering
     }
 
-    /// Returns whether eligible leader replicas are enabled (KIP-966).
-    pub fn has_eligible_replicas(&self) -> bool {
-        self.cluster.has_elr()
-    }
-
     /// Returns the committed voters of the metadata quorum.
     pub fn voters(&self) -> &[NodeId] {
         self.quorum.voters()
     }
 
-    /// Returns the kind of hosts that keep the metadata now.
-    pub fn quorum(&self) -> MetadataQuorum {
-        self.cluster.quorum()
-    }
-
     /// Returns the hosts whose majority keeps the metadata now: the committed voters, or the ZooKeeper servers.
     pub fn quorum_members(&self) -> Vec<HostId> {
-        match self.quorum() {
+        match self.cluster.quorum() {
             MetadataQuorum::KRaft => self.voters().iter().filter_map(|node| self.host_of(*node)).collect(),
             MetadataQuorum::ZooKeeper => self.ensemble().servers().to_vec(),
         }
@@ -112,11 +101,6 @@ impl ClusterState {
     /// Returns the state of the ZooKeeper ensemble.
     pub fn ensemble(&self) -> &Ensemble {
         self.cluster.ensemble()
-    }
-
-    /// Returns whether a host is a Kafka node or a ZooKeeper server.
-    pub fn is_server(&self, host: HostId) -> bool {
-        self.cluster.is_server(host)
     }
 
     /// Returns the active controller. In a migration that is a KRaft controller from its takeover on.
@@ -143,13 +127,8 @@ impl ClusterState {
 
     /// Returns the leader of the internal topic's partition that this key maps to.
     fn leader_for(&self, topic: &str, key: &str) -> Option<NodeId> {
-        self.partition(&self.coordinator_partition(topic, key)?)?.leader
-    }
-
-    /// Returns the partition of an internal topic that this key maps to.
-    pub(super) fn coordinator_partition(&self, topic: &str, key: &str) -> Option<TopicPartition> {
         let count = self.partitions.keys().filter(|partition| *partition.topic == *topic).count();
-        Some(TopicPartition::new(topic, partition_of(key, i32::try_from(count).ok()?)))
+        self.partition(&TopicPartition::new(topic, partition_of(key, i32::try_from(count).ok()?)))?.leader
     }
 
     /// Returns whether a partition has no eligible leader, so that operations on it cannot complete.
@@ -157,31 +136,26 @@ impl ClusterState {
         !self.no_eligible_leader.is_empty()
     }
 
-    fn replica_at(&self, partition: &TopicPartition, host: HostId) -> Option<ReplicaOffsets> {
+    /// Returns the replica at a host, or at the leader.
+    fn replica_at(&self, partition: &TopicPartition, host: Option<HostId>) -> Option<ReplicaOffsets> {
+        let host = host.or_else(|| self.host_of(self.partition(partition)?.leader?))?;
         self.replicas.get(partition)?.get(host.0 as usize).copied()
-    }
-
-    fn leader_host(&self, partition: &TopicPartition) -> Option<HostId> {
-        self.host_of(self.partition(partition)?.leader?)
     }
 
     /// Returns the leader's log state, once the broker has become leader in the committed epoch. Until then
     /// its log contents are unknown.
     pub fn leader_replica(&self, partition: &TopicPartition) -> Option<ReplicaOffsets> {
         let epoch = self.partition(partition)?.leader_epoch;
-        self.replica_at(partition, self.leader_host(partition)?)
-            .filter(|replica| replica.leads == Some(epoch))
+        self.replica_at(partition, None).filter(|replica| replica.leads == Some(epoch))
     }
 
     /// Returns the high watermark at a host, or at the leader.
     pub fn high_watermark(&self, partition: &TopicPartition, host: Option<HostId>) -> Option<Offset> {
-        let host = host.or_else(|| self.leader_host(partition))?;
         Some(self.replica_at(partition, host)?.high_watermark)
     }
 
     /// Returns the last stable offset (KIP-98) at a host, or at the leader.
     pub fn last_stable_offset(&self, partition: &TopicPartition, host: Option<HostId>) -> Option<Offset> {
-        let host = host.or_else(|| self.leader_host(partition))?;
         let replica = self.replica_at(partition, host)?;
         Some(
             replica
@@ -192,7 +166,6 @@ impl ClusterState {
 
     /// Returns the log end offset at a host, or at the leader.
     pub fn log_end(&self, partition: &TopicPartition, host: Option<HostId>) -> Option<Offset> {
-        let host = host.or_else(|| self.leader_host(partition))?;
         Some(self.replica_at(partition, host)?.log_end)
     }
 
@@ -258,16 +231,6 @@ impl ClusterState {
     /// Returns the level of a feature; 0 if it is disabled.
     pub fn feature_level(&self, name: &str) -> i16 {
         self.cluster.feature(name).unwrap_or(0)
-    }
-
-    /// Returns the highest level that each feature has had.
-    pub fn highest_levels(&self) -> impl Iterator<Item = (&str, i16)> {
-        self.cluster.highest_levels()
-    }
-
-    /// Returns the release of a node's current or last process.
-    pub fn release_of(&self, host: HostId, plan: &plan::Plan) -> broker::release::Release {
-        self.cluster.release_of(host, plan)
     }
 
     /// Returns a progress counter that increases when records are newly processed, written, read or

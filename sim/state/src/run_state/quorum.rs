@@ -7,7 +7,7 @@ use plan::{HostId, Plan};
 use super::StateChanges;
 
 /// The state of the metadata quorum.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Quorum {
     /// The newest epoch of the metadata quorum that any node is in.
     pub(super) epoch: LeaderEpoch,

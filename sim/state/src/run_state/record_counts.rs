@@ -13,9 +13,7 @@ pub(super) struct RecordCounts {
     pub(super) in_flight: VecMap<HostId, u64>,
     /// The number of acknowledged records of each topic.
     pub(super) acked: VecMap<String, u64>,
-    /// The sum of `acked`.
-    acked_total: u64,
-    /// The value of `acked_total` when each fault first fired.
+    /// The sum of `acked` when each fault first fired.
     acked_at_fault: VecMap<String, u64>,
 }
 
@@ -34,7 +32,6 @@ impl RecordCounts {
 
     /// Counts acknowledged records.
     pub(super) fn count_acked(&mut self, topic: &str, records: u64) {
-        self.acked_total += records;
         match self.acked.get_mut(topic) {
             Some(count) => *count += records,
             None => _ = self.acked.insert(topic.to_owned(), records),
@@ -49,11 +46,11 @@ impl RecordCounts {
 
     /// Notes that a fault has fired for the first time.
     pub(super) fn mark_fault(&mut self, fault: &str) {
-        self.acked_at_fault.insert(fault.to_owned(), self.acked_total);
+        self.acked_at_fault.insert(fault.to_owned(), self.acked.values().sum());
     }
 
     /// Returns the number of records acknowledged since this fault first fired; 0 until then.
     pub(super) fn acked_since(&self, fault: &str) -> u64 {
-        self.acked_at_fault.get(fault).map_or(0, |mark| self.acked_total - mark)
+        self.acked_at_fault.get(fault).map_or(0, |mark| self.acked.values().sum::<u64>() - mark)
     }
 }

@@ -8,7 +8,7 @@ use broker::tiered::REMOTE_METADATA_TOPIC;
 use plan::Plan;
 
 /// The topics that the end of a run waits for.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct RequiredTopics {
     /// The topics of the plan, and the internal topics that it needs.
     pub(super) planned: VecSet<String>,

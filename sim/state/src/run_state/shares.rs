@@ -4,7 +4,6 @@ use broker::collections::VecMap;
 use broker::ids::{LogId, Offset, TopicPartition};
 use broker::share::{ShareChange, ShareEvent};
 use plan::history::ShareMemberEvent;
-use plan::trace::Blocked;
 use plan::{HostId, PlannedShareGroup};
 
 use super::{ClusterState, StateChanges};
@@ -77,32 +76,21 @@ impl ClusterState {
         lags.reduce(|sum, lag| Some(sum? + lag?))?
     }
 
-    /// Returns the partitions in which a share group has records left, unless it is blocked there.
-    pub fn unfinished_shares(&self, blocked: &Blocked) -> impl Iterator<Item = (&String, &TopicPartition)> {
+    /// Returns the partitions in which a share group has records left, and an awaited subscriber.
+    pub fn unfinished_shares(&self) -> impl Iterator<Item = (&String, &TopicPartition)> {
         self.share_groups.iter().flat_map(move |(id, group)| {
-            let awaited = self.expected.keys().filter(move |partition| {
-                group.planned.subscribes_to(&partition.topic)
-                    && !blocked.unreadable.contains(*partition)
-                    && !blocked.reads.iter().any(|(name, unread)| name == id && unread == *partition)
-            });
-            awaited
-                .filter(move |partition| self.is_finished(group, partition, blocked) != Some(true))
-                .map(move |partition| (id, partition))
+            let is_unfinished = move |partition: &&TopicPartition| {
+                let mut awaited = group.planned.members.iter().filter(|member| self.is_awaited(member.host));
+                awaited.any(|member| member.topics.iter().any(|topic| **topic == *partition.topic))
+                    && self.is_finished(group, partition) != Some(true)
+            };
+            self.expected.keys().filter(is_unfinished).map(move |partition| (id, partition))
         })
     }
 
     /// Returns whether the leader's start offset is at the end of the partition, or `None` if either is unknown.
-    fn is_finished(
-        &self,
-        group: &ShareProgress,
-        partition: &TopicPartition,
-        blocked: &Blocked,
-    ) -> Option<bool> {
-        let end = match group.planned.is_read_committed() && blocked.open_transactions.contains_key(partition)
-        {
-            true => self.last_stable_offset(partition, None)?,
-            false => self.high_watermark(partition, None)?,
-        };
+    fn is_finished(&self, group: &ShareProgress, partition: &TopicPartition) -> Option<bool> {
+        let end = self.high_watermark(partition, None)?;
         let known = self.partitions.get(partition)?;
         let leader = self.host_of(known.state.leader?)?;
         Some(end == 0 || *group.starts.get(&known.log)?.get(&leader)? >= end)

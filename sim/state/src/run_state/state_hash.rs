@@ -50,7 +50,7 @@ impl ClusterState {
         for (client, records) in &self.records.in_flight {
             (client, clamp(*records as i64)).hash(hasher);
         }
-        self.transactions.open.len().hash(hasher);
+        self.open_transactions.len().hash(hasher);
         self.members.assignments.hash(hasher);
     }
 
@@ -58,11 +58,11 @@ impl ClusterState {
     /// of each log, including internal ones, and what each client has sent, had acknowledged and read.
     pub fn hash_progress<H: Hasher>(&self, hasher: &mut H) {
         (&self.replicas, self.quorum.epoch).hash(hasher);
-        let transactions = Vec::from_iter(self.transactions.open.keys());
+        let transactions = Vec::from_iter(self.open_transactions.iter());
         (
             &self.records.in_flight,
             &self.records.acked,
-            &self.positions.farthest,
+            &self.positions.polled,
             transactions,
             self.progress_count,
         )

@@ -9,6 +9,7 @@ const QUICK: &str = "[broker.config]\nbroker.session.timeout.ms = 900\nbroker.he
 /// A scenario with one replica, and a producer whose sends expire after three seconds.
 const OWN: &str = r#"format = 1
 name = "own"
+timing = "regular"
 cluster = { brokers = 1, controllers = 1, mode = "isolated" }
 topic = [{ name = "orders" }]
 producer = [{ topic = "orders", rate = "5/s", config = { request.timeout.ms = 1000, delivery.timeout.ms = 3000 } }]"#;

@@ -132,6 +132,29 @@ fn all_further_recorded_runs_have_the_simulated_verdicts() {
     score("held-out");
 }
 
+/// Measures the figures of `docs/concepts/fidelity.md`.
+#[test]
+#[ignore = "a campaign"]
+fn recorded_outages_are_within_a_second_of_the_range_of_30_seeds() {
+    let mut widths_ms = Vec::new();
+    let mut misses = 0;
+    for file in ["everyday", "failovers", "held-out", "recipes", "releases"].into_iter().flat_map(runs_in) {
+        let result = compare(&file, 30);
+        for outage in result.measures.iter().filter(|measure| measure.quantity.is_outage()) {
+            widths_ms.push(outage.max - outage.min);
+            if outage.real.abs_diff(outage.real.clamp(outage.min, outage.max)) > 1_000 {
+                println!("{}: {outage:?}", result.real.scenario);
+                misses += 1;
+            }
+        }
+    }
+    widths_ms.sort_unstable();
+    let outages = widths_ms.len();
+    let score = format!("{} of {outages} outages", outages - misses);
+    let width = format!("{:.1} s wide", widths_ms[outages / 2] as f64 / 1_000.0);
+    assert_has(&read(&root(), "docs/concepts/fidelity.md"), &[&score, &width]);
+}
+
 #[test]
 fn the_guide_shows_the_output_for_the_recorded_quickstart() {
     let line = "confirm quickstart --recorded sim/interop/confirm/recorded/quickstart.json";

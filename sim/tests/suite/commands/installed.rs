@@ -132,7 +132,7 @@ fn show_copies_a_built_in_scenario_to_any_place() {
         shell.run(&format!("kafkasim show quickstart > {copy}"));
         assert_eq!(read(shell.dir.path(), copy), read(&root(), "scenarios/quickstart.toml"));
     }
-    let ended = shell.run("kafkasim run quickstart --reruns 0");
+    let ended = shell.run("kafkasim run quickstart:1 --reruns 0");
     assert!(ended.err.contains("write quickstart.toml to use the file here"), "{ended:?}");
 }
 
@@ -149,7 +149,7 @@ fn the_report_of_a_built_in_scenario_is_not_replayed_with_another_file_of_that_p
 fn a_missing_path_selects_built_in_scenarios_and_says_so() {
     let shell = Shell::new();
     for line in [
-        "kafkasim run scenarios/quickstart.toml --reruns 0",
+        "kafkasim run scenarios/quickstart.toml:1 --reruns 0",
         "kafkasim suite scenarios/durability --shard 1/100",
     ] {
         let ended = shell.run(line);

@@ -15,6 +15,7 @@ mod own_code;
 mod page;
 mod real;
 mod reruns;
+mod seeds;
 mod serve;
 mod sharding;
 mod suite;

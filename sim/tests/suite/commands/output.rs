@@ -165,7 +165,8 @@ fn a_trace_ends_at_the_requested_time() {
 fn madsim_variables_are_ignored_with_a_warning() {
     let dir = directory(&[("tiny.toml", TINY)]);
     let run = |name: &str| {
-        let output = command(dir.path(), &["run", "tiny.toml", "--format", "json"]).env(name, "99").output();
+        let output =
+            command(dir.path(), &["run", "tiny.toml:1", "--format", "json"]).env(name, "99").output();
         let output = output.expect("the binary starts");
         (output.stdout, String::from_utf8(output.stderr).unwrap())
     };

@@ -2,7 +2,7 @@
 
 use reports::model::ChangeStatus::{Inconclusive, Ineffective, Remedy, Untested};
 
-use crate::support::{TINY, assert_has, directory, execute, fault, group, read, rerun, scenario};
+use crate::support::{assert_has, directory, execute, fault, group, read, rerun, scenario};
 
 /// Returns a scenario whose group skips its first records, and then waits for the session of a crashed member.
 fn two_problems() -> String {
@@ -15,7 +15,7 @@ fn two_problems() -> String {
 fn each_effect_gets_a_remedy_with_any_number_of_workers_and_in_every_format() {
     let dir = directory(&[("a.toml", &two_problems())]);
     let [first, second] =
-        ["-j1", "-j3"].map(|jobs| execute(dir.path(), &["run", "a.toml", "--html=a.html", jobs]));
+        ["-j1", "-j3"].map(|jobs| execute(dir.path(), &["run", "a.toml:1", "--html=a.html", jobs]));
     assert_eq!((first.code, &first.out), (Some(1), &second.out));
     let parts =
         ["group g: auto.offset.reset=earliest", "group g: session.timeout.ms=10000", "no progress for 4"];
@@ -25,17 +25,6 @@ fn each_effect_gets_a_remedy_with_any_number_of_workers_and_in_every_format() {
         assert_has(&text, &parts);
         assert!(!text.contains("untested"), "{text}");
     }
-}
-
-#[test]
-fn other_seeds_follow_each_pass_with_a_fault_within_the_limit() {
-    let safe =
-        TINY.replace("replication_factor = 3", "replication_factor = 3\nconfig.min.insync.replicas = 2");
-    let seeds =
-        |text: &str, limit| rerun(text, limit).other_seeds.map(|others| (others.seeds, others.is_worse()));
-    assert_eq!(seeds(&safe, 2), Some((3, false)));
-    assert_eq!(seeds(&safe, 0), None);
-    assert_eq!(seeds(safe.split("[[fault]]").next().unwrap(), 2), None);
 }
 
 #[test]

@@ -61,7 +61,7 @@ fn faults_kill_stop_pause_and_restart_the_processes() {
 fn a_command_that_exits_with_an_error_fails_every_seed() {
     let lines = "phase = [{ name = 'run', for = '3s' }]\nchecks.liveness.settle_within = '5s'";
     let (folder, ended) = test(lines, &["--seeds", "1..2"], "exit 3", 1);
-    assert_has(&ended.out, &["2 runs", "exits with status 3", "= rerun: kafkasim test a.toml:2 "]);
+    assert_has(&ended.out, &["2 runs", "status 3", "= rerun: kafkasim test a.toml:2 "]);
     assert!(folder.path().join("kafkasim-out/a/seed-2/page.html").exists());
 }
 

@@ -7,6 +7,7 @@ use std::process::{Child, Stdio};
 use kafkasim::serve::control::{ControlClient, ControlError};
 use serde_json::{Value, json};
 
+use super::seeds::LOSS;
 use crate::support::{assert_has, command, directory, ends, read};
 
 /// A `kafkasim ui` process, which is killed on drop.
@@ -93,6 +94,26 @@ fn a_loss_is_provoked_and_remedied_and_run_gives_the_same_fingerprint() {
     std::fs::write(dir.path().join("a.toml"), remedied.as_str().unwrap()).unwrap();
     let report = ends(dir.path(), "run a.toml --format json", 0).out;
     assert_eq!(serde_json::from_str::<Value>(&report).unwrap()["fingerprint"], run["report"]["fingerprint"]);
+}
+
+#[test]
+fn the_first_seed_is_shown_before_the_others_run() {
+    let dir = directory(&[]);
+    let ui = Ui::start(dir.path(), &[]);
+    let response = ui.send("/run", Some(json!({ "document": { "name": "a.toml", "text": LOSS } }))).unwrap();
+    let mut events: Vec<Value> = response.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    events.retain(|event| event["event"] != "progress" && event["event"] != "reruns");
+    let names: Vec<&str> = events.iter().map(|event| event["event"].as_str().unwrap()).collect();
+    assert_eq!(names, [&["checked", "result"][..], &["seed"; 10], &["worst_seed", "advice"]].concat());
+    assert_eq!(events[1]["run"]["report"]["seed"], "1");
+    let worst = &events[12]["run"];
+    assert_eq!(worst["verdict"], "HARM");
+    assert_has(worst["summary"].as_str().unwrap(), &[" of 10 seeds"]);
+
+    let actions = json!([{ "action": "set", "path": "seed", "value": worst["seed"] }]);
+    let pinned = ui.run(&ui.edit(&json!(LOSS), actions));
+    assert_eq!(pinned["result"]["run"]["report"]["seed"], worst["seed"]);
+    assert!(pinned["result"]["run"]["verdict"] == "HARM" && pinned["seed"].is_null());
 }
 
 #[test]

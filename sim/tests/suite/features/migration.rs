@@ -54,7 +54,7 @@ fn what_does_not_fit_a_migration_is_refused_with_a_remedy() {
 fn the_shipped_hazards_name_their_outages() {
     let cases = [
         ("migration/zookeeper-outage", "did not get the KRaft controller's changes"),
-        ("migration/high-quorum-epoch", "the rollback left partition states"),
+        ("migration/high-quorum-epoch", "the rollback left a higher epoch"),
         ("migration/recreated-topic", "broker-2 refused its replica of orders/0"),
     ];
     for (name, outage) in cases {
@@ -82,7 +82,10 @@ fn a_partition_whose_elections_a_rollback_blocks_may_stay_without_its_leader() {
     let ended = kafkasim(dir.path(), &["run", "migration/high-quorum-epoch@leader-lost"]);
     assert_eq!(ended.code, Some(0), "{ended:?}");
     let out = Vec::from_iter(ended.out.split_whitespace()).join(" ");
-    assert_has(&out, &["left unavailable the rollback left partition states", "raising /controller_epoch"]);
+    assert_has(
+        &out,
+        &["left unavailable no leader or ISR change (the rollback left", "raising /controller_epoch"],
+    );
 }
 
 #[test]

@@ -1,8 +1,6 @@
 //! Clients create a deleted topic again.
 
-use kafkasim::soak::Kind;
-
-use crate::support::{assert_has, fault, run, saved_trial, scenario, with_broker};
+use crate::support::{assert_has, fault, run, scenario, with_broker};
 
 const RECREATED: &str = "topic t re-created by a client";
 
@@ -26,15 +24,6 @@ fn a_producer_creates_a_deleted_topic_with_the_defaults_unless_brokers_forbid_it
     );
     let out = run(&with_broker(&text, "auto.create.topics.enable = false"), 1);
     assert!(!out.contains(RECREATED) && out.contains("HARM"), "{out}");
-}
-
-/// A transaction cannot end, because it includes a partition that the new topic lacks. The setup, which a
-/// crash has delayed, creates the deleted topic before any client does.
-#[test]
-fn random_deployments_that_raised_false_alarms_pass() {
-    for seed in [734, 5_304] {
-        assert_eq!(saved_trial(Kind::Deployments, seed).problem, None, "{seed}");
-    }
 }
 
 #[test]

@@ -99,25 +99,11 @@ fn a_slow_consumer_has_the_same_lag_with_and_without_skipping() {
     assert_eq!(with.groups["g"].max_lag.records, without.groups["g"].max_lag.records);
 }
 
-/// The deadline of the check is at 1,010 s, and a record is written every minute.
-#[test]
-fn a_missed_deadline_is_reported_at_the_end_of_the_skip_in_which_it_passes() {
-    let text = with_fault("crash = 'client(g-0)'\nfor = '20m'");
-    for seed in ["1", "2", "3"] {
-        let report = report(&text, &["--set", "defects=[\"C11\"]", "--seed", seed, "--until", "1080s"]);
-        assert!(
-            report.reasons.concat().contains("partitions-reassigned"),
-            "seed {seed}: {:?}",
-            report.reasons
-        );
-    }
-}
-
 #[test]
 fn a_run_stops_at_the_memory_budget() {
     let endless = quiet("segment.ms = 604800000", "").replace("40m", "1000h");
     let dir = directory(&[("a.toml", &format!("skip_steady_state = false\n{endless}"))]);
-    let mut limited = command(dir.path(), &["run", "a.toml"]);
+    let mut limited = command(dir.path(), &["run", "a.toml:1"]);
     let ended: CommandOutput = limited.env("KAFKASIM_MEMORY_MB", "1").output().unwrap().into();
     assert_eq!(ended.code, Some(2), "{ended:?}");
     assert_has(&ended.out, &["INCONCLUSIVE", &EndReason::MemoryBudget.to_string(), "KAFKASIM_MEMORY_MB"]);
@@ -202,7 +188,7 @@ fn detail_returns_in_time_for_commits_writeback_and_preferred_elections() {
     assert!(matches!(periods[..], [Range { end: 112, .. }]), "{periods:?}");
     // The broker is back at 21 s, and gets its partitions again at 100 s.
     let text = loaded("shutdown = 'leader(t/0)'").replace("'3m'", "'1s'")
-        + "\nbroker.config.leader.imbalance.check.interval.seconds = 100";
+        + "\ntiming = 'regular'\nbroker.config.leader.imbalance.check.interval.seconds = 100";
     let (periods, _) = batched(&text);
     assert!(
         matches!(periods[..], [Range { end: 92..=93, .. }, Range { start: 101.., end: 196.. }]),

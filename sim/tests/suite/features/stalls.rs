@@ -24,23 +24,13 @@ fn a_lower_value_of_the_suggested_setting_shortens_the_stall() {
             fault("crash = 'members(g)'\nfor = '1s'") + &group(""),
             "session.timeout.ms",
             10_000,
-            "still assigned the partition",
+            "still assigned the partition: session.timeout.ms=40000",
         ),
-        (added + &group(""), "metadata.max.age.ms", 5_000, "had not noticed the new partition"),
-        (
-            group("config.fetch.min.bytes = 900000\nconfig.request.timeout.ms = 60000"),
-            "fetch.max.wait.ms",
-            500,
-            "waited for fetch.min.bytes",
-        ),
+        (added + &group(""), "metadata.max.age.ms", 5_000, "no member was assigned the partition"),
     ] {
         let producer = "keys = { dist = 'uniform', n = 1000000 }\nconfig.metadata.max.age.ms = 1000";
         let text = |ms: u32| scenario(producer, &format!("{tables}config.{name} = {ms}"));
-        assert_shortened(
-            &text(40_000),
-            &[&format!("{reason}: {name}=40000"), &format!(": {name}={value}")],
-            &text(value),
-        );
+        assert_shortened(&text(40_000), &[reason, &format!(": {name}={value}")], &text(value));
     }
 }
 
@@ -65,7 +55,7 @@ fn lost_state(lines: &str) -> String {
 fn a_stall_names_both_the_session_timeout_and_the_restoration() {
     let parts = [
         "s-0 stopped and was still assigned",
-        "the task was restoring its state",
+        "the task had not restored its state yet",
         ": num.standby.replicas=1",
     ];
     assert_shortened(&lost_state(""), &parts, &lost_state("config.num.standby.replicas = 1"));
@@ -87,7 +77,7 @@ fn a_restoration_that_waits_for_a_transaction_needs_a_lower_timeout() {
         ));
         text.replace("600MB", "0MB").replace("for = '1s'", "for = 'forever'")
     };
-    let parts = ["an open transaction in the changelog", "transaction.timeout.ms=10000"];
+    let parts = ["the task had not restored its state yet", "transaction.timeout.ms=10000"];
     assert_shortened(&text(120_000), &parts, &text(27_000));
 }
 
@@ -99,6 +89,6 @@ fn a_fetch_from_a_broker_without_power_waits_for_the_request_timeout() {
         cluster.replace("metadata.max.age.ms = 40000", &format!("request.timeout.ms = {ms}"))
             + &fault("crash = { target = 'rack(b)', mode = 'power' }\nfor = '45s'")
     };
-    let parts = ["a fetch from broker-1 got no response", ": request.timeout.ms=10000"];
+    let parts = ["Fetch to broker-1 got no response", ": request.timeout.ms=10000"];
     assert_shortened(&text(40_000), &parts, &text(10_000));
 }

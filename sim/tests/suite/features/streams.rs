@@ -76,10 +76,7 @@ fn a_standby_shortens_restoration_and_tasks_move_back() {
     let (dir, file) = (directory(&[]), root().join("scenarios/streams/rolling-deployment.toml"));
     let most_restored = |standbys: u32| {
         let set = format!("--set=stream.revenue.config.num.standby.replicas={standbys}");
-        let ended = kafkasim(
-            dir.path(),
-            &["run", file.to_str().unwrap(), &set, "--set=checks.tasks-balanced=error", "--format=json"],
-        );
+        let ended = kafkasim(dir.path(), &["run", file.to_str().unwrap(), &set, "--format=json"]);
         assert_eq!(ended.code, Some(0), "{ended:?}");
         let report: Json = serde_json::from_str(&ended.out).unwrap();
         let task_migrations = report["streams"]["revenue"]["task_migrations"].as_array().unwrap();

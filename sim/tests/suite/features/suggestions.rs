@@ -22,8 +22,8 @@ fn a_static_member_that_is_replaced_under_a_new_id_is_explained() {
     let update = fault("rolling_restart = { target = 'members(g)', replace_with = 'v' }");
     let tables = group("static = true") + &group("name = 'v'\nstatic = true") + &update;
     let text = scenario("", &tables);
-    assert_has(&run(&text, 0), &["the same group.instance.id for a replacement"]);
-    let hint = output("shrink", &text, &[]);
+    assert_has(&run(&text, 0), &["kept for the static member g-0"]);
+    let hint = output("shrink", &text, &["--seed=1"]);
     let (_, limit) = hint.rsplit_once("--set ").expect("the output names a limit");
     assert_has(&output("run", &text, &["--set", limit]), &["FAIL", "max_unavailable"]);
 }

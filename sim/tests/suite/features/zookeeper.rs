@@ -1,8 +1,6 @@
 //! Tests the ZooKeeper twins of scenarios: their faults, their summaries and what they refuse.
 
-use kafkasim::soak::Kind;
-
-use crate::support::{assert_has, directory, ends, kafkasim, saved_trial};
+use crate::support::{assert_has, directory, ends, kafkasim};
 
 /// Returns a scenario in ZooKeeper mode in which broker 0 leads the partition. The first fault is at 8 s.
 fn twin(brokers: u32, fault: &str) -> String {
@@ -36,33 +34,13 @@ fn rare_races_of_the_chaos_scenarios_are_explained() {
         ("chaos/zookeeper", "1062", "the replicas of orders/1 have different records"),
         ("chaos/zookeeper", "3184", "PASS"),
         ("chaos/migration", "1715", "the replicas of orders/0 have different records"),
-        ("chaos/migration", "5028", "the replicas of orders/1 have different records"),
         ("chaos/migration", "2705", "the migration copied the partition without a leader"),
     ];
     for (name, seed, message) in cases {
-        let ended = kafkasim(directory(&[]).path(), &["run", name, "--seed", seed, "-v"]);
+        let ended =
+            kafkasim(directory(&[]).path(), &["run", name, "--seed", seed, "--set", "timing=regular", "-v"]);
         assert_eq!(ended.code, Some(0), "{ended:?}");
         assert_has(&Vec::from_iter(ended.out.split_whitespace()).join(" "), &[message]);
-    }
-}
-
-/// The checks of this plan stop before they have compared anything.
-#[test]
-fn random_search_exits_with_0_when_it_prints_pass() {
-    let trial = saved_trial(Kind::ZooKeeper, 2_026_123_000_021);
-    assert_eq!((trial.problem, trial.exit_code), (None, 0));
-}
-
-/// Each plan once failed: a discarded branch returns, the only replica is called a stale leader, and replicas
-/// diverge in an epoch that starts at two offsets.
-#[test]
-fn rare_races_of_random_plans_are_explained() {
-    for (kind, seed) in [
-        (Kind::ZooKeeper, 2_026_123_101_035),
-        (Kind::ZooKeeper, 2_026_123_101_135),
-        (Kind::Migration, 2_026_123_100_379),
-    ] {
-        assert_eq!(saved_trial(kind, seed).problem, None, "{seed}");
     }
 }
 

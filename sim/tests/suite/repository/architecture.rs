@@ -5,9 +5,35 @@ use std::path::{Path, PathBuf};
 
 /// The modules, from the lowest layer to the highest.
 const MODULES: &[&str] = &[
-    "world", "host", "client", "workload", "nemesis", "run", "console", "yaml", "http", "language",
-    "remedies", "soak", "explore", "report", "metrics", "alerts", "triage", "page", "suite", "sweep",
-    "serve", "harness", "remote", "init", "drive", "confirm", "ui", "cli",
+    "world",
+    "host",
+    "client",
+    "workload",
+    "nemesis",
+    "run",
+    "console",
+    "yaml",
+    "http",
+    "language",
+    "remedies",
+    "soak",
+    "explore",
+    "report",
+    "metrics",
+    "alerts",
+    "triage",
+    "page",
+    "suite",
+    "worst_seed",
+    "sweep",
+    "serve",
+    "harness",
+    "remote",
+    "init",
+    "drive",
+    "confirm",
+    "ui",
+    "cli",
 ];
 /// The modules in which the scheduler's name may appear.
 const SCHEDULED: [&str; 2] = ["world", "host"];

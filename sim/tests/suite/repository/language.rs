@@ -96,11 +96,11 @@ fn rejected(line: &str) -> Vec<&'static (&'static str, &'static str)> {
 }
 
 /// Returns whether a line is part of a recorded run: the program of a finding, or the id of a fault in a
-/// regression scenario, which seeds that fault's random stream.
+/// case of a fixed bug, which seeds that fault's random stream.
 fn is_exempt(path: &Path, line: &str) -> bool {
     let is_in = |directory: &str| path.starts_with(root().join(directory));
     (is_in("findings") && !line.starts_with('#'))
-        || (is_in("scenarios/regressions") && line.starts_with("id "))
+        || (is_in("sim/tests/cases/fixed-bugs") && line.starts_with("id "))
 }
 
 #[test]

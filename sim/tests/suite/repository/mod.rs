@@ -3,3 +3,4 @@
 mod architecture;
 mod language;
 mod rules;
+mod timers;

@@ -9,6 +9,7 @@ use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::runs::{PlannedRun, planned_runs, rotated, run_all, scenario};
+use kafkasim::checks::Finding;
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::report::report;
@@ -52,9 +53,13 @@ fn result_of(outcome: &RunOutcome, check: &str) -> Option<CheckResult> {
     outcome.check_results.findings.iter().find(|finding| finding.check == check).map(|finding| finding.result)
 }
 
-/// Returns whether a check has found a violation, or harm with the cause `unknown`.
+/// Returns whether a check of any level has found a violation, or harm with the cause `unknown`.
+fn has_caught(finding: &Finding) -> bool {
+    finding.result == CheckResult::Violated || finding.is_unexplained()
+}
+
 fn is_caught_by(outcome: &RunOutcome, check: &str) -> bool {
-    outcome.check_results.findings.iter().any(|finding| finding.check == check && finding.is_unexplained())
+    outcome.check_results.findings.iter().any(|finding| finding.check == check && has_caught(finding))
 }
 
 /// Returns a line for each run that has an unexpected result or an inconsistent report.
@@ -119,6 +124,8 @@ const UNCAUGHT_TWINS: &[(Twin, &[&str])] = &[
     // replicas. S02: the start that fails on the old session closes the logs cleanly. S03: the election comes
     // too late.
     (Twin::Harmless, &["G02", "R15", "S02", "S03"]),
+    // `replication-throttled` applies only with KRaft.
+    (Twin::Harmless, &["C20"]),
     (Twin::CaughtBy("high-watermark-on-quorum"), &["R11"]),
 ];
 
@@ -182,7 +189,7 @@ fn controls_pass() {
     for file in known_bug_scenarios() {
         let is_clean = |outcome: &RunOutcome| {
             let findings = &outcome.check_results.findings;
-            findings.iter().all(|finding| !finding.is_unexplained())
+            !findings.iter().any(has_caught)
         };
         wrong.extend(failures(&variant(&file, "control"), Verdict::Pass, is_clean));
     }
@@ -280,18 +287,13 @@ const NEED_NO_FAULT: &[&str] = &[
     "museum/K01-vote-not-durable",
     "museum/K06-no-pre-vote",
     "museum/K07-fixed-election-timeout",
+    "museum/M03-zero-offset-not-checkpointed",
+    "museum/M03-zero-offset-not-checkpointed@control",
     "museum/M06-position-before-acknowledgement",
     "museum/Q06-added-partition-reset@control",
     "recipes/P38-share-start-offset@planted-bug",
     "recipes/P41-share-dead-letters@planted-bug",
     "recipes/P42-share-unclean-election@planted-bug",
-    "regressions/274-automatic-commit-passes-a-retry@planted-bug",
-    "regressions/289-session-outlives-its-timeout@planted-bug",
-    "regressions/295-metadata-lacks-partitions-after-failover@planted-bug",
-    "regressions/343-second-thread-uses-a-dropped-connection@bug-c09",
-    "regressions/347-retention-waits-for-the-startup@bug-c07",
-    "regressions/348-offset-is-translated-after-the-failover@bug-c05",
-    "regressions/364-rolling-update-leaves-only-refused-members@planted-bug",
 ];
 
 #[test]

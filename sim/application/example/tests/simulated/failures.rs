@@ -30,14 +30,14 @@ fn a_panic_is_the_failure_of_the_application() {
 #[test]
 fn an_application_that_never_finishes_fails() {
     let failure = fails_with(job(|_| std::future::pending::<()>()), "job-0 has not finished");
-    assert_eq!(failure.checks, ["liveness"]);
+    assert_eq!(failure.checks, ["within-limits"]);
     assert!(!failure.to_string().contains("is unfenced"), "expected no events of the startup: {failure}");
 }
 
 #[test]
 fn an_application_that_never_reads_fails() {
     let test = job(|_| async {}).set("application.job.reads", "['t']");
-    assert_eq!(fails_with(test, "application job has committed no offset of t/").checks, ["liveness"]);
+    assert_eq!(fails_with(test, "application job has committed no offset of t/").checks, ["within-limits"]);
 }
 
 /// Returns a service that subscribes to `t` as a member of `group`, and never reads.
@@ -138,7 +138,7 @@ fn a_group_with_simulated_members_is_refused() {
 #[test]
 fn a_service_that_ends_with_an_error_fails() {
     let test = job(|_| async { Err("no license") }).set("application.job.finishes", "false");
-    assert_eq!(fails_with(test, "job-0 has exited: no license").checks, ["no-fatal-errors", "liveness"]);
+    assert_eq!(fails_with(test, "job-0 exited: no license").checks, ["within-limits"]);
 }
 
 #[test]

@@ -91,7 +91,7 @@ fn a_shutdown_waits_only_for_an_application_that_handles_it() {
 #[test]
 fn an_error_ends_the_process_and_its_restart_policy_applies() {
     job(|app| async move { if app.restarts() < 3 { Err("not yet") } else { Ok(()) } })
-        .set("checks.no-fatal-errors", "off")
+        .set("expect.max_exits", "1000")
         .set("restart_policy", "[{ target = 'client(job-0)', backoff = '1s' }]")
         .run();
 }

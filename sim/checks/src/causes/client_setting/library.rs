@@ -36,10 +36,6 @@ impl Behaviour for LibraryCause {
         recorded_when: "A [client library](client-libraries.md) retries each send on its own timer, reuses the \
             sequence number of a failed request, commits before processing, does not validate its position, or \
             does not drop aborted records.",
-        scope: "In that order: the retried record; the next record that is acknowledged in the partition; the record \
-            in progress when the member stops; offsets that the group had read before a truncation; that member.",
-        closes: "Never.",
-        explains: "Reordering; a lost record; unread records; aborted reads",
         source: "`sim/interop/run libraries`",
     }];
 

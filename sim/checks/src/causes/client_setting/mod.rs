@@ -5,20 +5,18 @@ use reports::model::CauseKind;
 use state::NotIdempotent;
 
 use crate::anomaly::AnomalyKind;
-use crate::causes::behaviour::{
-    ABORTED, DUPLICATED, Explains, FAILED, LOST, REORDERED, UNREAD, same_variant,
-};
+use crate::causes::behaviour::{ABORTED, DUPLICATED, Explains, FAILED, LOST, REORDERED, UNREAD};
 use crate::causes::client_setting::aborts::{AbortReason, describe_abort};
 use crate::causes::weak_ack::acks_value;
 use crate::causes::{Behaviour, CauseRow};
 
 pub mod aborts;
 pub mod early_commits;
+pub mod fencing;
 pub mod library;
 pub mod planned;
 pub mod resets;
 pub mod retries;
-pub mod workers;
 
 /// A client setting that waives a guarantee.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,7 +56,9 @@ pub enum ResetOccasion {
     NoCommit,
     /// The same, in a partition that was added to the topic.
     AddedPartition,
-    /// The group's position was out of range.
+    /// A consumer without a group has restarted.
+    NoGroup,
+    /// The position was out of range.
     OutOfRange,
     /// The group's offsets had expired after this `offsets.retention.minutes`.
     Expiry { minutes: u64 },
@@ -70,94 +70,55 @@ impl Behaviour for ClientSetting {
             kind: CauseKind::ClientSetting,
             recorded_when: "A producer without idempotence retries a batch, gives one up with an unknown \
                 outcome, or has records in flight when the leader changes.",
-            scope: "Those records. With `acks=0`, any record may be reordered.",
-            closes: "Never.",
-            explains: "Reordering; after a retry also duplicates. With `acks=all` and one request in \
-                flight, a retry explains only duplicates",
             source: "KIP-98",
         },
         CauseRow {
             kind: CauseKind::ClientSetting,
             recorded_when: "An external client of a group fetches from beyond the committed offset, or a client \
                 outside the group commits a higher one.",
-            scope: "The offsets in between, for that group.",
-            closes: "Never.",
-            explains: "Records that the group never fetched, but not those that it fetched and never processed",
             source: "",
         },
         CauseRow {
             kind: CauseKind::ClientSetting,
             recorded_when: "An application resends failed records.",
-            scope: "That producer's records.",
-            closes: "Never.",
-            explains: "Duplicates",
             source: "",
         },
         CauseRow {
             kind: CauseKind::ClientSetting,
-            recorded_when: "`auto.offset.reset` moves a group forward. Or auto-commit has committed offsets of \
+            recorded_when: "`auto.offset.reset` moves a reader forward. Or auto-commit has committed offsets of \
                 unprocessed records, and the member then stops, or loses the partition during a retry.",
-            scope: "After an offset reset: the offsets from the last commit to the new position, but not \
-                beyond an open transaction (`read_committed`) or the first batch younger than `by_duration`. \
-                After an auto-commit: the unprocessed records.",
-            closes: "Never.",
-            explains: "Unread records",
             source: "`auto.offset.reset`, `enable.auto.commit`",
         },
         CauseRow {
             kind: CauseKind::ClientSetting,
             recorded_when: "`auto.offset.reset` moves a group back after an injected `OFFSET_OUT_OF_RANGE`.",
-            scope: "The input that the group had read, from the new position on.",
-            closes: "Never.",
-            explains: "Duplicate output and results that depend on order",
             source: "`auto.offset.reset`",
         },
         CauseRow {
             kind: CauseKind::ClientSetting,
             recorded_when: "A consumer or MirrorMaker has `isolation.level=read_uncommitted`, or a share group the same `share.isolation.level`.",
-            scope: "That client or group.",
-            closes: "Never.",
-            explains: "Aborted reads",
             source: "KIP-98",
         },
         CauseRow {
             kind: CauseKind::ClientSetting,
             recorded_when: "An `at_least_once` stream application reads input again.",
-            scope: "The results that are computed from those records.",
-            closes: "With that poll.",
-            explains: "Duplicates and results that depend on order. Stale or missing updates only if a task's \
-                previous owner has written that row after its new owner",
             source: "`processing.guarantee`",
         },
         CauseRow {
             kind: CauseKind::ClientSetting,
             recorded_when: "Two producers of a topic hash keys differently.",
-            scope: "That pair of producers.",
-            closes: "Never.",
-            explains: "A key that two producers send to different partitions",
             source: "librdkafka's `partitioner`",
         },
         CauseRow {
             kind: CauseKind::ClientSetting,
-            recorded_when: "A transaction of a `[[producer]]` times out, another producer initialises the same \
-                `transactional.id`, or its commit fails with an injected \
-                non-retriable error. For a producer that does not replay from a checkpoint, also when the \
-                producer stops, a send fails for a permitted reason, or the producer gets an injected error, \
-                or the error of an expired `transactional.id`.",
-            scope: "The records of that transaction.",
-            closes: "Never.",
-            explains: "Records that are never committed",
+            recorded_when: "A transaction of a `[[producer]]` times out, is fenced or gets an error. For a producer that \
+                does not replay from a checkpoint, also when the producer stops.",
             source: "KIP-98, KIP-939",
         },
     ];
 
     const LIMITS: &[&str] = &[
-        "**Offset resets.** `latest` may skip any record below the position that ListOffsets returned, except \
-        in an open transaction. `by_duration` is compared with timestamps only in a fault-free cluster. \
-        After a truncation, a reset is accepted in place of a seek if the consumer has read nothing at its \
-        position yet, or is in the middle of a batch. The target of the seek is checked only in a log that \
-        has diverged once and is not compacted. For an operator's reset to `latest` or by duration, the \
-        offset that ListOffsets returned is not checked.",
+        "**Offset resets.** `latest` and `by_duration` may skip any record below the offset that ListOffsets returned.",
     ];
 
     fn explains(&self) -> Explains {
@@ -204,6 +165,7 @@ impl Behaviour for ClientSetting {
                         "they were written to an added partition before the group noticed it, and {setting}"
                     )
                 }
+                ResetOccasion::NoGroup => format!("a consumer without a group restarted, and {setting}"),
                 ResetOccasion::OutOfRange => format!("OFFSET_OUT_OF_RANGE, then {setting}"),
                 ResetOccasion::Expiry { minutes } => {
                     format!("offsets.retention.minutes={minutes} and {setting}")
@@ -220,23 +182,6 @@ impl Behaviour for ClientSetting {
             ClientSetting::AtLeastOnce | ClientSetting::ZombieWrite { .. } => {
                 "processing.guarantee=at_least_once".to_owned()
             }
-        }
-    }
-
-    fn is_similar_to(&self, other: &Self) -> bool {
-        use ClientSetting::{Aborted, AtLeastOnce, NotIdempotent, OffsetReset, ZombieWrite};
-        match (self, other) {
-            (NotIdempotent { reason: a, .. }, NotIdempotent { reason: b, .. }) => same_variant(a, b),
-            (OffsetReset { occasion: a, setting }, OffsetReset { occasion: b, setting: other }) => {
-                let is_expiry = |occasion: &ResetOccasion| matches!(occasion, ResetOccasion::Expiry { .. });
-                setting == other && is_expiry(a) == is_expiry(b)
-            }
-            (Aborted(AbortReason::Error(Some(a))), Aborted(AbortReason::Error(Some(b)))) => {
-                a.is_similar_to(b)
-            }
-            (Aborted(a), Aborted(b)) => same_variant(a, b),
-            (AtLeastOnce | ZombieWrite { .. }, AtLeastOnce | ZombieWrite { .. }) => true,
-            _ => same_variant(self, other),
         }
     }
 }

@@ -122,7 +122,7 @@ impl Forks {
     }
 
     /// Updates [`Branch::lacking`] for the log of this event.
-    fn track_returned_branches(&mut self, Observed { event, step, model }: Observed<'_>) {
+    fn track_returned_branches(&mut self, Observed { step, model, .. }: Observed<'_>) {
         let Some((index, branches)) = step.log.and_then(|log| Some((log, self.branches.get_mut(&log)?)))
         else {
             return;
@@ -132,9 +132,8 @@ impl Forks {
             || log.partition.iter().flat_map(|state| &state.isr).filter_map(|node| model.host_of(*node));
         let is_complete =
             |host| log.replica(host).is_some_and(|replica| replica.chain.contains(&log.committed));
-        let new_leader = if step.takeover.is_some() { event.host } else { None };
         for branch in branches {
-            if new_leader.is_some_and(|leader| branch.holders.contains(&leader)) {
+            if step.takeover.is_some_and(|leader| branch.holders.contains(&leader)) {
                 branch.lacking = isr().filter(|host| !branch.holders.contains(host)).collect();
             }
             branch.lacking.retain(|host| isr().any(|member| member == *host) && !is_complete(*host));

@@ -4,11 +4,10 @@ use reports::model::CauseKind;
 use state::UnnoticedRestart;
 
 use crate::anomaly::AnomalyKind;
-use crate::causes::behaviour::{ABORTED, Explains, LOST, NO_PROGRESS, WRONG_RESULTS, same_variant};
+use crate::causes::behaviour::{ABORTED, Explains, LOST, NO_PROGRESS, WRONG_RESULTS};
 use crate::causes::{Behaviour, CauseRow};
 
 pub mod budget;
-pub mod coordinators;
 pub mod forks;
 
 /// The reason why the configuration allows a leader to lack committed records.
@@ -94,26 +93,17 @@ impl Behaviour for LossReason {
                 lost data is in the ISR after its restart, because the controller changed meanwhile or the \
                 leader had proposed it before; or the leader has committed records without an ISR member that \
                 a reassignment is about to remove.",
-        scope: "The lost offsets of the partition, up to the leader epoch of the lost records. Also the \
-                state stored at those offsets: offset commits, group membership, transaction markers and \
-                transaction state.",
-        closes: "When no replica holds the lost records, the log has grown past them, and no client can \
-                still receive them. Earlier for a consumer that has set its position, or a producer whose \
-                earlier sends have completed. For lost transaction state: after two commits in the last lost \
-                producer epoch or a later one. For other state in the lost records: never.",
-        explains: "Lost records, incomplete replicas, offsets that move backwards or are skipped, lost \
-                commits, duplicates, aborted reads, wrong stream results, clients that exit or stall",
         source: "KIP-966, `unclean.leader.election.enable`",
     }];
 
     const LIMITS: &[&str] =
-        &["**Lost transaction state** covers all records and commits of that producer until two further \
-        transactions have committed."];
+        &["**Lost coordinator state** labels all later harm to the groups and transactional producers \
+        that the partition stores."];
 
     fn explains(&self) -> Explains {
         use AnomalyKind::*;
         &[
-            &[(Lost, LOST), (Incomplete, None), (Rewind, None), (Skipped, None), (Exited, None)],
+            &[(Lost, LOST), (Incomplete, None), (Rewind, None), (Skipped, None)],
             &[
                 (OffsetRewound, LOST),
                 (Uncommitted, LOST),
@@ -186,18 +176,6 @@ impl Behaviour for LossReason {
                      and the last known leader had {lost}"
                 )
             }
-        }
-    }
-
-    fn is_similar_to(&self, other: &Self) -> bool {
-        use LossReason::{AllCopies, LastInSync, LastKnownLeader};
-        match (self, other) {
-            (LastInSync { has_lost_disk: a, .. }, LastInSync { has_lost_disk: b, .. }) => a == b,
-            (LastKnownLeader { failure: a, .. }, LastKnownLeader { failure: b, .. }) => a == b,
-            (AllCopies { failure: a, copies, .. }, AllCopies { failure: b, copies: others, .. }) => {
-                a == b && same_variant(copies, others)
-            }
-            _ => same_variant(self, other),
         }
     }
 }

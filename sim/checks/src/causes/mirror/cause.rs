@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use plan::ShorterRetention;
+use plan::history::TaskError;
 use reports::model::CauseKind;
 use state::sites::MissingOffset;
 
-use super::failures::TaskLimit;
 use crate::anomaly::AnomalyKind;
-use crate::causes::behaviour::{ABORTED, DUPLICATED, Entry, Explains, LOST, REORDERED, UNREAD, same_variant};
+use crate::causes::behaviour::{ABORTED, DUPLICATED, Entry, Explains, LOST, REORDERED, UNREAD};
 use crate::causes::{Behaviour, CauseRow};
 
 /// A documented behaviour of a deployment with several clusters.
@@ -18,8 +18,8 @@ pub enum MirrorCause {
     SiteLost { site: String, wait: Option<FlowWait> },
     /// No flow copies the records of this lost cluster.
     OnlyOn(String),
-    /// A batch or a source task has failed with this error at a limit.
-    TaskFailed { error: String, limit: TaskLimit },
+    /// A batch or a source task has failed with this error.
+    TaskFailed(TaskError),
     /// The flow cannot make progress, for this reason.
     Blocked(String),
     /// The source deleted the records before they were copied.
@@ -79,58 +79,40 @@ impl Behaviour for MirrorCause {
     const SITUATIONS: &[CauseRow] = &[
         CauseRow {
             kind: CauseKind::NotMirrored,
-            recorded_when: "A site is lost; a source task fails at a record that is too large or invalid, or because its \
-                retries are limited, its transaction timed out or the target lost its state; no node of a flow \
+            recorded_when: "A site is lost; a source task fails; no node of a flow \
                 runs at the end, or one of its clusters stays impaired; or no flow leads to where a topic is needed.",
-            scope: "The failed batch, and the records after the last one that was copied. Without a flow: the topic.",
-            closes: "Never.",
-            explains: "Records that the target lacks, or that a moved group never receives",
             source: "KIP-382",
         },
         CauseRow {
             kind: CauseKind::MirrorGap,
             recorded_when: "The source deletes records that a flow has not passed; it reuses offsets in a re-created topic or \
                 after a lost commit; or the target loses acknowledged copies or the state of the flow, or has a shorter retention.",
-            scope: "The deleted records; those at the reused offsets; those whose copies or marker were lost or have expired, or that were read again.",
-            closes: "A loss of state covers no record that is first read after two further positions were stored.",
-            explains: "Missing, duplicated, reordered and aborted copies; translations that skip them",
             source: "`MirrorSourceTask`",
         },
         CauseRow {
             kind: CauseKind::MirroredAgain,
             recorded_when: "Without exactly-once mode, a source task starts again or its producer retries. In any mode, the \
                 task's consumer is reset in a log that has shrunk.",
-            scope: "One further copy for each retry, and for each read of a record that was not stored as copied. For a translation: the \
-                records whose last copy precedes a repeated copy of an older one.",
-            closes: "Never.",
-            explains: "Duplicated and reordered copies; translations that skip records",
             source: "`offset.flush.interval.ms`, KIP-618",
         },
         CauseRow {
             kind: CauseKind::GroupMoved,
             recorded_when: "A failover moves a group. It applies `auto.offset.reset` there, an operator has reset it, its new \
                 cluster deletes records or has kept its offset in a deleted topic, or its translated offset passes that cluster's own records. Or it is a stream application, and the copies have other names. Or a failover moves only its producers.",
-            scope: "On the old cluster, what the group had not passed. On the new one, the records below the position, the \
-                records to replay, the deleted ones, or those in the renamed copies. For a group that stays, the records of the other cluster.",
-            closes: "Never.",
-            explains: "Unread records",
             source: "KIP-545",
         },
     ];
 
-    const LIMITS: &[&str] = &[
-        "A flow has no time bounds once its clusters have lost its copies, its state or group offsets, or after throttling or \
-        a migration. A cluster that then stays impaired explains its \
-        whole backlog, and a size or timestamp limit that a record can reach explains any failure of its tasks. Checkpoints \
-        of transactional groups have no bound, and content is compared only where both final logs have the record.",
-    ];
+    const LIMITS: &[&str] = &["A cluster that stays impaired explains a flow's \
+        whole backlog. Checkpoints \
+        of transactional groups have no bound, and content is compared only where both final logs have the record."];
 
     fn kind(&self) -> CauseKind {
         use MirrorCause::*;
         match self {
             SiteLost { .. }
             | OnlyOn(_)
-            | TaskFailed { .. }
+            | TaskFailed(_)
             | Blocked(_)
             | OtherCluster { has_moved: true, .. } => CauseKind::NotMirrored,
             SourceDeleted
@@ -159,7 +141,7 @@ impl Behaviour for MirrorCause {
             SiteLost { .. } | OnlyOn(_) | Blocked(_) | Setting(_) | CopyExpired(_) | SourceDeleted => {
                 &[&[(Lost, LOST), (Unread, UNREAD)]]
             }
-            TaskFailed { .. } | SourceRewritten { is_recreated: true } => &[GAP],
+            TaskFailed(_) | SourceRewritten { is_recreated: true } => &[GAP],
             SourceRewritten { .. } => &[GAP, &[(AbortedRead, ABORTED)]],
             TargetLost { .. } => &[GAP, &[(Duplicate, DUPLICATED)]],
             Retried { is_overtaken: true } | CopiedByReplacedTask => &[&[(Reordered, REORDERED)]],
@@ -173,9 +155,7 @@ impl Behaviour for MirrorCause {
             | StaleOffset(_)
             | GoneBeforeRead(_)
             | Overtaken => &[&[(Unread, UNREAD)]],
-            GroupMoved => {
-                &[&[(Stalled, None), (Unassigned, None), (Unread, None), (OutputNotProduced, None)]]
-            }
+            GroupMoved => &[&[(Stalled, None), (Unread, None), (OutputNotProduced, None)]],
         }
     }
 
@@ -198,8 +178,8 @@ impl Behaviour for MirrorCause {
             ),
             CopyExpired(retention) => format!("the target had deleted their copies ({retention})"),
             OnlyOn(cluster) => format!("they exist only on {cluster}"),
-            TaskFailed { error, limit } => {
-                format!("MirrorMaker's source task failed with {error}, {}", limit.detail())
+            TaskFailed(error) => {
+                format!("MirrorMaker's source task failed with {error}, which stops all its partitions")
             }
             SiteLost { wait: Some(FlowWait::LostTarget), .. } => {
                 "the site with their copies was lost too".to_owned()
@@ -276,9 +256,5 @@ impl Behaviour for MirrorCause {
             ),
             GroupMoved => "a failover moved the group to another cluster".to_owned(),
         }
-    }
-
-    fn is_similar_to(&self, other: &Self) -> bool {
-        same_variant(self, other)
     }
 }

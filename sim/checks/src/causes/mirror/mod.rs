@@ -2,20 +2,21 @@
 //! from the time at which it reached them.
 
 mod cause;
-mod failures;
 mod groups;
 
+use std::ops::RangeInclusive;
+
 use broker::TRANSACTION_STATE_TOPIC;
+use broker::ids::Offset;
 use broker::time::{Duration, Instant};
 use plan::OffsetReset;
 use plan::history::Acks;
 use state::sites::{CopiedPartition, Flow, FlowPartition, Record, SiteModel, StateAtLoss};
 use state::{ContributingEvent, EndOfRun, Model};
 
-use crate::anomaly::{ReaderClass, Subject};
-use crate::causes::{Blocking, Cause, Context, Detector, Taint, Taints};
+use crate::anomaly::Subject;
+use crate::causes::{Cause, Context, Detector, Taint, Taints};
 pub use cause::{FlowWait, MirrorCause};
-pub use failures::TaskLimit;
 
 /// The time after which a write to the target is no longer part of a flow's ordinary lag. Source: ours.
 const STALLED_WRITE: Duration = Duration::from_secs(5);
@@ -37,7 +38,7 @@ fn record(sites: &SiteModel, taints: &mut Taints) {
             let history = flow.partitions.get(&copied.partition).unwrap_or(&none);
             causes.of_restarts(flow, history);
             causes.of_retries(flow, history);
-            causes.of_failures(flow, history);
+            causes.of_failures(history);
             causes.of_deletions(flow, history);
             causes.of_reused_offsets();
             causes.of_retention(flow);
@@ -82,61 +83,33 @@ impl FlowCauses<'_> {
         self.add(cause, Some(event), |n, record| is_reached(n, record).then_some(event.at));
     }
 
-    /// Records what a task has read again: from its stored position, or after a reset in a log that had shrunk.
+    /// Records what a task has read again: from its stored position, or after a reset.
     fn of_restarts(&mut self, flow: &Flow, history: &FlowPartition) {
-        let (sites, copied, config) = (self.sites, self.copied, flow.config());
         for (index, pass) in history.passes.iter().enumerate().skip(1) {
-            let mut logs = sites.logs_of(copied.cluster, &copied.partition);
-            let shrunk = logs.find(|log| {
-                log.history.losses.iter().chain(&log.history.deleted_at).any(|at| *at <= pass.began.at)
-            });
-            if let Some(offset) = pass.reset_to
-                && (shrunk.is_some() || sites.has_injected_error(pass.host, pass.began.at))
+            let cause = if pass.reset_to.is_some() && (pass.stored.is_some() || flow.config().is_exactly_once)
             {
-                self.add_at(MirrorCause::Reset, &pass.began, |_, record| {
-                    let was_read = record.first_read.is_some_and(|read| history.reads[read].pass < index);
-                    record.offset >= offset && was_read && record.read_again_by >= Some(index)
-                });
-            }
-            let is_moved_back = pass.reset_to.is_some_and(|offset| {
-                let own = history.passes[..index].iter().rposition(|earlier| earlier.host == pass.host);
-                history
-                    .reads
-                    .iter()
-                    .rfind(|read| Some(read.pass) == own)
-                    .is_some_and(|last| last.offset >= offset)
-            });
-            if !config.is_exactly_once && !is_moved_back {
-                let cause = MirrorCause::Restarted { flush_ms: config.offset_flush_interval.as_millis() };
-                self.add_at(cause, &pass.began, |_, record| {
-                    let last = record.other_offsets.iter().chain([&record.offset]).max().copied();
-                    record.read_again_by == Some(index)
-                        && last > pass.stored
-                        && record.copies.len() <= record.reads
-                });
-            }
+                MirrorCause::Reset
+            } else if flow.config().is_exactly_once {
+                continue;
+            } else {
+                MirrorCause::Restarted { flush_ms: flow.config().offset_flush_interval.as_millis() }
+            };
+            self.add_at(cause, &pass.began, |_, record| record.read_again_by == Some(index));
         }
     }
 
-    /// Records the batches that were sent again without idempotence. Each retry can add one copy.
+    /// Records the batches that were sent again without idempotence.
     fn of_retries(&mut self, flow: &Flow, history: &FlowPartition) {
-        let producer = &flow.config().producer;
-        if flow.config().is_exactly_once || producer.enable_idempotence {
+        if flow.config().is_exactly_once || flow.config().producer.enable_idempotence {
             return;
         }
-        let can_reorder = producer.max_in_flight_requests_per_connection > 1;
-        for is_overtaken in [false, true].into_iter().filter(|is_overtaken| can_reorder || !is_overtaken) {
+        for is_overtaken in [false, true] {
             self.add(MirrorCause::Retried { is_overtaken }, None, |_, record| {
-                let offsets = || record.other_offsets.iter().chain([&record.offset]);
-                let mut retries = history
-                    .retries
-                    .iter()
-                    .filter(|(batch, _)| offsets().any(|offset| batch.contains(offset)));
-                let (_, first) = retries.next()?;
-                if record.copies.len() > record.reads + 1 + retries.count() {
-                    return None;
-                }
-                Some(*first)
+                let is_in = |batch: &RangeInclusive<Offset>| {
+                    batch.contains(&record.offset)
+                        || record.other_offsets.iter().any(|other| batch.contains(other))
+                };
+                history.retries.iter().find(|(batch, _)| is_in(batch)).map(|(_, at)| *at)
             });
         }
     }
@@ -288,6 +261,19 @@ impl FlowCauses<'_> {
         history.passes.is_empty() && created.is_some_and(|(at, _)| !flow.interruptions.is_before_start(at))
     }
 
+    /// Records the batches that have failed, and what a failed task has not stored as copied.
+    fn of_failures(&mut self, history: &FlowPartition) {
+        for (offsets, error, event) in &history.failed_batches {
+            self.add_at(MirrorCause::TaskFailed(error.clone()), event, |_, record| {
+                offsets.contains(&record.offset)
+            });
+        }
+        if let Some((error, event)) = history.failure() {
+            let position = self.copied.position();
+            self.add_at(MirrorCause::TaskFailed(error.clone()), event, |n, _| n >= position);
+        }
+    }
+
     /// Returns what the flow was waiting for when its source was lost, if that was more than its ordinary lag.
     fn wait_at(&self, flow: &Flow, history: &FlowPartition, time: Instant) -> Option<FlowWait> {
         let StateAtLoss { has_task, has_leader, is_below_min_isr } =
@@ -350,33 +336,11 @@ impl FlowCauses<'_> {
 pub struct Mirrors;
 
 impl Detector for Mirrors {
-    fn blocks(&self, _: &Taints, model: &Model) -> Vec<Blocking> {
-        let (config, mut all) = (model.config(), Vec::new());
-        for group in
-            config.groups.keys().map(String::as_str).chain(config.share_groups.keys().map(|id| &**id))
-        {
-            let (is_away, since) = (
-                model.is_on_other_cluster(group),
-                model.group_moves.departures.get(group).map_or(0, |moved| moved.event),
-            );
-            let mut block = |subject: Subject| {
-                all.push(Blocking::permanent(Taint::new(MirrorCause::GroupMoved, subject.whole(), since)))
-            };
-            if is_away && config.groups.contains_key(group) {
-                block(Subject::Group(group.into()));
-            }
-            for (index, log) in model.logs() {
-                if is_away && config.share_groups.contains_key(group)
-                    || model.awaits_failback(group, &log.id.partition.topic)
-                {
-                    block(Subject::Reads(index, ReaderClass::Group(group.into())));
-                }
-            }
+    fn finish(&self, end: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+        for (group, moved) in &model.group_moves.departures {
+            let scope = Subject::Group(group.as_str().into()).whole();
+            taints.add(Taint::new(MirrorCause::GroupMoved, scope, moved.event).stalling());
         }
-        all
-    }
-
-    fn finish(&self, end: &EndOfRun, _: &Context, _: &Model, taints: &mut Taints) {
         if let Some(sites) = &end.sites {
             record(sites, taints);
         }

@@ -4,11 +4,10 @@
 use std::ops::Range;
 
 use broker::collections::VecMap;
-use broker::ids::{LogId, Offset, TopicPartition};
+use broker::ids::Offset;
 use broker::metadata::SHARE_VERSION;
 use broker::share::{DeadLetterDrop, ShareChange, Trigger};
-use broker::time::{Duration, Instant};
-use broker::wire::ErrorCode;
+use broker::time::Instant;
 use broker::wire::share::RecordState;
 use plan::HostId;
 use plan::history::{ProcessingOutcome, ShareMemberEvent};
@@ -32,8 +31,6 @@ struct Failures {
     exhausted: Vec<Taint>,
     /// The causes for the dead letters that were dropped.
     dropped: Vec<Taint>,
-    /// When each record was first given up.
-    discarded_at: VecMap<Offset, Instant>,
 }
 
 /// The time and the records of a poll.
@@ -44,8 +41,6 @@ pub(super) struct Discards {
     partitions: VecMap<ShareKey, Failures>,
     /// The last poll of each member that fails a whole poll at a poison record.
     polls: VecMap<HostId, Poll>,
-    /// When and where each member last failed at a poison record.
-    pub last_poison: VecMap<HostId, (Instant, LogId, Offset)>,
 }
 
 impl Discards {
@@ -64,9 +59,7 @@ impl Discards {
                     offset_runs(records).filter_map(|offsets| Some((model.share_key(host, log)?, offsets))),
                 );
             }
-            ShareMemberEvent::Processed { log, records, outcome: ProcessingOutcome::Poison } => {
-                self.last_poison
-                    .extend(records.first().map(|(offset, _)| (host, (model.now(), log.clone(), *offset))));
+            ShareMemberEvent::Processed { outcome: ProcessingOutcome::Poison, .. } => {
                 for (key, offsets) in self.polls.remove(&host).unwrap_or_default().1 {
                     self.partitions
                         .entry(key)
@@ -99,9 +92,6 @@ impl Discards {
                     .filter(|(trigger, batch)| is_discard(*trigger) && batch.state > RecordState::Acquired)
                 {
                     let failures = self.partitions.get_or_insert_with(key, Failures::default);
-                    for offset in batch_offsets(batch) {
-                        failures.discarded_at.entry(offset).or_insert(observed.event.at);
-                    }
                     if *trigger != Trigger::Reject && batch.delivery_count >= *limit {
                         failures.add_exhausted(key, batch_offsets(batch), (*trigger, *limit), observed);
                     }
@@ -112,11 +102,7 @@ impl Discards {
             }
             ShareChange::DeadLettered { offsets: (first, last), dropped: Some(drop) } => {
                 let failures = self.partitions.get_or_insert_with(key, Failures::default);
-                if let Some(since) = failures.discarded_at.get(last)
-                    && is_true(*drop, key, (*last, *since), observed) == Some(true)
-                {
-                    failures.dropped.extend(dropped(*first..last + 1, Some(*drop)));
-                }
+                failures.dropped.extend(dropped(*first..last + 1, Some(*drop)));
             }
             _ => {}
         }
@@ -144,59 +130,6 @@ impl Discards {
             }
         }
     }
-}
-
-/// The time in which a leader makes its five attempts to reach a dead-letter partition, less rounding. Source:
-/// `ShareGroupDLQStateManager`.
-const RETRY_TIME: Duration = Duration::from_secs(29);
-/// An upper bound of the bytes that a dead letter has besides the key and the value of its record.
-const DEAD_LETTER_BYTES: u32 = 1_000;
-
-/// Returns whether the plan and the logs confirm the reason that a leader states for dropping dead letters, up to offset `last`,
-/// of records that were given up at `since`.
-fn is_true(
-    drop: DeadLetterDrop,
-    (id, log): &ShareKey,
-    (last, since): (Offset, Instant),
-    Observed { event, model, .. }: Observed<'_>,
-) -> Option<bool> {
-    let (config, host, log) = (model.config(), event.host?, model.log(*log));
-    let (group, broker) = (config.share_groups.get(id)?, config.node(host)?);
-    let topic = group.dead_letter_topic()?;
-    let mut configs = model.past_topic_configs(topic).iter();
-    let was_deleted = model.deleted_logs(&TopicPartition::new(topic, 0)).next().is_some();
-    let is_disturbed =
-        was_deleted || model.partition_count(topic) == 0 || !model.do_share_requests_succeed(&[]);
-    Some(match drop {
-        DeadLetterDrop::InvalidTopic => {
-            let is_created = broker.dead_letter_auto_create && config.plan.topic(topic).is_none();
-            !topic.starts_with(&broker.dead_letter_prefix)
-                || was_deleted
-                || !is_created && configs.any(|own| !own.accepts_dead_letters)
-        }
-        DeadLetterDrop::Truncated => {
-            log.replica(host).is_none_or(|leader| leader.chain.end() <= last || leader.led_until != u64::MAX)
-        }
-        DeadLetterDrop::Failed(error) => match error.error() {
-            ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => {
-                let copied =
-                    if group.copies_dead_letters() { log.batch_at(&log.committed, last)?.bytes } else { 0 };
-                configs.any(|own| {
-                    own.segment_bytes < own.max_message_bytes
-                        || own.max_message_bytes.unsigned_abs() < copied + DEAD_LETTER_BYTES
-                })
-            }
-            ErrorCode::InvalidRecord => configs.any(|own| own.cleanup_policy.compacts),
-            // `rejections-legal` verifies these.
-            ErrorCode::NotEnoughReplicas | ErrorCode::InvalidTimestamp => true,
-            ErrorCode::LeaderNotAvailable => is_disturbed && model.elapsed_on(host, since) >= RETRY_TIME,
-            // These are retried.
-            ErrorCode::NotLeaderOrFollower
-            | ErrorCode::UnknownTopicOrPartition
-            | ErrorCode::UnknownTopicId => false,
-            _ => is_disturbed,
-        },
-    })
 }
 
 fn taint(

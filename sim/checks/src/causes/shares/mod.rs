@@ -2,22 +2,20 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `stored_state.rs` | state that was never stored, was lost or is stale, and offsets that are reused |
+//! | `loads.rs` | state that was never stored, or is stale |
 //! | `discards.rs` | records that reach the delivery limit, and dead letters that are dropped |
-//! | `blocked.rs` | members that exit, and groups that cannot make progress |
 
-mod blocked;
 mod discards;
-mod stored_state;
+mod loads;
 
 use broker::trace::Observation;
-use plan::history::{HistoryEvent, ShareMemberEvent};
-use plan::trace::{EventData, WorldEvent};
+use plan::history::HistoryEvent;
+use plan::trace::EventData;
 use reports::model::CauseKind;
 use state::{EndOfRun, Model, ShareKey};
 
 use crate::anomaly::{AnomalyKind, ReaderClass, Subject};
-use crate::causes::behaviour::{ABORTED, DUPLICATED, Explains, LOST, UNREAD, same_variant};
+use crate::causes::behaviour::{ABORTED, DUPLICATED, Explains, LOST, UNREAD};
 use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
 
 /// The offsets of a share-partition that its group does not get.
@@ -27,29 +25,19 @@ fn reads((group, log): &ShareKey) -> Subject {
 
 #[derive(Debug, Default)]
 pub struct Shares {
-    state: stored_state::StoredState,
+    loads: loads::Loads,
     discards: discards::Discards,
 }
 
 impl Detector for Shares {
-    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
-        if let Some(branch) = context.branch {
-            self.state.on_fork(taints.get(branch).clone(), observed, taints);
-        }
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
         let Observed { event, model, .. } = observed;
         match (&event.data, event.host) {
             (EventData::Node(Observation::Share(share)), Some(broker)) => {
                 let Some((key, partition)) = model.share_partition(share) else { return };
-                self.state.observe((&key, partition), (broker, &share.change), observed, taints);
+                self.loads.observe((&key, partition), (broker, &share.change), observed, taints);
                 self.discards.observe(&key, &share.change, observed);
             }
-            (EventData::World(WorldEvent::Started { .. }), Some(host)) => {
-                self.state.on_started(host, observed)
-            }
-            (
-                EventData::Client(HistoryEvent::Share(ShareMemberEvent::Assigned { partitions, .. })),
-                Some(member),
-            ) => self.state.on_assigned(member, partitions, model),
             (EventData::Client(HistoryEvent::Share(data)), Some(member)) => {
                 self.discards.observe_member(member, data, model)
             }
@@ -108,55 +96,33 @@ impl Behaviour for ShareCause {
         CauseRow {
             kind: CauseKind::CommittedSuffixLost,
             recorded_when: "The same, in a partition that a share group reads or in which its coordinators store it.",
-            scope: "In a partition that it reads: the offsets from the first lost one on that the group had completed or \
-                passed. In `__share_group_state`: the writes from the first lost one on. In `__consumer_offsets`: the \
-                group's members if its first record is lost, and the share-partitions whose initialization is lost.",
-            closes: "Never.",
-            explains: "New records at reused offsets that are never delivered, deliveries after an acknowledgement, members \
-                that exit, a group that stalls",
             source: "KIP-932",
         },
         CauseRow {
             kind: CauseKind::Retention,
             recorded_when: "The log start offset of `__share_group_state` advances.",
-            scope: "The removed offsets.",
-            closes: "Never.",
-            explains: "The removal, and no effect on a share group",
             source: "KIP-932",
         },
         CauseRow {
             kind: CauseKind::StaleAuthority,
             recorded_when: "A leader delivers records that a share group has acknowledged in a later leader epoch. Or a \
                 share coordinator gets a second initialization with the same state epoch.",
-            scope: "That delivery; the acknowledgements before the initialization.",
-            closes: "Delivery: same event. Otherwise never.",
-            explains: "Deliveries after an acknowledgement",
             source: "KIP-932",
         },
         CauseRow {
             kind: CauseKind::ShareStartReset,
             recorded_when: "A leader loads a share-partition with `latest` or `by_duration`, and no write of its start offset \
                 has succeeded. Not in a partition that was added to a topic for which the group already had state.",
-            scope: "For that group, the committed offsets below the new start offset.",
-            closes: "Never.",
-            explains: "Unread records",
             source: "KIP-932, `share.auto.offset.reset`",
         },
         CauseRow {
             kind: CauseKind::DeliveryLimit,
             recorded_when: "A delivery in a share group fails, and the record's count has reached `share.delivery.count.limit`.",
-            scope: "That record. In a group with a dead-letter topic, only if its dead letter was written.",
-            closes: "Never.",
-            explains: "Unread records; dead letters of records that were processed",
             source: "KIP-932",
         },
         CauseRow {
             kind: CauseKind::DeadLetterDropped,
-            recorded_when: "A leader gives up a dead letter, for a reason that the plan and the logs confirm; or \
-                `share.version` is 1.",
-            scope: "That record, unless another attempt has written its dead letter.",
-            closes: "Never.",
-            explains: "Lost records",
+            recorded_when: "A leader gives up a dead letter, or `share.version` is 1.",
             source: "KIP-1191",
         },
     ];
@@ -223,16 +189,6 @@ impl Behaviour for ShareCause {
                 "a delayed request initialized the state of a share group again".to_owned()
             }
             ShareCause::StatePruned => "the share coordinator pruned its topic".to_owned(),
-        }
-    }
-
-    fn is_similar_to(&self, other: &Self) -> bool {
-        match (self, other) {
-            (
-                ShareCause::DeliveryLimit { attempts: a, .. },
-                ShareCause::DeliveryLimit { attempts: b, .. },
-            ) => a == b,
-            _ => same_variant(self, other),
         }
     }
 }

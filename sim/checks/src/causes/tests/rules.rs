@@ -115,3 +115,11 @@ fn every_cause_is_described() {
     kinds.dedup();
     assert_eq!(kinds, CauseKind::ALL);
 }
+
+#[test]
+fn causes_are_similar_if_they_differ_only_in_their_values() {
+    use crate::causes::retention::RetentionRule::{Age, Bytes};
+    let by_size = crate::Cause::Retention(Bytes(1));
+    assert!(by_size.is_similar_to(&Bytes(2).into()));
+    assert!(!by_size.is_similar_to(&Age { ms: 1, is_backdated: false }.into()));
+}

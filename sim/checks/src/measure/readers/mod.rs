@@ -48,12 +48,6 @@ impl Readers {
         now >= self.sampled_at + SAMPLE_INTERVAL
     }
 
-    /// Returns whether records have waited for a reader for more than a few seconds.
-    pub fn has_long_wait(&self, now: Instant) -> bool {
-        let mut positions = self.all.iter().flat_map(|reader| reader.positions.values());
-        positions.any(|position| position.processed.wait.is_some_and(|wait| now - wait.since > GRACE / 2))
-    }
-
     /// Ends the waits for records that can no longer be read. Call it before [`Self::observe`].
     pub(super) fn cancel_waits(&mut self, step: &ModelStep, model: &Model) {
         if step.topic_deletion.is_some() {

@@ -67,12 +67,17 @@ impl PlannedReader {
     fn of_share_group(id: &str, config: &CheckerConfig) -> PlannedReader {
         let group = &config.share_groups[id];
         let processing_us = group.members.iter().map(PlannedShareMember::max_processing_us).max();
+        // The members that a failback would start also subscribe to copies, which the first ones never read.
+        let is_moved =
+            |member: &PlannedShareMember| config.plan.multi_cluster.moved_clients.contains(&member.host);
+        let first_members =
+            group.members.iter().filter(|member| is_moved(member) == is_moved(&group.members[0]));
         PlannedReader {
             group: Some(id.to_owned()),
             is_share_group: true,
             hosts: group.members.iter().map(|member| member.host).collect(),
             is_read_committed: group.is_read_committed(),
-            topics: group.members.iter().flat_map(|member| member.topics.clone()).collect(),
+            topics: first_members.flat_map(|member| member.topics.clone()).collect(),
             skips_existing: group.reset_policy() != "earliest",
             processing_time: Duration::from_micros(processing_us.unwrap_or(0)),
             ..PlannedReader::default()

@@ -78,7 +78,6 @@ impl Stalled {
             reason: None,
             suggestion: None,
             wait: None,
-            awaited_topic: None,
         }
     }
 }
@@ -234,9 +233,7 @@ impl MeasuredReader {
         let Some(position) = self.positions.get_mut(&log) else { return };
         position.processed.rewind(from);
         position.committed.rewind(from);
-        for (start, end) in std::mem::take(&mut position.finished).overlaps(0, from) {
-            position.finished.insert_range(start, end);
-        }
+        position.finished.remove_range(from, Offset::MAX);
         position.lag.invalidate();
     }
 

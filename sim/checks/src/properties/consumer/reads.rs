@@ -417,9 +417,7 @@ impl Check for HighWatermarkVisible {
             _ => return,
         };
         findings.count_comparison(1);
-        if let Some(anomaly) = anomaly {
-            findings.anomaly(anomaly);
-        }
+        findings.anomalies.extend(anomaly);
     }
 }
 
@@ -449,8 +447,7 @@ mod tests {
         fn skipping_a_control_batch_and_rewinding_after_a_seek_are_accepted() {
             let mut trace = committed();
             trace.poll(0, values(1..3)).poll(3, values(3..5));
-            let reason = PositionReason::TruncationDetected;
-            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
+            trace.move_to(0, PositionReason::TruncationDetected);
             trace.poll(0, values(1..3));
             assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
@@ -458,10 +455,8 @@ mod tests {
         #[test]
         fn only_read_committed_consumers_may_skip_aborted_records() {
             for (is_read_committed, wanted) in [(true, Outcome::Held), (false, Outcome::UnknownHarm)] {
-                let mut config = transform_config();
-                for group in config.groups.values_mut() {
-                    group.transform.output_topic = Some("orders".to_owned());
-                }
+                let mut config = transform_config()
+                    .with_group(|group| group.transform.output_topic = Some("orders".to_owned()));
                 config.consumers[0].is_read_committed = is_read_committed;
                 let mut trace = TraceBuilder::started(config);
                 trace.write(0, &[1, 2], batch(0, 1, 0, 1)).transaction(1, true).write(
@@ -476,34 +471,27 @@ mod tests {
 
         #[test]
         fn a_committed_offset_beyond_the_log_end_may_be_reset_although_the_log_has_grown() {
-            for (due, wanted) in [(5, Outcome::Violated), (6, Outcome::Held)] {
-                let positioned =
-                    |offset, reason| HistoryEvent::Positioned { partition: partition(), offset, reason };
+            for (due, wanted) in [(5, Outcome::UnknownHarm), (6, Outcome::Held)] {
                 let mut trace = committed();
-                trace.client(CONSUMER, positioned(due, PositionReason::Committed));
+                trace.move_to(due, PositionReason::Committed);
                 trace.write(0, &[1, 2], batch(5, 3, 0, 4)).commit(0, 0, 5, 8);
-                trace.client(CONSUMER, positioned(0, PositionReason::Reset));
+                trace.move_to(0, PositionReason::Reset);
                 assert_eq!(trace.outcome(NAME), wanted, "{due}");
             }
         }
 
         #[test]
         fn kip_232_a_reset_from_a_valid_offset_is_rejected() {
-            for (due, wanted) in [(3, Outcome::Violated), (5, Outcome::Violated), (6, Outcome::Held)] {
+            for (due, wanted) in [(3, Outcome::UnknownHarm), (5, Outcome::UnknownHarm), (6, Outcome::Held)] {
                 let mut trace = committed();
-                for (offset, reason) in [(due, PositionReason::Committed), (0, PositionReason::Reset)] {
-                    trace.client(
-                        CONSUMER,
-                        HistoryEvent::Positioned { partition: partition(), offset, reason },
-                    );
-                }
+                trace.move_to(due, PositionReason::Committed).move_to(0, PositionReason::Reset);
                 assert_eq!(trace.outcome(NAME), wanted, "{due}");
             }
         }
 
         #[test]
         fn switching_to_a_recreated_topic_and_back_clears_the_position() {
-            for (turns, wanted) in [(true, Outcome::Held), (false, Outcome::Violated)] {
+            for (turns, wanted) in [(true, Outcome::Held), (false, Outcome::UnknownHarm)] {
                 let mut trace = committed();
                 trace.poll(0, values(1..3));
                 for topic_id in [TopicId::from_u128(9), log().topic_id] {
@@ -512,9 +500,7 @@ mod tests {
                         trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
                     }
                 }
-                let reason = PositionReason::Reset;
-                trace
-                    .client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
+                trace.move_to(0, PositionReason::Reset);
                 assert_eq!(trace.outcome(NAME), wanted, "{turns}");
             }
         }
@@ -574,9 +560,8 @@ mod tests {
         #[test]
         fn a_reset_continues_at_the_returned_end_offset() {
             for (offset, expected) in [(3, Outcome::Held), (4, Outcome::Violated)] {
-                let (mut trace, reason) = (committed(), PositionReason::Reset);
-                trace.client(CONSUMER, observe_offsets(3));
-                trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason });
+                let mut trace = committed();
+                trace.client(CONSUMER, observe_offsets(3)).move_to(offset, PositionReason::Reset);
                 assert_eq!(trace.outcome(NAME), expected, "{offset}");
             }
         }
@@ -607,9 +592,8 @@ mod tests {
         #[test]
         fn a_truncation_below_what_was_read_is_rejected() {
             let mut trace = committed();
-            let reason = PositionReason::TruncationDetected;
             trace.poll(0, values(1..4));
-            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 1, reason });
+            trace.move_to(1, PositionReason::TruncationDetected);
             assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 
@@ -621,14 +605,9 @@ mod tests {
                 let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(7));
                 trace.create(&topic, topic_id, 3);
                 trace.client(CONSUMER, HistoryEvent::TopicFound { topic, topic_id }).poll(0, values(1..4));
-                for (offset, reason) in
-                    [(committed, PositionReason::Committed), (0, PositionReason::TruncationDetected)]
-                {
-                    trace.client(
-                        CONSUMER,
-                        HistoryEvent::Positioned { partition: partition(), offset, reason },
-                    );
-                }
+                trace
+                    .move_to(committed, PositionReason::Committed)
+                    .move_to(0, PositionReason::TruncationDetected);
                 assert_eq!(trace.outcome(NAME), expected, "{committed}");
             }
         }
@@ -644,9 +623,7 @@ mod tests {
                 if is_led_back {
                     trace.client(CONSUMER, means(old)).poll(0, values(1..6)).client(CONSUMER, means(new));
                 }
-                let reason = PositionReason::TruncationDetected;
-                trace
-                    .client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
+                trace.move_to(0, PositionReason::TruncationDetected);
                 assert_eq!(trace.outcome(NAME), expected, "{is_led_back}");
             }
         }
@@ -668,8 +645,7 @@ mod tests {
         #[test]
         fn a_truncation_offset_is_not_a_high_watermark() {
             let mut trace = committed();
-            let reason = PositionReason::TruncationDetected;
-            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 4, reason });
+            trace.move_to(4, PositionReason::TruncationDetected);
             trace.client(CONSUMER, observe_offsets(3));
             assert_eq!(trace.outcome(NAME), Outcome::Held);
         }

@@ -131,12 +131,10 @@ impl TruncationNoticed {
         match fork {
             Some(fork) if log.committed.epoch_end(position.epoch) >= next => {
                 let unread = fork.offsets.start..next;
+                let records = log.committed.count_data_records(unread.start, next);
                 let anomaly =
-                    Anomaly::new(AnomalyKind::Unread, [Subject::Branch(index).over(unread.clone())], summary);
-                anomaly
-                    .with_record_count(log.committed.count_data_records(unread.start, next))
-                    .at(index, unread)
-                    .since(0)
+                    Anomaly::of_offsets(AnomalyKind::Unread, Subject::Branch, index, unread, summary);
+                anomaly.with_record_count(records).since(0)
             }
             _ => Anomaly::new(AnomalyKind::Unread, [], summary).at(index, next..first + 1),
         }
@@ -243,7 +241,7 @@ impl Check for TruncationNoticed {
 #[cfg(test)]
 mod tests {
     use broker::trace::{AppendRole, Election, Observation};
-    use plan::history::{HistoryEvent, PositionReason};
+    use plan::history::PositionReason;
     use plan::trace::CrashMode;
 
     use crate::fixture::*;
@@ -261,8 +259,7 @@ mod tests {
         trace.change(Election::Unclean, Some(1), 1, &[1, 2]).lead(1, 1, 2);
         trace.write(1, &[2], batch(2, 2, 1, 7)).write(1, &[2], batch(4, 2, 1, 8)).commit(1, 1, 2, 6);
         if notices {
-            let reason = PositionReason::TruncationDetected;
-            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 2, reason });
+            trace.move_to(2, PositionReason::TruncationDetected);
         }
         trace.poll(4, values(7..9));
         trace.outcome("truncation-noticed")
@@ -317,8 +314,7 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).poll(0, values(1..3));
             trace.crash(0, CrashMode::Power).open(0, 1, &[]).elect(Some(0), epoch, &[0]).lead(0, epoch, 0);
-            let reason = PositionReason::Reset;
-            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset: 0, reason });
+            trace.move_to(0, PositionReason::Reset);
             assert_eq!(trace.outcome("truncation-noticed") == Outcome::Violated, epoch == 1);
         }
     }
@@ -329,8 +325,7 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2));
             trace.commit(0, 0, 0, 4).poll(0, values(1..5)).elect(Some(1), 1, &[1, 2]).lead(1, 1, 2);
-            let reason = PositionReason::TruncationDetected;
-            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason });
+            trace.move_to(offset, PositionReason::TruncationDetected);
             assert_eq!(trace.outcome("truncation-noticed") == Outcome::Violated, offset == 3);
         }
     }

@@ -149,12 +149,18 @@ fn commit(trace: &mut TraceBuilder, offset: Offset) {
     );
 }
 
-/// A log of ten records, whose group has fetched the first three.
-fn reading() -> TraceBuilder {
+/// A log of ten records, whose group has received this offset from OffsetFetch.
+fn resumed(committed: Option<Offset>) -> TraceBuilder {
     let mut trace = started();
     trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
-    let offsets = vec![(partition(), None)];
+    let offsets = vec![(partition(), committed)];
     external(&mut trace, ExternalEvent::OffsetsFetched { client: "app".into(), group: "g".into(), offsets });
+    trace
+}
+
+/// A log of ten records, whose group has fetched the first three.
+fn reading() -> TraceBuilder {
+    let mut trace = resumed(None);
     fetch(&mut trace, 0..3, 0..3, false);
     trace
 }
@@ -196,7 +202,7 @@ fn a_seek_explains_unfetched_records_but_a_commit_beyond_them_does_not() {
 #[test]
 fn a_seek_does_not_explain_fetched_records_that_were_never_processed() {
     let mut trace = reading();
-    external(&mut trace, ExternalEvent::Processed { group: "g".into(), partition: partition(), offset: 0 });
+    process(&mut trace, 0..1);
     fetch(&mut trace, 3..10, 3..10, false);
     commit(&mut trace, 3);
     assert_eq!(result(trace, "group-reads-all"), (Violated, 2));
@@ -205,13 +211,7 @@ fn a_seek_does_not_explain_fetched_records_that_were_never_processed() {
 #[test]
 fn records_before_the_first_position_of_a_new_group_are_unread() {
     for (committed, expected) in [(None, (Harm, 8)), (Some(8), (Held, 0))] {
-        let mut trace = started();
-        trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
-        let offsets = vec![(partition(), committed)];
-        external(
-            &mut trace,
-            ExternalEvent::OffsetsFetched { client: "app".into(), group: "g".into(), offsets },
-        );
+        let mut trace = resumed(committed);
         fetch(&mut trace, 8..10, 8..10, false);
         commit(&mut trace, 10);
         assert_eq!(result(trace, "group-reads-all"), expected);
@@ -232,9 +232,8 @@ fn a_report_of_a_record_that_the_group_has_not_fetched_proves_nothing() {
 
 #[test]
 fn a_report_may_name_a_record_that_was_fetched_from_a_deleted_topic() {
-    let mut trace = reading();
-    trace.delete_topic().create("orders", TopicId::from_u128(9), 10);
-    external(&mut trace, ExternalEvent::Processed { group: "g".into(), partition: partition(), offset: 2 });
+    let mut trace = recreated();
+    process(&mut trace, 2..3);
     assert_eq!(trace.verdict("group-reads-all").unverified, Vec::<String>::new());
 }
 
@@ -310,7 +309,7 @@ fn an_aborted_record_that_is_processed_has_been_read() {
     trace.transaction(0, true).commit(0, 0, 0, 2);
     commit(&mut trace, 0);
     fetch(&mut trace, 0..2, 1..2, true);
-    external(&mut trace, ExternalEvent::Processed { group: "g".into(), partition: partition(), offset: 0 });
+    process(&mut trace, 0..1);
     assert_eq!(result(trace, "no-aborted-reads").0, UnknownHarm);
 }
 

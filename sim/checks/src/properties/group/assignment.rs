@@ -465,14 +465,14 @@ mod tests {
 
         #[test]
         fn g_6_a_generation_may_repeat_if_its_record_was_lost() {
-            for (unclean_by_default, wanted) in [(true, Outcome::Harm), (false, Outcome::Violated)] {
+            for (unclean_by_default, wanted) in [(true, Outcome::NotChecked), (false, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(
                     group_config()
                         .with_node_setting("unclean.leader.election.enable", &unclean_by_default.to_string()),
                 );
                 trace
                     .coordinate(0)
-                    .persist_group(0)
+                    .persist_group()
                     .assigned(2, &["a"])
                     .lose_group_record()
                     .assigned(2, &["b"]);
@@ -503,8 +503,7 @@ mod tests {
         #[test]
         fn kip_345_a_static_member_that_appears_twice_is_rejected() {
             for (is_static, wanted) in [(true, Outcome::Violated), (false, Outcome::Held)] {
-                let mut config = group_config();
-                config.groups.get_mut(GROUP).expect("the fixture has the group").is_static = is_static;
+                let mut config = group_config().with_group(|group| group.is_static = is_static);
                 config.plan.hosts[CONSUMER as usize].name = "billing-0".to_owned();
                 let mut trace = TraceBuilder::started(config);
                 trace.coordinate(0).assigned(1, &["billing-0-x", "-billing-0-y"]);
@@ -586,14 +585,14 @@ mod tests {
 
         #[test]
         fn lost_epochs_may_repeat_if_the_configuration_allows_the_loss() {
-            for (unclean_by_default, wanted) in [(true, Outcome::Harm), (false, Outcome::Violated)] {
+            for (unclean_by_default, wanted) in [(true, Outcome::NotChecked), (false, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(
                     group_config()
                         .with_node_setting("unclean.leader.election.enable", &unclean_by_default.to_string()),
                 );
                 trace
                     .coordinate(0)
-                    .persist_group(0)
+                    .persist_group()
                     .update_members(3, &[("a", Some(3), &[])])
                     .lose_group_record()
                     .update_members(2, &[("a", Some(2), &[])]);

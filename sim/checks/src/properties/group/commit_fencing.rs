@@ -204,10 +204,10 @@ mod tests {
     /// any-810006163.
     #[test]
     fn a_generation_on_a_lost_branch_does_not_fence_commits() {
-        for (is_lost, wanted) in [(true, Outcome::Harm), (false, Outcome::Violated)] {
+        for (is_lost, wanted) in [(true, Outcome::NotChecked), (false, Outcome::Violated)] {
             let config = group_config().with_unclean_elections();
             let mut trace = TraceBuilder::started(config);
-            trace.coordinate(0).persist_group(0).assigned(1, &["a"]);
+            trace.coordinate(0).persist_group().assigned(1, &["a"]);
             if is_lost {
                 trace.lose_group_record();
             }

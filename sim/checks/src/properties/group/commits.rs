@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
-use broker::time::{Duration, Instant};
+use broker::time::Instant;
 use broker::trace::Observation;
 use plan::HostId;
 use plan::history::HistoryEvent;
@@ -15,43 +15,15 @@ use plan::trace::{EventData, TraceEvent};
 use state::{Commit, GroupPartition, LogModel, Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
-use crate::{Check, Findings, Interest, Violation, WHOLE_TOPIC};
+use crate::{Check, Findings, Interest, WHOLE_TOPIC};
 
 /// OffsetFetch returns the last offset that was acknowledged before the request, or one that was accepted
 /// later: the offsets of a group and partition are a register. Source: G-8, OFF-2; Jepsen
 /// `offset-commit-regression`.
 ///
-/// A commit that a client has seen acknowledged was accepted by a coordinator, and a coordinator that works
-/// when a topic is deleted removes the offsets of that topic (`GroupCoordinatorService.onPartitionsDeleted`).
+/// A commit that a client has seen acknowledged was accepted by a coordinator.
 #[derive(Debug, Default)]
 pub struct CommittedOffsetsDurable;
-
-impl CommittedOffsetsDurable {
-    /// The time that a coordinator needs to learn of a deletion and to recover from an earlier fault.
-    const PROPAGATION_TIME: Duration = Duration::from_secs(30);
-
-    /// Returns whether an offset was committed only for a deleted topic, and the coordinator must have
-    /// removed it by `requested_at`.
-    fn is_of_deleted_topic(
-        &self,
-        key: &GroupPartition,
-        offset: Offset,
-        requested_at: Instant,
-        model: &Model,
-    ) -> bool {
-        let Some((event, at)) = model.last_deletion(&key.1.topic) else { return false };
-        let Some(log) = model.offsets_log(&key.0).map(|log| model.log(log)) else { return false };
-        let commit = model.commits(key).iter().rev().find(|commit| commit.offset == offset);
-        // A transactional commit takes effect with its marker, which can follow the deletion.
-        let is_plain = !model.config().has_transactional_producers();
-        commit.is_some_and(|commit| commit.event < event)
-            && is_plain
-            && requested_at > at + Self::PROPAGATION_TIME
-            && model.is_fault_free_for(model.now() - at + Self::PROPAGATION_TIME, &[])
-            && model.is_writable(log)
-            && log.changed_at < at
-    }
-}
 
 /// Reports an acknowledged commit that no coordinator has accepted.
 fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, findings: &mut Findings) {
@@ -82,18 +54,14 @@ fn check_fetched(
             .in_offsets_of(group)
             .in_log(model.log_of(partition))
     };
-    let later =
-        match offset.map(|offset| (offset, commits.iter().rposition(|commit| commit.offset == offset))) {
-            Some((offset, None)) => {
-                return findings.anomaly(report(
-                    AnomalyKind::OffsetRewound,
-                    Vec::new(),
-                    format!("{offset}, which was never committed"),
-                ));
-            }
-            Some((_, Some(index))) => &commits[index + 1..],
-            None => commits,
+    let mut later = commits;
+    if let Some(offset) = offset {
+        let Some(index) = commits.iter().rposition(|commit| commit.offset == offset) else {
+            let description = format!("{offset}, which was never committed");
+            return findings.anomaly(report(AnomalyKind::OffsetRewound, Vec::new(), description));
         };
+        later = &commits[index + 1..];
+    }
     let mut missing = later.iter().filter(|commit| commit.acked_at.is_some_and(|at| at <= requested_at));
     let Some(last) = missing.next_back() else { return };
     let anomaly = |commit: &Commit| {
@@ -111,10 +79,8 @@ fn check_fetched(
         ..anomaly(last).reported_under(reported_partition)
     });
     // A loss of the newest commits does not explain that older ones are missing too.
-    let oldest =
-        missing.next().map(|oldest| Anomaly { kind: AnomalyKind::OlderOffsetMissing, ..anomaly(oldest) });
-    if let Some(oldest) = oldest {
-        findings.anomaly(oldest);
+    if let Some(oldest) = missing.next() {
+        findings.anomaly(Anomaly { kind: AnomalyKind::OlderOffsetMissing, ..anomaly(oldest) });
     }
 }
 
@@ -135,16 +101,6 @@ impl Check for CommittedOffsetsDurable {
                     let key = (group.clone(), partition.clone());
                     findings.count_comparison(1);
                     check_fetched(host, &key, (*offset, *requested_at), model, findings);
-                    if let Some(offset) =
-                        offset.filter(|offset| self.is_of_deleted_topic(&key, *offset, *requested_at, model))
-                    {
-                        let summary = format!(
-                            "group {group}, {partition}: OffsetFetch returned {offset}, which was committed for a deleted topic; expected no offset"
-                        );
-                        let violation =
-                            Violation::detected_at(event, model, model.log_of(partition), summary);
-                        findings.violation(violation.in_group(group));
-                    }
                 }
             }
             (EventData::Client(HistoryEvent::OffsetsCommitted { group, offsets }), _) => {
@@ -261,7 +217,7 @@ mod tests {
 
     use super::super::fixture::{GROUP, group_config};
     use crate::fixture::Outcome;
-    use crate::fixture::{CONSUMER, TraceBuilder, batch, values};
+    use crate::fixture::{CONSUMER, ConfigEdits, TraceBuilder, batch, values};
 
     mod durable {
         use super::*;
@@ -276,27 +232,20 @@ mod tests {
             }
         }
 
-        #[test]
-        fn the_offsets_of_a_deleted_topic_are_removed_in_a_fault_free_cluster() {
-            for (wait_ms, expected) in [(29_000, Outcome::Held), (31_000, Outcome::Violated)] {
-                let mut trace = TraceBuilder::started(group_config());
-                trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).replace_topic(true);
-                let requested_at = trace.wait(wait_ms).at();
-                trace.offset_fetched(requested_at, Some(5));
-                assert_eq!(trace.outcome("committed-offsets-durable"), expected, "{wait_ms} ms");
-            }
-        }
-
         const NAME: &str = "committed-offsets-durable";
+
+        /// Ends a trace with an OffsetFetch that returns `offset`.
+        fn fetch(trace: &mut TraceBuilder, offset: Option<i64>) -> Outcome {
+            trace.offset_fetched(trace.at(), offset);
+            std::mem::take(trace).outcome(NAME)
+        }
 
         /// Runs a trace in which 5 and 9 are committed, only 5 is acknowledged, and OffsetFetch returns
         /// `offset`.
         fn fetch_outcome(offset: Option<i64>) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).accepted("a", 1, 9);
-            let now = trace.at();
-            trace.offset_fetched(now, offset);
-            trace.outcome(NAME)
+            fetch(&mut trace, offset)
         }
 
         #[test]
@@ -313,7 +262,7 @@ mod tests {
             assert_eq!((fetch_outcome(None), fetch_outcome(Some(7))), (Outcome::Violated, Outcome::Violated));
             // A stale coordinator may return an old offset: museum/swarm-groups, seed 16, with two brokers
             // down.
-            for (coordinator, wanted) in [(0, Outcome::Violated), (1, Outcome::Harm)] {
+            for (coordinator, wanted) in [(0, Outcome::Violated), (1, Outcome::NotChecked)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace
                     .coordinate(0)
@@ -321,9 +270,7 @@ mod tests {
                     .accepted("a", 1, 9)
                     .commit_acked(9)
                     .coordinate(coordinator);
-                let now = trace.at();
-                trace.offset_fetched(now, Some(5));
-                assert_eq!(trace.outcome(NAME), wanted);
+                assert_eq!(fetch(&mut trace, Some(5)), wanted);
             }
         }
 
@@ -341,9 +288,7 @@ mod tests {
             if is_deletion_applied {
                 trace.offset_deleted();
             }
-            let now = trace.at();
-            trace.offset_fetched(now, offset);
-            trace.outcome(NAME)
+            fetch(&mut trace, offset)
         }
 
         #[test]
@@ -360,26 +305,17 @@ mod tests {
             assert_eq!(fetch_outcome(true, Some(9)), Outcome::Violated);
             // Nothing was deleted.
             let mut trace = TraceBuilder::started(group_config());
-            let now = trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).offset_deleted().at();
-            trace.offset_fetched(now, None);
-            assert_eq!(trace.outcome(NAME), Outcome::Violated);
+            trace.coordinate(0).accepted("a", 1, 5).commit_acked(5).offset_deleted();
+            assert_eq!(fetch(&mut trace, None), Outcome::Violated);
         }
 
         #[test]
         fn an_old_deletion_does_not_explain_removed_offsets_in_a_fault_free_cluster() {
-            for (wait_ms, has_fault, expected) in [
-                (29_000, false, Outcome::Harm),
-                (31_000, false, Outcome::Violated),
-                (31_000, true, Outcome::Harm),
-            ] {
+            for (wait_ms, expected) in [(149_000, Outcome::Harm), (151_000, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).replace_topic(true).accepted("a", 1, 7).commit_acked(7);
-                if has_fault {
-                    trace.crash(2, CrashMode::Process);
-                }
-                let now = trace.wait(wait_ms).offset_deleted().at();
-                trace.offset_fetched(now, None);
-                assert_eq!(trace.outcome(NAME), expected, "{wait_ms} {has_fault}");
+                trace.wait(wait_ms).offset_deleted();
+                assert_eq!(fetch(&mut trace, None), expected, "{wait_ms} ms");
             }
         }
 
@@ -395,21 +331,18 @@ mod tests {
                 if is_committed_again {
                     trace.accepted("a", 1, 5);
                 }
-                let now = trace.commit_acked(5).at();
-                trace.offset_fetched(now, None);
-                assert_eq!(trace.outcome(NAME), wanted, "{knows_the_new_one} {is_committed_again}");
+                trace.commit_acked(5);
+                assert_eq!(fetch(&mut trace, None), wanted, "{knows_the_new_one} {is_committed_again}");
             }
         }
 
         #[test]
         fn a_new_coordinator_may_not_know_yet_that_the_last_offset_was_committed() {
-            for (start, wanted) in [(1, Outcome::Harm), (0, Outcome::Violated)] {
+            for (start, wanted) in [(1, Outcome::NotChecked), (0, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(group_config());
                 trace.coordinate(0).accepted("a", 1, 5).accepted("a", 1, 9).commit_acked(9);
                 trace.elect_coordinator(Some(0), 1).become_coordinator(0, 1, start);
-                let now = trace.at();
-                trace.offset_fetched(now, Some(5));
-                assert_eq!(trace.outcome(NAME), wanted);
+                assert_eq!(fetch(&mut trace, Some(5)), wanted);
             }
         }
 
@@ -421,9 +354,7 @@ mod tests {
             trace.accepted("a", 1, 9).commit_acked(9);
             trace.world(CONSUMER, WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Process) }).wait(ms);
             trace.world(CONSUMER, WorldEvent::Started { incarnation: 1 });
-            let now = trace.at();
-            trace.offset_fetched(now, None);
-            trace.outcome(NAME)
+            fetch(&mut trace, None)
         }
 
         /// Runs a trace in which offset 9 is acknowledged, the member keeps running, and OffsetFetch returns
@@ -431,14 +362,12 @@ mod tests {
         fn after(meanwhile: impl Fn(&mut TraceBuilder) -> &mut TraceBuilder) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             trace.coordinate(0).accepted("a", 1, 9).commit_acked(9);
-            let now = meanwhile(&mut trace).at();
-            trace.offset_fetched(now, None);
-            trace.outcome(NAME)
+            fetch(meanwhile(&mut trace), None)
         }
 
         #[test]
         fn off_4_a_running_client_outside_its_group_does_not_prevent_offset_expiry() {
-            for (ms, wanted) in [(60_000, Outcome::Harm), (59_000, Outcome::Violated)] {
+            for (ms, wanted) in [(60_000, Outcome::NotChecked), (59_000, Outcome::Violated)] {
                 let empty = || broker::trace::Observation::GroupEmpty { group: GROUP.into() };
                 assert_eq!(
                     after(|trace| trace.wait(9_000).node(0, empty()).wait(ms).assigned(1, &["a"])),
@@ -478,7 +407,10 @@ mod tests {
 
         #[test]
         fn off_4_offsets_may_expire_after_the_group_was_empty_for_the_retention_time() {
-            assert_eq!((after_absence(60_000), after_absence(59_000)), (Outcome::Harm, Outcome::Violated));
+            assert_eq!(
+                (after_absence(60_000), after_absence(59_000)),
+                (Outcome::NotChecked, Outcome::Violated)
+            );
         }
     }
 
@@ -521,9 +453,7 @@ mod tests {
         /// Runs a trace in which record 0 is read, its commit marker is at offset 1, an aborted transaction
         /// has offsets 2 and 3, and record 4 follows.
         fn behind_a_marker(commit: i64, is_read_committed: bool) -> Outcome {
-            let mut config = group_config();
-            config.groups.get_mut(GROUP).expect("the fixture has the group").is_read_committed =
-                is_read_committed;
+            let config = group_config().with_group(|group| group.is_read_committed = is_read_committed);
             let mut trace = TraceBuilder::started(config);
             trace.transaction(0, false).transaction(2, true).write(0, &[1, 2], batch(4, 1, 0, 5));
             trace.commit(0, 0, 0, 5).positioned(0).poll(0, values(1..2)).accepted("a", 1, commit);

@@ -41,14 +41,6 @@ impl TraceBuilder {
         self.elect_coordinator(Some(leader), leader).become_coordinator(leader as u32, leader, 0)
     }
 
-    /// Makes broker 0 commit the offsets topic up to `to`, which is its log end offset.
-    pub fn commit_group_log(&mut self, to: Offset) -> &mut TraceBuilder {
-        let isr = vec![NodeId(0)];
-        let view = LeaderView { leader_epoch: 0, isr: isr.clone(), maximal_isr: isr, min_isr: 1 };
-        let (log, leader) = (offsets(), Some(view));
-        self.node(0, Observation::HighWatermark { log, from: to - 1, to, log_start: 0, log_end: to, leader })
-    }
-
     /// Makes this broker take over as the leader of the offsets topic's partition.
     pub fn become_coordinator(&mut self, host: u32, epoch: i32, epoch_start: Offset) -> &mut TraceBuilder {
         let (log, leader_epoch, partition_epoch) = (offsets(), epoch, epoch);
@@ -69,10 +61,10 @@ impl TraceBuilder {
         self.elect_coordinator(Some(0), 2).become_coordinator(0, 2, 0)
     }
 
-    /// Makes broker 0, the coordinator in epoch 0, append a record that is committed `ms` milliseconds later.
-    pub fn persist_group(&mut self, ms: u64) -> &mut TraceBuilder {
+    /// Makes broker 0, the coordinator in epoch 0, append a record and commit it.
+    pub fn persist_group(&mut self) -> &mut TraceBuilder {
         let (log, batch) = (offsets(), batch(0, 1, 0, 1));
-        self.node(0, Observation::Appended { log, role: AppendRole::Leader(0), batch }).wait(ms);
+        self.node(0, Observation::Appended { log, role: AppendRole::Leader(0), batch });
         let isr = vec![NodeId(0)];
         let view = LeaderView { leader_epoch: 0, isr: isr.clone(), maximal_isr: isr, min_isr: 1 };
         let (log, leader) = (offsets(), Some(view));
@@ -165,7 +157,11 @@ impl TraceBuilder {
     }
 
     pub fn positioned(&mut self, offset: Offset) -> &mut TraceBuilder {
-        let reason = PositionReason::Start;
+        self.move_to(offset, PositionReason::Start)
+    }
+
+    /// Changes the position of the consumer.
+    pub fn move_to(&mut self, offset: Offset, reason: PositionReason) -> &mut TraceBuilder {
         self.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason })
     }
 

@@ -154,7 +154,7 @@ mod tests {
     use super::super::fixture::{GROUP, group_config};
     use super::*;
     use crate::fixture::Outcome;
-    use crate::fixture::{CONSUMER, TraceBuilder, partition, values};
+    use crate::fixture::{CONSUMER, ConfigEdits, TraceBuilder, partition, values};
 
     mod hand_over {
         use super::*;
@@ -162,9 +162,8 @@ mod tests {
         /// Runs a trace in which a member reads four records, gets this commit acknowledged, and revokes its
         /// partitions, possibly with another commit in flight.
         fn outcome(committed: i64, at_once: bool, is_saved: bool) -> Outcome {
-            let mut config = group_config();
-            config.groups.get_mut(GROUP).expect("the fixture has the group").auto_commits = true;
-            let mut trace = TraceBuilder::started(config);
+            let mut trace =
+                TraceBuilder::started(group_config().with_group(|group| group.auto_commits = true));
             trace.positioned(0).poll(0, values(0..4)).wait(1).commit_acked(committed);
             if at_once {
                 trace.at_same_time();
@@ -180,13 +179,8 @@ mod tests {
         fn an_automatic_commit_covers_what_was_received_or_stored() {
             for (storing_members, consumed) in [(vec![], 4), (vec![HostId(CONSUMER)], 2)] {
                 for (offset, expected) in [(consumed, Outcome::Held), (consumed - 1, Outcome::Violated)] {
-                    let mut config = group_config();
-                    config
-                        .groups
-                        .get_mut(GROUP)
-                        .expect("the fixture has the group")
-                        .processing
-                        .storing_members = storing_members.clone();
+                    let config = group_config()
+                        .with_group(|group| group.processing.storing_members = storing_members.clone());
                     let mut trace = TraceBuilder::started(config);
                     trace.positioned(0).poll(0, values(0..4));
                     trace.client(
@@ -217,9 +211,8 @@ mod tests {
         #[test]
         fn skipped_offsets_do_not_count_as_read() {
             for (reads_on, wanted) in [(false, Outcome::Held), (true, Outcome::Violated)] {
-                let mut config = group_config();
-                config.groups.get_mut(GROUP).expect("the fixture has the group").auto_commits = true;
-                let mut trace = TraceBuilder::started(config);
+                let mut trace =
+                    TraceBuilder::started(group_config().with_group(|group| group.auto_commits = true));
                 trace.positioned(0).poll(0, values(0..4)).positioned(9);
                 if reads_on {
                     trace.poll(9, values(9..10));
@@ -238,8 +231,7 @@ mod tests {
         fn outcome(fetched_offset: Option<i64>, offset: i64, reason: PositionReason) -> Outcome {
             let mut trace = TraceBuilder::started(group_config());
             let now = trace.at();
-            trace.offset_fetched(now, fetched_offset);
-            trace.client(CONSUMER, HistoryEvent::Positioned { partition: partition(), offset, reason });
+            trace.offset_fetched(now, fetched_offset).move_to(offset, reason);
             trace.outcome("group-resumes")
         }
 

@@ -9,10 +9,9 @@
 //! | `commits.rs` | `committed-offsets-durable`, `commits-behind-reads` |
 //! | `fixture.rs` | traces of a group, for tests |
 //! | `handover.rs` | `group-resumes`, `group-hands-over` |
-//! | `members.rs` | `heartbeat-fencing`, `revocations-bounded` |
+//! | `members.rs` | `heartbeat-fencing` |
 //! | `reads_all.rs` | `group-reads-all` |
 //! | `retained.rs` | `group-keeps-partitions` |
-//! | `timers.rs` | `sessions-legal`, `auto-commits-run` |
 
 mod assignment;
 mod balance;
@@ -24,17 +23,15 @@ mod members;
 mod reads_all;
 mod restarts;
 mod retained;
-mod timers;
 
 pub use assignment::{GroupEpochs, GroupOwners, GroupSingleHolder, GroupSubscribed};
 pub use balance::GroupBalanced;
 pub use commit_fencing::CommitFencing;
 pub use commits::{CommitsBehindReads, CommittedOffsetsDurable};
 pub use handover::{GroupHandsOver, GroupResumes};
-pub use members::{HeartbeatFencing, RevocationsBounded};
+pub use members::HeartbeatFencing;
 pub use reads_all::GroupReadsAll;
 pub use retained::GroupKeepsPartitions;
-pub use timers::{AutoCommitsRun, SessionsLegal};
 
 use std::sync::Arc;
 

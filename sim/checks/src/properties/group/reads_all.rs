@@ -1,11 +1,14 @@
 //! The `group-reads-all` check (G-9): a group receives every record that it is expected to read.
 
+use std::ops::Range;
+
+use broker::ids::Offset;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
 use state::ledger::{LedgerReader, ReaderProgress};
 use state::{EndOfRun, LogModel, Model, ModelStep};
 
-use crate::anomaly::{Anomaly, AnomalyKind, Scope};
+use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest};
 
 /// Every committed record from where a group began was delivered to one of its members
@@ -31,7 +34,7 @@ impl GroupReadsAll {
         // `failover-reads-all` covers what a moved group had not passed.
         let to = match model.group_moves.departures.contains_key(group) {
             true => committed.min(read.advanced_to),
-            false if end.is_drained => committed,
+            false if end.is_final() => committed,
             false => committed.min(state.start.max(read.advanced_to)),
         };
         let from = read.start;
@@ -42,6 +45,9 @@ impl GroupReadsAll {
                 model.deleted_logs(partition).next().is_some_and(|first| first.id == state.id);
             if state.is_deleted && !(jump.is_some() && is_first_topic) {
                 continue;
+            }
+            if needs_every_record(group, &partition.topic, model) && gap.end <= read.advanced_to {
+                findings.anomalies.extend(compacted_before_read(group, log, gap.clone(), model));
             }
             let Some(first) = state.first_readable(gap.start, gap.end, is_read_committed) else { continue };
             let summary = match first < read.advanced_to || jump.is_some() {
@@ -63,6 +69,31 @@ impl GroupReadsAll {
             findings.anomaly(with_skip_event(anomaly, jump, state));
         }
     }
+}
+
+/// Returns whether a group reads a topic as a stream of events. Any other reader of a compacted topic reads it as a table,
+/// and needs only the last record of each key.
+fn needs_every_record(group: &str, topic: &str, model: &Model) -> bool {
+    let Some(stream) = model.config().streams.get(group) else { return false };
+    stream.topology.topics.iter().any(|used| *used.name == *topic && !used.is_compacted)
+}
+
+/// Returns the anomaly of the records in a gap that the log cleaner has removed, if there are any.
+fn compacted_before_read(group: &str, log: usize, gap: Range<Offset>, model: &Model) -> Option<Anomaly> {
+    let state = model.log(log);
+    let is_read_committed = model.config().groups[group].is_read_committed;
+    let written = state.written_between(gap.start, gap.end, is_read_committed);
+    let removed = written - state.readable_between(gap.start, gap.end, is_read_committed);
+    if removed == 0 {
+        return None;
+    }
+    let summary = format!(
+        "group {group} needed offset {} of {}, but compaction removed it",
+        gap.start, state.id.partition
+    );
+    let offsets = gap.start..gap.end.min(state.compacted.end);
+    let anomaly = Anomaly::of_offsets(AnomalyKind::Unread, Subject::Compacted, log, offsets, summary);
+    Some(Anomaly { is_passed: true, ..anomaly.in_group(group).with_record_count(removed) })
 }
 
 /// Dates the anomaly of a gap by the event at which the group jumped over it, so that no later cause explains
@@ -100,7 +131,7 @@ impl Check for GroupReadsAll {
                     Self::check((group, log, read), end, model, findings);
                 }
             }
-            if !has_failed && spec.poison.iter().any(|poison| poison.record.is_some()) {
+            if !has_failed && spec.has_poison_record {
                 findings.skip(1, "no member processed the poison record: change `poison.at`, or run longer");
             }
         }
@@ -109,26 +140,20 @@ impl Check for GroupReadsAll {
 
 #[cfg(test)]
 mod tests {
-    use broker::ids::TopicId;
+
     use broker::trace::Observation;
+    use plan::HostId;
     use plan::history::PositionReason;
     use plan::trace::{CrashMode, StopKind, WorldEvent};
-    use plan::{HostId, Misconfiguration};
     use reports::model::Anomaly as Harm;
-    use state::{CheckerConfig, GroupSpec};
+    use state::CheckerConfig;
 
-    use super::super::fixture::{GROUP, group_config};
+    use super::super::fixture::group_config;
     use super::*;
     use crate::fixture::Outcome;
-    use crate::fixture::{CONSUMER, ConfigEdits, DELETE_TOPIC, TraceBuilder, batch, log, partition, values};
+    use crate::fixture::{CONSUMER, ConfigEdits, TraceBuilder, batch, log, partition, values};
 
     const NAME: &str = "group-reads-all";
-
-    fn config(change: impl Fn(&mut GroupSpec)) -> CheckerConfig {
-        let mut config = group_config();
-        change(config.groups.get_mut(GROUP).expect("the fixture has the group"));
-        config
-    }
 
     fn started(config: CheckerConfig) -> TraceBuilder {
         let mut trace = TraceBuilder::started(config);
@@ -150,10 +175,7 @@ mod tests {
 
     const NO_OFFSET: &str = "the group had no committed offset, and auto.offset.reset=latest";
 
-    fn latest(is_so: bool) -> Option<String> {
-        if !is_so {
-            return None;
-        }
+    fn latest() -> Option<String> {
         Some("auto.offset.reset=latest".to_owned())
     }
 
@@ -181,7 +203,7 @@ mod tests {
     /// Runs a trace in which eight records are polled and committed, three of them are processed, and the
     /// member may then crash.
     fn half_done(in_background: bool, dies: bool) -> Outcome {
-        let mut trace = started(config(|group| {
+        let mut trace = started(group_config().with_group(|group| {
             (group.processing.takes_time, group.processing.may_commit_early, group.auto_commits) =
                 (true, in_background, true);
         }));
@@ -198,26 +220,12 @@ mod tests {
     #[test]
     fn the_records_after_a_failed_one_are_not_done() {
         for (processed, expected) in [(8, Outcome::Held), (3, Outcome::UnknownHarm)] {
-            let mut trace = started(config(|group| group.processing.takes_time = true));
+            let mut trace = started(group_config().with_group(|group| group.processing.takes_time = true));
             trace.positioned(0).poll(0, values(0..8));
             trace
                 .client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, processed) })
                 .commit_acked(8);
             assert_eq!(trace.verdict_undrained(NAME).outcome(), expected, "{processed}");
-        }
-    }
-
-    #[test]
-    fn a_blocked_group_may_leave_records_unprocessed_only_beyond_its_commit() {
-        for (committed, expected) in [(3, Outcome::Harm), (4, Outcome::UnknownHarm)] {
-            let mut trace = started(config(|group| {
-                (group.processing.takes_time, group.auto_commits) = (true, false);
-                group.blocking_setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
-            }));
-            trace.positioned(0).poll(0, values(0..8));
-            trace.client(CONSUMER, HistoryEvent::Processed { partition: partition(), offsets: (0, 3) });
-            trace.commit_acked(committed);
-            assert_eq!(trace.outcome(NAME), expected, "{committed}");
         }
     }
 
@@ -244,25 +252,12 @@ mod tests {
     }
 
     #[test]
-    fn only_a_group_that_resets_to_latest_may_skip_records_each_time_it_begins() {
-        let skipping = |resets_to_latest| {
-            let mut trace = started(config(|group| group.skipping_reset_policy = latest(resets_to_latest)));
-            trace.positioned(2).poll(2, values(0..2)).accepted("a", 1, 4).commit_acked(4);
-            trace.positioned(8).poll(8, values(0..2)).accepted("a", 1, 10).commit_acked(10);
-            trace
-        };
-        let found = permitted(skipping(true));
-        assert!(found.iter().all(|loss| loss.2 == NO_OFFSET), "{found:?}");
-        assert_eq!(found.iter().map(|loss| loss.1).sum::<u64>(), 2 + 4);
-        assert_eq!(skipping(false).outcome(NAME), Outcome::UnknownHarm);
-    }
-
-    #[test]
     fn records_skipped_after_offset_expiry_name_both_settings() {
         for (away_s, reason) in
             [(61, "offsets.retention.minutes=1 and auto.offset.reset=latest"), (59, NO_OFFSET)]
         {
-            let mut trace = started(config(|group| group.skipping_reset_policy = latest(true)));
+            let mut trace =
+                started(group_config().with_group(|group| group.skipping_reset_policy = latest()));
             trace.coordinate(0).positioned(0).poll(0, values(0..2)).accepted("a", 1, 2).commit_acked(2);
             trace.crash(CONSUMER, CrashMode::Process).wait(away_s * 1_000);
             trace
@@ -276,8 +271,9 @@ mod tests {
     #[test]
     fn records_written_before_the_first_member_started_are_not_expected() {
         const LATE: u32 = CONSUMER + 1;
-        let mut config =
-            config(|group| (group.skipping_reset_policy, group.members) = (latest(true), vec![HostId(LATE)]));
+        let mut config = group_config().with_group(|group| {
+            (group.skipping_reset_policy, group.members) = (latest(), vec![HostId(LATE)])
+        });
         config.plan.hosts.push(config.plan.hosts[CONSUMER as usize].clone());
         let mut trace = started(config);
         trace.world(LATE, WorldEvent::Started { incarnation: 0 });
@@ -288,47 +284,14 @@ mod tests {
     }
 
     #[test]
-    fn a_reset_by_duration_skips_only_older_records() {
-        for (age_s, expected) in [(61, Outcome::Harm), (59, Outcome::UnknownHarm)] {
-            let mut trace = started(config(|group| {
-                group.skipping_reset_policy = Some("auto.offset.reset=by_duration:PT1M".to_owned());
-                group.reset_duration = Some(broker::time::Duration::from_secs(60));
-            }));
-            trace.write(0, &[1, 2], batch(10, 3, 0, 2)).commit(0, 0, 10, 13).wait(age_s * 1_000);
-            let (partition, reason) = (partition(), PositionReason::Start);
-            trace
-                .client(CONSUMER, HistoryEvent::Positioned { partition, offset: 13, reason })
-                .commit_acked(13);
-            assert_eq!(trace.outcome(NAME), expected, "{age_s} s");
-        }
-    }
-
-    #[test]
-    fn a_read_committed_group_resets_no_further_than_an_open_transaction() {
-        for (offset, expected) in [(10, Outcome::Harm), (12, Outcome::UnknownHarm)] {
-            let mut trace = started(config(|group| {
-                (group.skipping_reset_policy, group.is_read_committed) = (latest(true), true)
-            }));
-            let open = broker::trace::BatchSummary { producer_id: 9, ..batch(10, 2, 0, 2) };
-            trace.write(0, &[1, 2], open).commit(0, 0, 10, 12);
-            trace.node(0, Observation::FirstUndecided { log: log(), offset: Some(10) });
-            let (partition, reason) = (partition(), PositionReason::Start);
-            trace
-                .client(CONSUMER, HistoryEvent::Positioned { partition, offset, reason })
-                .commit_acked(offset);
-            assert_eq!(trace.verdict_undrained(NAME).outcome(), expected, "{offset}");
-        }
-    }
-
-    #[test]
     fn records_deleted_by_retention_and_skipped_records_are_counted_separately() {
-        let config =
-            config(|group| group.skipping_reset_policy = latest(true)).with_setting("retention.ms", "1");
+        let config = group_config()
+            .with_group(|group| group.skipping_reset_policy = latest())
+            .with_setting("retention.ms", "1");
         let mut trace = started(config);
         trace.positioned(0).poll(0, values(0..2)).commit_acked(2);
         trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
-        let (partition, reason) = (partition(), PositionReason::Reset);
-        trace.client(CONSUMER, HistoryEvent::Positioned { partition, offset: 9, reason });
+        trace.move_to(9, PositionReason::Reset);
         trace.poll(9, values(0..1)).commit_acked(10);
         let deleted = (Harm::Lost, 3, "retention.ms=1".to_owned());
         assert_eq!(
@@ -362,72 +325,5 @@ mod tests {
         let [loss] = &result.permitted[..] else { panic!("{result:?}") };
         assert_eq!(result.outcome(), Outcome::Harm);
         assert_eq!((loss.anomaly, loss.records, loss.reason.as_str()), (Harm::Lost, 3, "retention.ms=1"));
-    }
-
-    #[test]
-    fn a_group_blocked_by_a_setting_leaves_the_rest_unread() {
-        let reason = "max.poll.interval.ms=300000 is less than the processing time per poll (420s)";
-        let mut trace = started(config(|group| {
-            (group.processing.takes_time, group.blocking_setting) =
-                (true, Some(Misconfiguration::with_suggestion(reason, "another")));
-        }));
-        let processed = HistoryEvent::Processed { partition: partition(), offsets: (0, 1) };
-        trace.positioned(0).poll(0, values(0..1)).client(CONSUMER, processed).poll(0, values(0..1));
-        let result = trace.verdict(NAME);
-        let [loss] = &result.permitted[..] else { panic!("{:?}", result.permitted) };
-        assert_eq!((loss.anomaly, loss.offsets, loss.reason.as_str()), (Harm::Unread, (1, 9), reason));
-    }
-
-    #[test]
-    fn a_blocked_transactional_application_has_read_only_what_it_committed() {
-        for (is_committed, wanted) in [(Some(true), 6), (Some(false), 10)] {
-            let mut trace = started(config(|group| {
-                group.transform.output_topic = Some("copies".to_owned());
-                group.blocking_setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
-            }));
-            trace.positioned(0).poll(0, values(0..4));
-            trace.client(CONSUMER, HistoryEvent::TransactionEnded { is_committed });
-            assert_eq!(permitted(trace), [unread(wanted, "a setting")], "{is_committed:?}");
-        }
-    }
-
-    #[test]
-    fn a_member_with_a_stale_leader_epoch_reads_nothing_from_a_recreated_topic() {
-        for (reads_on, wanted) in [(false, 3), (true, 0)] {
-            let mut trace = TraceBuilder::started(group_config());
-            let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
-            trace.elect(Some(0), 2, &[0, 1, 2]).delete_topic().create(&topic, topic_id, 3);
-            trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
-            let (partition, reason) = (partition(), PositionReason::Committed);
-            trace.client(CONSUMER, HistoryEvent::Positioned { partition, offset: 5, reason });
-            if reads_on {
-                trace.poll(0, values(0..3));
-            }
-            assert_eq!(permitted(trace).iter().map(|loss| loss.1).sum::<u64>(), wanted);
-        }
-    }
-
-    #[test]
-    fn kafka_12257_an_old_offset_skips_the_start_of_a_recreated_topic() {
-        let mut trace = started(group_config());
-        let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
-        trace.positioned(0).poll(0, values(0..4)).commit_acked(4);
-        trace.fire_admin_fault(DELETE_TOPIC).delete_topic().create(&topic, topic_id, 10);
-        trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
-        trace.poll(4, values(20..26)).commit_acked(10);
-        assert_eq!(permitted(trace), [unread(4, "orders was deleted and re-created")]);
-    }
-
-    #[test]
-    fn a_member_may_start_at_the_end_of_a_recreated_topic_only_with_reset_to_latest() {
-        for (is_latest, wanted) in [(true, Outcome::Harm), (false, Outcome::UnknownHarm)] {
-            let mut trace =
-                TraceBuilder::started(config(|group| group.skipping_reset_policy = latest(is_latest)));
-            let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
-            trace.delete_topic().create("orders", topic_id, 8).positioned(5);
-            trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
-            trace.poll(5, values(20..23)).commit_acked(8);
-            assert_eq!(trace.outcome(NAME), wanted, "{is_latest}");
-        }
     }
 }

@@ -12,10 +12,11 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset};
 use broker::trace::{Election, Observation};
 use plan::HostId;
-use plan::trace::{EventData, HostState, TraceEvent};
+use plan::trace::{HostState, TraceEvent};
 use state::cluster::ClusterNodes;
 use state::{HashChain, LogModel, Model, ModelStep, PartitionStep, candidates};
 
+use super::is_candidate;
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest};
 
@@ -110,30 +111,15 @@ impl Check for UncleanExclusion {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
-        let EventData::Node(observation) = &event.data else { return };
         findings.examined += 1;
         let mut replicas = Vec::new();
-        match (observation, step.log.zip(event.host)) {
-            _ if step.is_new_metadata || step.started_serving.is_some() => {
-                if let Some(change) = &step.partition {
-                    let members = model.log(change.log).partition.iter().flat_map(candidates);
-                    replicas.extend(members.map(|node| (change.log, node)));
-                } else if let Some(broker) = &step.started_serving {
-                    let host = model.host_of(*broker);
-                    let matching = self
-                        .lossy
-                        .iter()
-                        .filter(|(log, lossy)| Some(*lossy) == host && !model.log(*log).is_deleted);
-                    replicas.extend(matching.map(|(log, _)| (*log, *broker)));
-                }
-            }
-            (_, Some((index, host))) if !model.log(index).id.is_metadata() => {
-                let lost = step.reopened.as_ref().is_some_and(|log| log.unchanged_end < log.previous_end);
-                if lost {
-                    self.lossy.insert((index, host));
-                }
-            }
-            _ => {}
+        if let Some(change) = &step.partition {
+            let members = model.log(change.log).partition.iter().flat_map(candidates);
+            replicas.extend(members.map(|node| (change.log, node)));
+        } else if let Some(broker) = step.started_serving {
+            replicas.extend(model.logs().map(|(index, _)| (index, broker)));
+        } else if step.reopened.as_ref().is_some_and(|log| log.unchanged_end < log.previous_end) {
+            self.lossy.extend(step.log.zip(event.host));
         }
         for (index, node) in replicas {
             if let Some(summary) = self.evaluate(index, node, step.partition.as_ref(), model, findings) {
@@ -158,8 +144,8 @@ pub struct CandidatesComplete {
 impl CandidatesComplete {
     fn evaluate(&mut self, index: usize, node: NodeId, model: &Model, findings: &mut Findings) {
         let log = model.log(index);
-        let Some(host) = model.host_of(node) else { return };
-        if !model.is_serving(node) {
+        let (Some(host), Some(state)) = (model.host_of(node), &log.partition) else { return };
+        if !is_candidate(state, node) || !model.is_serving(node) {
             return;
         }
         findings.count_comparison(1);
@@ -174,8 +160,7 @@ impl CandidatesComplete {
         if self.incomplete.insert((index, node), from) == Some(from) {
             return;
         }
-        let is_in_sync = log.partition.as_ref().is_none_or(|state| state.isr.contains(&node));
-        let role = if is_in_sync { "ISR" } else { "eligible leader replicas" };
+        let role = if state.isr.contains(&node) { "ISR" } else { "eligible leader replicas" };
         let summary = format!(
             "broker {node} is in the committed {role} of {} but lacks the committed offsets {from}..{to}",
             log.id
@@ -196,10 +181,6 @@ impl CandidatesComplete {
     }
 }
 
-fn is_candidate(log: &LogModel, node: NodeId) -> bool {
-    log.partition.as_ref().is_some_and(|state| state.isr.contains(&node) || state.elr.contains(&node))
-}
-
 impl Check for CandidatesComplete {
     fn interest(&self) -> Interest {
         Interest::STARTED_SERVING
@@ -209,31 +190,21 @@ impl Check for CandidatesComplete {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
-        let EventData::Node(observation) = &event.data else { return };
         if let Some(change) = &step.partition {
             return self.evaluate_all(change.log, model, findings);
         }
+        if let Some(broker) = step.started_serving {
+            for (index, _) in model.logs() {
+                self.evaluate(index, broker, model, findings);
+            }
+        }
+        let Some((observation, index, host)) = step.replica_event(event) else { return };
         match observation {
-            Observation::IsrCommitted { .. } => {
-                if let Some(index) = step.log {
-                    self.evaluate_all(index, model, findings);
-                }
-            }
-            Observation::Truncated { .. } | Observation::LogOpened { .. } => {
-                let Some((index, node)) = step.log.zip(event.host.and_then(|host| model.node_of(host)))
-                else {
-                    return;
-                };
-                if is_candidate(model.log(index), node) {
-                    self.evaluate(index, node, model, findings);
-                }
-            }
-            _ if let Some(broker) = &step.started_serving => {
-                for (index, log) in model.logs() {
-                    if is_candidate(log, *broker) {
-                        self.evaluate(index, *broker, model, findings);
-                    }
-                }
+            Observation::IsrCommitted { .. } => self.evaluate_all(index, model, findings),
+            Observation::Truncated { .. } | Observation::LogOpened { .. }
+                if let Some(node) = model.node_of(host) =>
+            {
+                self.evaluate(index, node, model, findings)
             }
             _ => {}
         }
@@ -247,7 +218,7 @@ pub struct LeaderComplete;
 
 impl Check for LeaderComplete {
     fn interest(&self) -> Interest {
-        Interest::BECAME_LEADER.and(Interest::HIGH_WATERMARK)
+        Interest::BECAME_LEADER.and(Interest::PARTITION_HIGH_WATERMARK)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
@@ -259,9 +230,6 @@ impl Check for LeaderComplete {
         let Some(((fork, index), host)) = fork.zip(step.log).zip(event.host) else { return };
         let (LogModel { id, newest_epoch: epoch, .. }, Range { start: from, end: to }) =
             (model.log(index), fork.offsets.clone());
-        if id.is_metadata() {
-            return;
-        }
         let (name, partition) = (model.name(host), &id.partition);
         let summary = format!(
             "{name} became leader of {partition} in epoch {epoch} without the committed offsets {from}..{to}"
@@ -466,10 +434,7 @@ mod tests {
         /// batches in its log.
         fn takeover(batches: i64) -> TraceBuilder {
             let mut trace = TraceBuilder::started(config());
-            trace
-                .write(0, &[1, 2], batch(0, 2, 0, 1))
-                .write(0, &[1, 2], batch(2, 2, 0, 2))
-                .commit(0, 0, 0, 4);
+            trace.commit_two_batches();
             trace.truncate(1, 4, batches * 2).crash(0, CrashMode::Process);
             trace.elect(Some(1), 1, &[1, 2]).lead(1, 1, batches * 2);
             trace
@@ -518,10 +483,7 @@ mod tests {
                 (CrashMode::Power, &[0, 1], Outcome::Violated),
             ] {
                 let mut trace = TraceBuilder::started(config());
-                trace
-                    .write(0, &[1, 2], batch(0, 2, 0, 1))
-                    .write(0, &[1, 2], batch(2, 2, 0, 2))
-                    .commit(0, 0, 0, 4);
+                trace.commit_two_batches();
                 trace.elect(Some(0), 0, isr).crash(0, mode).open(0, 1, &[batch(0, 2, 0, 1)]);
                 trace.register(0).elect(Some(0), 1, isr).lead(0, 1, 2);
                 assert_eq!(trace.outcome("leader-complete"), expected, "{mode:?} {isr:?}");
@@ -544,10 +506,7 @@ mod tests {
         fn losing(level: i16, crashes: &[(u32, CrashMode)]) -> Finding {
             let mut trace = TraceBuilder::started(config());
             trace.feature("eligible.leader.replicas.version", level);
-            trace
-                .write(0, &[1, 2], batch(0, 2, 0, 1))
-                .write(0, &[1, 2], batch(2, 2, 0, 2))
-                .commit(0, 0, 0, 4);
+            trace.commit_two_batches();
             trace.elect(Some(0), 0, &[0]);
             for (host, mode) in crashes.iter().copied() {
                 trace.crash(host, mode).open(host, 1, &[batch(0, 2, 0, 1)]).register(host);
@@ -561,10 +520,7 @@ mod tests {
         fn last_leader_loses(others: impl FnOnce(&mut TraceBuilder), is_last_resort: bool) -> Finding {
             let mut trace = TraceBuilder::started(config());
             trace.feature("eligible.leader.replicas.version", 1);
-            trace
-                .write(0, &[1, 2], batch(0, 2, 0, 1))
-                .write(0, &[1, 2], batch(2, 2, 0, 2))
-                .commit(0, 0, 0, 4);
+            trace.commit_two_batches();
             others(&mut trace);
             trace.crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]).register(0);
             let election = if is_last_resort { Election::Unclean } else { Election::Clean };

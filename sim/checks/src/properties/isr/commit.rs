@@ -9,7 +9,7 @@ use broker::trace::{LeaderView, Observation, PartitionSnapshot};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::dense_map::slot;
-use state::{Model, ModelStep, candidates, effective_min_isr, node_ids};
+use state::{LogModel, Model, ModelStep, candidates, effective_min_isr, node_ids};
 
 use crate::{Check, Findings, Interest};
 
@@ -21,7 +21,6 @@ struct LeaderState {
     committed: Vec<NodeId>,
     /// Every replica that the leader has proposed for the ISR since the last committed one.
     proposed: Vec<NodeId>,
-    has_proposal: bool,
 }
 
 /// Checks that the leader of the newest epoch, while its ISR has at least `min.insync.replicas` members,
@@ -66,20 +65,20 @@ impl QuorumSuperset {
     }
 
     fn moved(
-        &mut self,
-        log: usize,
+        &self,
+        index: usize,
         view: &LeaderView,
-        state: Option<&PartitionSnapshot>,
-        uses_old_min_isr: bool,
+        log: &LogModel,
         findings: &mut Findings,
     ) -> Option<String> {
-        if (view.isr.len() as i64) < i64::from(view.min_isr) || uses_old_min_isr {
+        if (view.isr.len() as i64) < i64::from(view.min_isr) || log.uses_old_min_isr(view) {
             return None;
         }
         findings.evaluations += 1;
-        let lacking: Vec<i32> = state
+        let lacking: Vec<i32> = log
+            .partition
+            .iter()
             .filter(|state| state.leader_epoch == view.leader_epoch)
-            .into_iter()
             .flat_map(candidates)
             .chain(view.isr.iter().copied())
             .filter(|member| !view.maximal_isr.contains(member))
@@ -92,9 +91,9 @@ impl QuorumSuperset {
             ));
         }
         let leader_state =
-            self.leader_state.get(log).filter(|leader_state| leader_state.epoch == view.leader_epoch)?;
+            self.leader_state.get(index).filter(|leader_state| leader_state.epoch == view.leader_epoch)?;
         let has_extra_members = view.maximal_isr.iter().any(|member| !view.isr.contains(member));
-        if !has_extra_members || leader_state.has_proposal {
+        if !has_extra_members || !leader_state.proposed.is_empty() {
             return None;
         }
         let (isr, maximal) = (node_ids(&view.isr), node_ids(&view.maximal_isr));
@@ -123,9 +122,6 @@ impl Check for QuorumSuperset {
         };
         let (Some(index), host) = (step.log, event.host) else { return };
         let log = model.log(index);
-        if log.id.is_metadata() {
-            return;
-        }
         let problem = match observation {
             Observation::BecameLeader { leader_epoch, .. } if *leader_epoch == log.newest_epoch => {
                 *slot(&mut self.leader_state, index) =
@@ -139,20 +135,14 @@ impl Check for QuorumSuperset {
                 None
             }
             Observation::IsrProposed { leader_epoch, to, .. } if *leader_epoch == log.newest_epoch => {
-                let leader_state = slot(&mut self.leader_state, index);
-                leader_state.proposed.extend(to);
-                leader_state.has_proposal = true;
+                slot(&mut self.leader_state, index).proposed.extend(to);
                 None
             }
             Observation::HighWatermark { leader: Some(view), .. } if step.is_current_leader => {
-                self.moved(index, view, log.partition.as_ref(), log.uses_old_min_isr(view), findings)
+                self.moved(index, view, log, findings)
             }
-            Observation::MetadataCommitted { .. } => {
-                if step.partition.is_some() {
-                    log.partition.as_ref().and_then(|now| self.check_committed_isr(index, now, findings))
-                } else {
-                    None
-                }
+            Observation::MetadataCommitted { .. } if step.partition.is_some() => {
+                log.partition.as_ref().and_then(|now| self.check_committed_isr(index, now, findings))
             }
             _ => None,
         };
@@ -200,7 +190,7 @@ impl Check for HighWatermarkOnQuorum {
         let Some((observation, index, host)) = step.replica_event(event) else { return };
         let Observation::HighWatermark { from, to, leader: Some(view), .. } = observation else { return };
         let log = model.log(index);
-        if log.id.is_metadata() || !step.is_current_leader || to <= from {
+        if !step.is_current_leader || to <= from {
             return;
         }
         let Some(leader) = log.replica(host) else { return };
@@ -246,33 +236,27 @@ impl Check for HighWatermarkOnQuorum {
 
 #[cfg(test)]
 mod tests {
-    use broker::trace::LeaderView;
-
     use super::*;
     use crate::fixture::*;
+
+    fn view(isr: &[i32], maximal: &[i32]) -> Option<LeaderView> {
+        Some(LeaderView { leader_epoch: 0, isr: nodes(isr), maximal_isr: nodes(maximal), min_isr: 2 })
+    }
 
     mod superset {
         use super::*;
 
         const NAME: &str = "replication-quorum-superset";
 
-        fn proposed(trace: &mut TraceBuilder, from: &[i32], to: &[i32]) {
-            let (from, to) = (nodes(from), nodes(to));
-            trace.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
-        }
-
         fn moved(trace: &mut TraceBuilder, isr: &[i32], maximal: &[i32]) {
-            let view =
-                LeaderView { leader_epoch: 0, isr: nodes(isr), maximal_isr: nodes(maximal), min_isr: 2 };
-            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).high_watermark(0, 0, 2, 2, Some(view));
+            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).high_watermark(0, 0, 2, 2, view(isr, maximal));
         }
 
         #[test]
         fn a_leader_that_waits_for_proposed_members_is_accepted() {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
-            proposed(&mut trace, &[0, 1], &[0, 1, 2]);
-            trace.elect(Some(0), 0, &[0, 1, 2]);
+            trace.propose_isr(&[0, 1], &[0, 1, 2]).elect(Some(0), 0, &[0, 1, 2]);
             moved(&mut trace, &[0, 1], &[0, 1, 2]);
             assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
@@ -281,8 +265,7 @@ mod tests {
         fn p_4_a_leader_that_does_not_wait_for_a_committed_member_is_rejected() {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0, 1]).isr_committed(0, 0, &[0, 1]);
-            proposed(&mut trace, &[0, 1], &[0, 1, 2]);
-            trace.elect(Some(0), 0, &[0, 1, 2]);
+            trace.propose_isr(&[0, 1], &[0, 1, 2]).elect(Some(0), 0, &[0, 1, 2]);
             moved(&mut trace, &[0, 1], &[0, 1]);
             assert_eq!(trace.verdict(NAME).count, 1);
         }
@@ -313,11 +296,6 @@ mod tests {
 
     mod high_watermark {
         use super::*;
-
-        fn view(isr: &[i32], maximal: &[i32]) -> Option<LeaderView> {
-            let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect();
-            Some(LeaderView { leader_epoch: 0, isr: nodes(isr), maximal_isr: nodes(maximal), min_isr: 2 })
-        }
 
         #[test]
         fn a_high_watermark_that_all_members_reached_is_accepted() {

@@ -11,6 +11,7 @@ use plan::HostId;
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use state::{EndOfRun, LogModel, Model, ModelStep, PartitionStep, effective_min_isr};
 
+use super::is_candidate;
 use crate::{Check, Findings, Interest, Violation};
 
 /// An unclean election is the last resort: it happens only if no member of the ISR and no eligible leader
@@ -70,9 +71,11 @@ fn skipped_replica(
 ) -> Option<NodeId> {
     let leader =
         now.leader.filter(|leader| before.leader != Some(*leader) && before.last_known_elr != [*leader])?;
-    let replica = |node| log.replica(model.host_of(node)?);
     let held = |node| {
-        replica(node).map_or(0, |replica| replica.chain.divergence_offset(&log.committed)).max(log.start)
+        model
+            .replica_on(log, node)
+            .map_or(0, |replica| replica.chain.divergence_offset(&log.committed))
+            .max(log.start)
     };
     let mut earlier = now.replicas.iter().copied().take_while(|node| *node != leader);
     earlier.find(|node| {
@@ -205,10 +208,6 @@ impl CandidatesKept {
     }
 }
 
-fn is_candidate(state: &PartitionSnapshot, node: NodeId) -> bool {
-    state.isr.contains(&node) || state.elr.contains(&node)
-}
-
 impl Check for CandidatesKept {
     fn interest(&self) -> Interest {
         Interest::METADATA
@@ -282,12 +281,8 @@ mod tests {
     }
 
     /// Shrinks the ISR at the request of broker 0.
-    fn propose_isr(trace: &mut TraceBuilder, isr: &[i32]) {
-        trace.node(
-            0,
-            Observation::IsrProposed { log: log(), leader_epoch: 0, from: nodes(&[0, 1, 2]), to: nodes(isr) },
-        );
-        trace.elect(Some(0), 0, isr);
+    fn shrink_isr(trace: &mut TraceBuilder, isr: &[i32]) {
+        trace.propose_isr(&[0, 1, 2], isr).elect(Some(0), 0, isr);
     }
 
     #[test]
@@ -304,7 +299,7 @@ mod tests {
     fn an_unclean_election_does_not_skip_a_replica_that_has_more() {
         for (follower, expected) in [(2, Held), (1, Violated)] {
             let mut trace = TraceBuilder::started(config());
-            propose_isr(&mut trace, &[0]);
+            shrink_isr(&mut trace, &[0]);
             trace.write(0, &[follower], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
             trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(0) }).elect(Some(2), 1, &[2]);
             run_quorum(&mut trace, 0..2);
@@ -316,7 +311,7 @@ mod tests {
     fn an_unclean_election_needs_every_member_of_the_isr_to_be_unavailable() {
         for (isr, expected) in [(&[0][..], Held), (&[0, 1], Violated)] {
             let mut trace = TraceBuilder::started(config());
-            propose_isr(&mut trace, isr);
+            shrink_isr(&mut trace, isr);
             let elect = |state: &mut PartitionSnapshot| {
                 (state.leader, state.isr, state.is_recovering) = (Some(NodeId(2)), nodes(&[2]), true);
                 state.leader_epoch += 1;
@@ -345,7 +340,7 @@ mod tests {
             (&[], MetadataEvent::BrokerRegistered { broker, broker_epoch: 99 }, Held),
         ] {
             let mut trace = TraceBuilder::started(config());
-            propose_isr(trace.feature("eligible.leader.replicas.version", 1), &[0, 1]);
+            shrink_isr(trace.feature("eligible.leader.replicas.version", 1), &[0, 1]);
             let shrink = |state: &mut PartitionSnapshot| (state.isr, state.elr) = (nodes(&[0]), nodes(elr));
             assert_eq!(outcome(trace, shrink, record), expected, "{elr:?}");
         }

@@ -6,6 +6,7 @@ use broker::trace::{Election, Observation, PartitionSnapshot};
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep, PartitionStep, effective_min_isr};
 
+use super::is_candidate;
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
 
@@ -42,24 +43,13 @@ struct IsrProposal {
     isr: Vec<NodeId>,
 }
 
-fn check_partition_state(
-    model: &Model,
-    change: &PartitionStep,
-    current: &PartitionSnapshot,
-    proposal: Option<&IsrProposal>,
-) -> Option<String> {
-    check_min_isr(model, change, current)
-        .or_else(|| check_isr(model, change.before.as_ref(), current))
-        .or_else(|| check_elr(current))
-        .or_else(|| check_transition(model, change, current, proposal))
-        .or_else(|| check_successor(model, change, current))
-}
-
 /// Returns a violation message unless the controller's `min.insync.replicas` is one that the plan or an
 /// operator has set.
 fn check_min_isr(model: &Model, change: &PartitionStep, current: &PartitionSnapshot) -> Option<String> {
     let configs = model.topic_configs(&model.log(change.log).id.partition.topic);
-    if model.config().has_external_clients {
+    // A migration copies a partition before the configs of its topic.
+    let may_be_copy = change.before.is_none() && !model.config().plan.migration_controllers().is_empty();
+    if may_be_copy || model.config().has_external_clients {
         return None;
     }
     let expected = configs.last()?.min_insync_replicas;
@@ -157,8 +147,9 @@ fn check_transition(
             && (before.has_no_eligible_leader(false) || removes_unavailable_elr(model, before, current))
     };
     let may_lead = |leader: &NodeId| {
-        let has_all = before.isr.contains(leader) || before.elr.contains(leader);
-        has_all || is_last_known(leader) || completes_reassignment(before, current, *leader, proposal)
+        is_candidate(before, *leader)
+            || is_last_known(leader)
+            || completes_reassignment(before, current, *leader, proposal)
     };
     let leader = current.leader.filter(|leader| current.leader != before.leader && !may_lead(leader));
     let is_unclean =
@@ -249,9 +240,12 @@ impl Check for IsrLegal {
                     .in_log(change.log),
             );
         }
-        if let Some(description) =
-            check_partition_state(model, change, current, self.proposed.get(&change.log))
-        {
+        let problem = check_min_isr(model, change, current)
+            .or_else(|| check_isr(model, change.before.as_ref(), current))
+            .or_else(|| check_elr(current))
+            .or_else(|| check_transition(model, change, current, self.proposed.get(&change.log)))
+            .or_else(|| check_successor(model, change, current));
+        if let Some(description) = problem {
             let summary = format!("{}: {description}", log.id);
             findings.report(event, model, Some(change.log), summary);
         }
@@ -260,7 +254,7 @@ impl Check for IsrLegal {
 
 #[cfg(test)]
 mod tests {
-    use broker::trace::{ConfigResource, MetadataEvent};
+    use broker::trace::MetadataEvent;
 
     use super::*;
     use crate::fixture::*;
@@ -276,17 +270,17 @@ mod tests {
 
     #[test]
     fn leader_candidates_are_cleared_only_when_min_isr_changes() {
-        for (name, wanted) in [("min.insync.replicas", Outcome::Harm), ("retention.ms", Outcome::Violated)] {
+        for (name, wanted) in
+            [("min.insync.replicas", Outcome::NotChecked), ("retention.ms", Outcome::Violated)]
+        {
             let mut trace = TraceBuilder::started(config());
             trace.register_partition(|state| {
                 (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
                 state.leader_epoch += 1;
             });
-            let (resource, value) = (ConfigResource::Topic("orders".into()), Some("2".to_owned()));
-            let changed = MetadataEvent::ConfigChanged { resource, name: name.to_owned(), value };
             trace
                 .wait(10)
-                .commit_metadata(changed)
+                .commit_setting(name, Some("2"))
                 .at_same_time()
                 .register_partition(|state| state.elr = vec![]);
             assert_eq!(trace.outcome("isr-legal"), wanted, "{name}");
@@ -295,7 +289,7 @@ mod tests {
 
     #[test]
     fn leader_candidates_are_also_cleared_when_the_elr_feature_is_disabled() {
-        for (level, wanted) in [(0, Outcome::Harm), (1, Outcome::Violated)] {
+        for (level, wanted) in [(0, Outcome::NotChecked), (1, Outcome::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.feature("eligible.leader.replicas.version", 1).register_partition(|state| {
                 (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
@@ -343,7 +337,6 @@ mod tests {
 
     fn with_elr(isr: &[i32], elr: &[i32], last_known: &[i32]) -> Outcome {
         let mut trace = TraceBuilder::started(config());
-        let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect::<Vec<_>>();
         trace.register_partition(|state| {
             (state.isr, state.elr, state.last_known_elr) = (nodes(isr), nodes(elr), nodes(last_known));
             state.leader = state.leader.filter(|leader| isr.contains(&leader.0));
@@ -373,8 +366,7 @@ mod tests {
         trace.elect(Some(0), 0, &[0, 1]).register_partition(|state| {
             (state.adding, state.removing) = (nodes(&[2]), nodes(&[0]));
         });
-        let (from, to) = (nodes(&[0, 1]), nodes(proposal));
-        trace.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
+        trace.propose_isr(&[0, 1], proposal);
         trace.register_partition(|state| {
             (state.leader, state.leader_epoch) = (Some(NodeId(2)), 1);
             (state.replicas, state.isr) = (nodes(&[2, 1]), nodes(&[1, 2]));
@@ -394,8 +386,7 @@ mod tests {
         for (proposal, expected) in [(&[0, 1, 2][..], Outcome::Held), (&[0, 1], Outcome::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0, 1]).register_partition(|state| state.removing = nodes(&[0]));
-            let (from, to) = (nodes(&[0, 1]), nodes(proposal));
-            trace.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
+            trace.propose_isr(&[0, 1], proposal);
             trace.register_partition(|state| {
                 (state.leader, state.leader_epoch, state.removing) = (Some(NodeId(2)), 1, vec![]);
                 (state.replicas, state.isr) = (nodes(&[2, 1]), nodes(&[1, 2]));
@@ -477,16 +468,7 @@ mod tests {
             let (topic, name) =
                 (scenarios::model::AlterTarget::Topic("orders".to_owned()), "min.insync.replicas");
             let mut trace = TraceBuilder::started(config().with_change(topic, name, "1"));
-            let done = plan::history::HistoryEvent::Operated {
-                fault: CONFIGURE.into(),
-                n: 1,
-                refused: None,
-                message: None,
-            };
-            trace.fire_admin_fault(CONFIGURE).event(None, EventData::Client(done));
-            let (resource, name, value) =
-                (ConfigResource::Topic("orders".into()), name.into(), Some(min_isr.to_string()));
-            trace.commit_metadata(broker::trace::MetadataEvent::ConfigChanged { resource, name, value });
+            trace.operate(CONFIGURE).commit_setting(name, Some(&min_isr.to_string()));
             trace.register_partition(|state| state.min_isr = min_isr);
             assert_eq!(trace.outcome("isr-legal"), expected, "{min_isr}");
         }

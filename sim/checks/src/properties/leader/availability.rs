@@ -1,10 +1,9 @@
 //! The `availability` check: no partition is unavailable for longer than the scenario allows.
 
-use broker::collections::sort_by_key;
+use broker::collections::{VecMap, sort_by_key};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use state::dense_map::slot;
 use state::{CheckerConfig, EndOfRun, EvidenceStep, LogModel, Model, ModelStep, effective_min_isr};
 
 use crate::{Check, Findings, Interest, Violation};
@@ -14,7 +13,7 @@ pub const NAME: &str = "availability";
 
 /// A kind of partition outage for which a scenario may set a bound. Source: ours; the definitions are those
 /// of the report's availability.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Outage {
     /// The partition has no running, registered leader.
     Leaderless,
@@ -48,15 +47,30 @@ impl Outage {
         let is_leaderless = !state.leader.as_ref().is_some_and(runs);
         is_leaderless || (self == Outage::Unavailable && state.isr.len() < effective_min_isr(state))
     }
+
+    /// Returns a violation message if an outage of this length exceeds its bound.
+    fn exceeded_bound(self, log: usize, lasted: Duration, model: &Model) -> Option<String> {
+        let bound = Duration::from_micros(model.config().bound(NAME, self.bound_name())?);
+        if lasted <= bound {
+            return None;
+        }
+        Some(format!(
+            "{} {} for {} ms, expected at most {} ms",
+            model.log(log).id.partition,
+            self.description(),
+            lasted.as_millis(),
+            bound.as_millis()
+        ))
+    }
 }
 
 /// Checks that no partition is leaderless for longer than `max_leaderless`, or unavailable for `acks=all`
 /// writes for longer than `max_unavailable`. An outage without a bound is not checked.
 #[derive(Debug, Default)]
 pub struct Availability {
-    bounds: [Option<Duration>; 2],
-    /// By log: the time and event at which each kind of outage began.
-    since: Vec<[Option<(Instant, u64)>; 2]>,
+    is_bounded: bool,
+    /// The time and event at which each current outage began, by log and kind.
+    since: VecMap<(usize, Outage), (Instant, u64)>,
 }
 
 impl Availability {
@@ -67,40 +81,16 @@ impl Availability {
 
     fn update_outages(&mut self, log: usize, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         findings.evaluations += 1;
-        for (index, outage) in Outage::ALL.into_iter().enumerate() {
-            let is_out = outage.is_active(model.log(log), model);
-            match (is_out, slot(&mut self.since, log)[index]) {
-                (true, None) => self.since[log][index] = Some((event.at, event.event)),
-                (false, Some(_)) => {
-                    if let Some((since, summary)) = self.exceeded_bound(log, index, event.at, model) {
-                        findings.violation(with_outage_start(
-                            Violation::detected_at(event, model, Some(log), summary),
-                            since,
-                        ));
-                    }
-                    self.since[log][index] = None;
-                }
-                _ => {}
+        for outage in Outage::ALL {
+            if outage.is_active(model.log(log), model) {
+                self.since.entry((log, outage)).or_insert((event.at, event.event));
+            } else if let Some(since) = self.since.remove(&(log, outage))
+                && let Some(summary) = outage.exceeded_bound(log, event.at - since.0, model)
+            {
+                let violation = Violation::detected_at(event, model, Some(log), summary);
+                findings.violation(with_outage_start(violation, since));
             }
         }
-    }
-
-    /// Returns the start and a violation message if the outage that ends now exceeded its bound.
-    fn exceeded_bound(
-        &self,
-        log: usize,
-        index: usize,
-        now: Instant,
-        model: &Model,
-    ) -> Option<((Instant, u64), String)> {
-        let since = self.since.get(log)?[index]?;
-        let (lasted, bound) = (now - since.0, self.bounds[index]?);
-        if lasted <= bound {
-            return None;
-        }
-        let (partition, description) = (&model.log(log).id.partition, Outage::ALL[index].description());
-        let (ms, allowed) = (lasted.as_millis(), bound.as_millis());
-        Some((since, format!("{partition} {description} for {ms} ms, expected at most {allowed} ms")))
     }
 }
 
@@ -112,13 +102,11 @@ fn with_outage_start(mut violation: Violation, (at, event): (Instant, u64)) -> V
 
 impl Check for Availability {
     fn new(config: &CheckerConfig) -> Self {
-        let bounds =
-            Outage::ALL.map(|outage| config.bound(NAME, outage.bound_name()).map(Duration::from_micros));
-        Availability { bounds, ..Availability::default() }
+        Availability { is_bounded: Self::is_bounded(config), ..Availability::default() }
     }
 
     fn interest(&self) -> Interest {
-        if self.bounds == [None; 2] {
+        if !self.is_bounded {
             return Interest::NOTHING;
         }
         Interest::METADATA.and(Interest::HOST_STATE).and(Interest::OTHER_NODE)
@@ -140,12 +128,11 @@ impl Check for Availability {
     }
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        for (log, index) in model.logs().flat_map(|(log, _)| [(log, 0), (log, 1)]) {
-            if let Some((since, summary)) = self.exceeded_bound(log, index, end.at, model) {
-                findings.violation(with_outage_start(
-                    Violation::detected_at_end(end, model, Some(log), summary),
-                    since,
-                ));
+        for (&(log, outage), &since) in self.since.iter().filter(|((log, _), _)| !model.log(*log).is_deleted)
+        {
+            if let Some(summary) = outage.exceeded_bound(log, end.at - since.0, model) {
+                let violation = Violation::detected_at_end(end, model, Some(log), summary);
+                findings.violation(with_outage_start(violation, since));
             }
         }
     }

@@ -128,10 +128,7 @@ impl Check for EpochsMonotone {
             }
             _ => return,
         };
-        findings.count_comparison(1);
-        if let Some(summary) = problem {
-            findings.report(event, model, step.log, summary);
-        }
+        findings.compared(event, model, step.log, problem);
     }
 }
 
@@ -217,9 +214,6 @@ impl Check for OneLeader {
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let Some((observation, index, host)) = step.replica_event(event) else { return };
         let log = model.log(index);
-        if log.id.is_metadata() {
-            return;
-        }
         let name = model.name(host);
         let (epoch, problem) = match observation {
             Observation::Appended { role: broker::trace::AppendRole::Leader(epoch), .. } => {
@@ -270,26 +264,21 @@ mod tests {
 
         const NAME: &str = "epochs-monotone";
 
-        fn follows(trace: &mut TraceBuilder, leader_epoch: i32) {
-            let leader = Some(NodeId(0));
-            trace.node(1, Observation::BecameFollower { log: log(), leader_epoch, leader });
-        }
-
         #[test]
         fn increasing_epochs_and_a_restart_are_accepted() {
             let mut trace = TraceBuilder::started(config());
-            follows(&mut trace, 0);
+            trace.follow(1, 0, 0);
             trace.elect(Some(1), 1, &[0, 1]).lead(1, 1, 0).isr_committed(1, 1, &[0, 1]);
             trace.crash(1, CrashMode::Process).open(1, 1, &[]).register(1);
-            follows(&mut trace, 0);
+            trace.follow(1, 0, 0);
             assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
 
         #[test]
         fn k14_a_broker_that_applies_an_older_leader_epoch_is_rejected() {
             let mut trace = TraceBuilder::started(config());
-            follows(&mut trace, 3);
-            follows(&mut trace, 2);
+            trace.follow(1, 3, 0);
+            trace.follow(1, 2, 0);
             assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 

@@ -86,9 +86,6 @@ impl Check for FetcherState {
             }
         }
         let (EventData::Node(observation), Some(index)) = (&event.data, step.log) else { return };
-        if model.log(index).id.is_metadata() {
-            return;
-        }
         let fetcher = slot(slot(&mut self.fetchers, index), host.0 as usize);
         let (problem, is_evaluated) = match observation {
             Observation::FetcherChanged { leader_epoch, leader, .. } => {
@@ -213,14 +210,10 @@ mod tests {
             Observation::FetcherChanged { log: log(), leader_epoch, leader: leader.map(NodeId) }
         }
 
-        fn follows(leader_epoch: LeaderEpoch, leader: i32) -> Observation {
-            Observation::BecameFollower { log: log(), leader_epoch, leader: Some(NodeId(leader)) }
-        }
-
         #[test]
         fn a_follower_that_becomes_leader_is_accepted() {
             let mut trace = TraceBuilder::started(config());
-            trace.node(1, follows(0, 0)).node(1, fetches(0, Some(0))).write(0, &[1], batch(0, 2, 0, 1));
+            trace.follow(1, 0, 0).node(1, fetches(0, Some(0))).write(0, &[1], batch(0, 2, 0, 1));
             trace.elect(Some(1), 1, &[0, 1]).lead(1, 1, 2).node(1, fetches(1, None)).write(
                 1,
                 &[],
@@ -233,7 +226,7 @@ mod tests {
         fn p_17_a_fetcher_with_another_target_is_rejected() {
             for target in [1, 2] {
                 let mut trace = TraceBuilder::started(config());
-                trace.node(1, follows(0, 0)).node(1, fetches(0, Some(target)));
+                trace.follow(1, 0, 0).node(1, fetches(0, Some(target)));
                 assert_eq!(trace.outcome(NAME), Outcome::Violated, "{target}");
             }
         }
@@ -249,7 +242,7 @@ mod tests {
         #[test]
         fn r16_an_append_from_an_older_epoch_or_without_a_fetcher_is_rejected() {
             let mut trace = TraceBuilder::started(config());
-            trace.node(1, fetches(0, Some(0))).node(1, follows(1, 2)).write(0, &[1], batch(0, 2, 0, 1));
+            trace.node(1, fetches(0, Some(0))).follow(1, 1, 2).write(0, &[1], batch(0, 2, 0, 1));
             assert_eq!(trace.outcome(NAME), Outcome::Violated);
             let mut trace = TraceBuilder::started(config());
             trace.node(1, fetches(0, None)).write(0, &[1], batch(0, 2, 0, 1));

@@ -14,7 +14,7 @@ use plan::HostId;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{EndOfRun, HashChain, LogModel, Model, ModelStep, node_ids};
 
-use super::{Conditions, GRACE_PERIOD, Problem, partitions, running_host, running_nodes};
+use super::{Conditions, Problem, partitions, running_host, running_nodes};
 use crate::anomaly::{Anomaly, AnomalyKind, Subject};
 use crate::{Check, Findings, Interest};
 
@@ -46,17 +46,15 @@ impl PendingProposal {
 #[derive(Debug, Default)]
 pub struct IsrProposalsResolve {
     /// The pending proposals, by log.
-    pending: Vec<Option<PendingProposal>>,
+    pending: VecMap<usize, PendingProposal>,
     resolved: u64,
 }
 
 impl IsrProposalsResolve {
-    fn close(&mut self, log: usize, is_over: impl Fn(&PendingProposal) -> bool) {
-        if let Some(pending) = self.pending.get_mut(log)
-            && pending.take_if(|pending| is_over(pending)).is_some()
-        {
-            self.resolved += 1;
-        }
+    fn close(&mut self, is_over: impl Fn(usize, &PendingProposal) -> bool) {
+        let before = self.pending.len();
+        self.pending.retain(|log, pending| !is_over(*log, pending));
+        self.resolved += (before - self.pending.len()) as u64;
     }
 }
 
@@ -69,35 +67,30 @@ impl Check for IsrProposalsResolve {
         let Some(host) = event.host else { return };
         let EventData::Node(observation) = &event.data else {
             if !matches!(event.data, EventData::World(WorldEvent::Stopped { kind: StopKind::End })) {
-                for log in 0..self.pending.len() {
-                    self.close(log, |pending| pending.host == host);
-                }
+                self.close(|_, pending| pending.host == host);
             }
             return;
         };
         let Some(index) = step.log else { return };
         match observation {
             Observation::IsrProposed { leader_epoch, to, .. } => {
-                self.pending.resize(self.pending.len().max(index + 1), None);
                 let pending = PendingProposal { host, epoch: *leader_epoch, to: to.clone(), at: event.at };
-                if self.pending[index].replace(pending).is_some() {
+                if self.pending.insert(index, pending).is_some() {
                     self.resolved += 1;
                 }
             }
             Observation::IsrCommitted { .. }
             | Observation::BecameLeader { .. }
-            | Observation::BecameFollower { .. } => self.close(index, |pending| pending.host == host),
+            | Observation::BecameFollower { .. } => {
+                self.close(|log, pending| log == index && pending.host == host)
+            }
             Observation::MetadataCommitted { .. } => {
                 let epoch = model.log(index).newest_epoch;
-                self.close(index, |pending| pending.epoch < epoch);
+                self.close(|log, pending| log == index && pending.epoch < epoch);
                 // The response to a late retry is still on its way.
-                let isr = if step.is_new_metadata {
-                    model.log(index).partition.as_ref().map(|state| &state.isr)
-                } else {
-                    None
-                };
-                if let Some(Some(pending)) = self.pending.get_mut(index)
-                    && isr == Some(&pending.to)
+                if let Some(pending) = self.pending.get_mut(&index)
+                    && step.is_new_metadata
+                    && model.log(index).partition.as_ref().is_some_and(|state| state.isr == pending.to)
                 {
                     pending.at = event.at;
                 }
@@ -108,22 +101,16 @@ impl Check for IsrProposalsResolve {
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let mut conditions = Conditions { end, model, findings };
-        for (log, pending) in self.pending.iter().enumerate() {
-            let Some(pending) = pending else { continue };
-            let ids: Vec<i32> = pending.to.iter().map(|node| node.0).collect();
+        for (&log, pending) in &self.pending {
+            let ids = node_ids(&pending.to);
             let (name, id) = (model.name(pending.host), &model.log(log).id);
             let description = format!(
                 "{name}, leader of {id} in epoch {}, still waits for the response to its proposed ISR \
                  {ids:?}",
                 pending.epoch
             );
-            let problem = if pending.must_resolve(model.log(log), model) {
-                Some((pending.at, description))
-            } else {
-                None
-            };
-            let scopes = vec![Subject::Isr(log).whole()];
-            conditions.require_within(GRACE_PERIOD, Some(log), problem, scopes);
+            let problem = pending.must_resolve(model.log(log), model).then_some((pending.at, description));
+            conditions.require(Some(log), problem);
         }
         conditions.count_met(self.resolved);
     }
@@ -157,8 +144,7 @@ fn replica_problems(log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Proble
         Some((Instant::ZERO, description))
     });
     let (committed, end) = (log.committed.end(), expected.end());
-    // `liveness` reports a partition that cannot commit because hosts stay out of service.
-    let uncommitted = if committed < end && model.permanent_outage(log).is_none() {
+    let uncommitted = if committed < end {
         Some(format!("the high watermark of {} is {committed}, expected the log end offset {end}", log.id))
     } else {
         None
@@ -175,12 +161,7 @@ impl Check for ReplicasConverge {
         let mut conditions = Conditions { end, model, findings };
         for (index, log) in partitions(model) {
             for problem in replica_problems(log, end, model) {
-                conditions.require_within(
-                    Duration::ZERO,
-                    Some(index),
-                    problem,
-                    vec![Subject::Remote(index).whole()],
-                );
+                conditions.require_within(Duration::ZERO, Some(index), problem);
             }
         }
     }
@@ -200,8 +181,7 @@ fn check_isr_full(log: &LogModel, model: &Model) -> Option<String> {
     if state.leader.and_then(|leader| running_host(model, leader)).is_none() {
         return Some(format!("{} has no running leader", log.id));
     }
-    let is_missing =
-        |node: &&broker::ids::NodeId| running_host(model, **node).is_some() && !state.isr.contains(node);
+    let is_missing = |node: &&NodeId| model.is_node_running(**node) && !state.isr.contains(node);
     let missing: Vec<i32> = state.replicas.iter().filter(is_missing).map(|node| node.0).collect();
     if missing.is_empty() {
         return None;
@@ -253,9 +233,8 @@ impl Check for IsrFull {
                         .with_record_count(records),
                 );
             } else {
-                let scopes = [scopes, vec![Subject::Isr(index).whole()]].concat();
                 let problem = check_isr_full(log, model).map(|description| (Instant::ZERO, description));
-                conditions.require_within(Duration::ZERO, Some(index), problem, scopes);
+                conditions.require_within(Duration::ZERO, Some(index), problem);
             }
         }
     }
@@ -298,13 +277,7 @@ impl Check for ReassignmentCompletes {
                     "the reassignment of {id} is still adding replicas {adding:?} and removing {removing:?}"
                 ),
             ));
-            // A reassignment waits for its new replicas, and for an ISR that is no smaller than before.
-            let replicas = partition
-                .iter()
-                .flat_map(|state| state.replicas.iter().filter(|node| !state.removing.contains(node)));
-            let hosts = replicas.filter_map(|node| model.host_of(*node)).map(Subject::Client);
-            let scopes = hosts.chain([Subject::Log(log), Subject::Isr(log)]).map(Subject::whole).collect();
-            conditions.require_within(GRACE_PERIOD, Some(log), problem, scopes);
+            conditions.require(Some(log), problem);
         }
         conditions.count_met(self.completed);
     }
@@ -347,7 +320,7 @@ impl Check for BrokersUnfenced {
 #[cfg(test)]
 mod tests {
     use broker::ids::NodeId;
-    use broker::trace::{AppendRole, ConfigResource, Election, MetadataEvent};
+    use broker::trace::{AppendRole, Election, MetadataEvent};
     use plan::trace::CrashMode;
 
     use super::*;
@@ -360,8 +333,7 @@ mod tests {
 
         fn proposed() -> TraceBuilder {
             let mut trace = TraceBuilder::started(config());
-            let (from, to) = (nodes(&[0, 1, 2]), nodes(&[0, 1]));
-            trace.node(0, Observation::IsrProposed { log: log(), leader_epoch: 0, from, to });
+            trace.propose_isr(&[0, 1, 2], &[0, 1]);
             trace
         }
 
@@ -469,8 +441,7 @@ mod tests {
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).register_partition(|state| {
                 (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
             });
-            let (resource, name) = (ConfigResource::Topic("orders".into()), "min.insync.replicas".to_owned());
-            trace.wait(10).commit_metadata(MetadataEvent::ConfigChanged { resource, name, value: None });
+            trace.wait(10).commit_setting("min.insync.replicas", None);
             trace.at_same_time().register_partition(|state| state.elr = vec![]);
             let result = trace.verdict_after(60_000, NAME);
             assert_eq!((result.outcome(), result.permitted[0].records), (Outcome::Harm, 2));
@@ -532,7 +503,7 @@ mod tests {
 
         #[test]
         fn l_p1_a_broker_that_stays_fenced_is_rejected_after_a_while() {
-            for (ms, expected) in [(60_000, Outcome::Violated), (5_000, Outcome::Held)] {
+            for (ms, expected) in [(60_000, Outcome::Violated), (5_000, Outcome::NotChecked)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(1) });
                 assert_eq!(trace.verdict_after(ms, NAME).outcome(), expected, "{ms} ms");

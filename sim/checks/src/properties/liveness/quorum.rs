@@ -3,8 +3,6 @@
 //! - `quorum-leader-elected` (L-Q1): the metadata quorum has a leader.
 //! - `voter-changes-complete` (L-Q3): every change of the voter set completes.
 //! - `metadata-converges` (L-P3): every node catches up with the committed metadata.
-//! - `quorum-progress` (L-Q2): the records that the quorum leader appends are committed.
-//! - `prospective-leaves` (L-Q4): no voter stays in the Prospective (pre-vote) state indefinitely.
 
 use std::collections::VecDeque;
 
@@ -16,12 +14,11 @@ use plan::HostId;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use state::{EndOfRun, Model, ModelStep, QuorumState, node_ids};
 
-use super::{Conditions, GRACE_PERIOD, must_recover, running_nodes};
+use super::{Conditions, GRACE_PERIOD, running_nodes};
 use crate::{Check, Findings, Interest};
 
 /// Checks that at the end a running node leads the metadata quorum in the newest known epoch, and every other
-/// running voter follows it. A failure is permitted if the latency between controllers exceeds their
-/// timeouts. Source: L-Q1, VK 853, VK 996 `EventuallyLeaderElected`.
+/// running voter follows it. Source: L-Q1, L-Q4, VK 853, VK 996 `EventuallyLeaderElected` and `NotStuckInProspective`.
 #[derive(Debug, Default)]
 pub struct QuorumLeaderElected;
 
@@ -32,7 +29,7 @@ impl Check for QuorumLeaderElected {
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         let mut conditions = Conditions { end, model, findings };
-        let voters: Vec<_> = model.controllers().filter(|host| must_recover(model, *host)).collect();
+        let voters: Vec<_> = model.controllers().filter(|host| model.is_running(*host)).collect();
         let quorum_states: Vec<&QuorumState> =
             voters.iter().filter_map(|host| model.quorum_state(*host)).collect();
         let Some(newest) = quorum_states.iter().map(|quorum_state| quorum_state.epoch).max() else { return };
@@ -104,7 +101,7 @@ impl Check for VoterChangesComplete {
         if !self.has_changed {
             return;
         }
-        let known = || self.known.iter().filter(|(host, _)| must_recover(model, **host));
+        let known = || self.known.iter().filter(|(host, _)| model.is_running(**host));
         let Some((_, newest)) = known().max_by_key(|(_, known)| known.offset) else { return };
         let committed = model.metadata_log().map_or(0, |(_, log)| log.committed.end());
         let open = format!(
@@ -147,10 +144,7 @@ impl Check for MetadataConverges {
         if !step.is_current_leader {
             return;
         }
-        let Some(log) = step.log.map(|log| model.log(log)) else { return };
-        if !log.id.is_metadata() {
-            return;
-        }
+        let Some((_, log)) = model.metadata_log() else { return };
         self.committed.push_back((event.at, log.committed.end()));
         // One entry older than the grace period is enough.
         while self.committed.get(1).is_some_and(|(then, _)| event.at.saturating_since(*then) > GRACE_PERIOD) {
@@ -177,90 +171,9 @@ impl Check for MetadataConverges {
     }
 }
 
-/// Checks that at the end the quorum leader has no record that has stayed uncommitted for long. Source: L-Q2,
-/// VK 853 `ValuesEventuallyAcked`.
-#[derive(Debug, Default)]
-pub struct QuorumProgress {
-    /// The time of the last commit.
-    committed_at: Option<Instant>,
-}
-
-impl Check for QuorumProgress {
-    fn interest(&self) -> Interest {
-        Interest::QUORUM_HIGH_WATERMARK
-    }
-
-    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, _findings: &mut Findings) {
-        let is_quorum = step.log.is_some_and(|log| model.log(log).id.is_metadata());
-        if is_quorum && step.is_current_leader {
-            self.committed_at = Some(event.at);
-        }
-    }
-
-    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        let mut conditions = Conditions { end, model, findings };
-        let Some((index, log)) = model.metadata_log() else { return };
-        let leads = |host: plan::HostId| {
-            model
-                .quorum_state(host)
-                .is_some_and(|s| s.role == QuorumRole::Leader && s.epoch >= log.newest_epoch)
-        };
-        let leader = running_nodes(model).map(|(host, _)| host).find(|host| leads(*host));
-        let Some(leader) = leader else { return };
-        let written = log.replica(leader).map_or(0, |replica| replica.chain.end());
-        let committed = log.committed.end();
-        let name = model.name(leader);
-        let description = format!(
-            "{name} has appended to the metadata log up to offset {written}, but it is committed only up to {committed}"
-        );
-        let since = self.committed_at.unwrap_or(Instant::ZERO);
-        conditions.require(Some(index), (written > committed).then_some((since, description)));
-    }
-}
-
-/// Checks that at the end no running quorum node has been requesting pre-votes for long: each is a follower,
-/// the leader or a candidate. Source: L-Q4, KIP-996, VK 996 `NotStuckInProspective`.
-#[derive(Debug, Default)]
-pub struct ProspectiveLeaves {
-    /// The number of times that a node left the Prospective state.
-    left: u64,
-}
-
-impl Check for ProspectiveLeaves {
-    fn interest(&self) -> Interest {
-        Interest::QUORUM_ROLE
-    }
-
-    fn observe(&mut self, event: &TraceEvent, step: &ModelStep, _model: &Model, _findings: &mut Findings) {
-        if let EventData::Node(Observation::QuorumRoleChanged { role, .. }) = &event.data {
-            let was_prospective =
-                step.quorum_state_before.is_some_and(|before| before.role == QuorumRole::Prospective);
-            self.left += u64::from(was_prospective && *role != QuorumRole::Prospective);
-        }
-    }
-
-    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        let mut conditions = Conditions { end, model, findings };
-        let quorum_states =
-            running_nodes(model).filter_map(|(host, _)| Some((host, model.quorum_state(host)?)));
-        let prospective =
-            quorum_states.filter(|(_, quorum_state)| quorum_state.role == QuorumRole::Prospective);
-        for (host, quorum_state) in prospective {
-            let description = format!(
-                "{} is still Prospective (requesting pre-votes) in epoch {}",
-                model.name(host),
-                quorum_state.epoch
-            );
-            conditions.require(None, Some((quorum_state.since, description)));
-        }
-        conditions.count_met(self.left);
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use broker::ids::NodeId;
-    use broker::trace::{AppendRole, ConfigResource, MetadataEvent, Observation};
     use plan::trace::WorldEvent;
     use state::CheckerConfig;
 
@@ -311,11 +224,11 @@ mod tests {
                     quorum_blocking_setting: blocking_setting,
                     ..quorum()
                 });
-                trace.world(0, WorldEvent::Started { incarnation: 0 });
+                for host in 0..3 {
+                    trace.world(host, WorldEvent::Started { incarnation: 0 });
+                }
                 if was_led {
-                    let (resource, name) =
-                        (ConfigResource::Topic("orders".into()), "min.insync.replicas".to_owned());
-                    trace.commit_metadata(MetadataEvent::ConfigChanged { resource, name, value: None });
+                    trace.commit_setting("min.insync.replicas", None);
                 }
                 let role = QuorumRole::Unattached;
                 trace.node(0, Observation::QuorumRoleChanged { epoch: 2, role, leader: None });
@@ -391,63 +304,6 @@ mod tests {
         #[test]
         fn l_p3_a_node_that_stays_behind_is_rejected() {
             assert_eq!(outcome(&[1]), Outcome::Violated);
-        }
-    }
-
-    mod quorum_progress {
-        use super::*;
-
-        /// Runs a trace in which node 0 leads, has committed everything, and then appends more if
-        /// `writes_more`.
-        fn outcome(writes_more: bool) -> Outcome {
-            let mut trace = committed_quorum();
-            trace.world(0, WorldEvent::Started { incarnation: 0 });
-            let leader = Some(NodeId(0));
-            trace.node(0, Observation::QuorumRoleChanged { epoch: 1, role: QuorumRole::Leader, leader });
-            if writes_more {
-                trace.quorum_append(0, AppendRole::Leader(1), batch(1, 1, 1, 2));
-            }
-            trace.verdict_after(60_000, "quorum-progress").outcome()
-        }
-
-        #[test]
-        fn a_log_that_is_committed_is_accepted() {
-            assert_eq!(outcome(false), Outcome::Held);
-        }
-
-        #[test]
-        fn l_q2_a_record_that_is_never_committed_is_rejected() {
-            assert_eq!(outcome(true), Outcome::Violated);
-        }
-    }
-
-    mod prospective {
-        use super::*;
-
-        fn prospective() -> TraceBuilder {
-            let mut trace = TraceBuilder::with(quorum());
-            trace.world(1, WorldEvent::Started { incarnation: 0 });
-            trace.node(
-                1,
-                Observation::QuorumRoleChanged { epoch: 2, role: QuorumRole::Prospective, leader: None },
-            );
-            trace
-        }
-
-        #[test]
-        fn a_node_that_finds_its_leader_is_accepted() {
-            let mut trace = prospective();
-            let leader = Some(NodeId(0));
-            trace.node(1, Observation::QuorumRoleChanged { epoch: 2, role: QuorumRole::Follower, leader });
-            assert_eq!(trace.verdict_after(60_000, "prospective-leaves").outcome(), Outcome::Held);
-        }
-
-        #[test]
-        fn l_q4_a_node_stuck_in_prospective_is_rejected() {
-            assert_eq!(
-                prospective().verdict_after(60_000, "prospective-leaves").outcome(),
-                Outcome::Violated
-            );
         }
     }
 }

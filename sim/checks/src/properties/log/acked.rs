@@ -164,7 +164,7 @@ fn missing(lost: &[AckedBatch], (log, host): (usize, HostId), event: &TraceEvent
     let anomaly =
         Anomaly::new(AnomalyKind::Lost, scopes, summary).at(log, from..to).with_record_count(records);
     let producer = model.config().producer_of(value).map(|writer| Observer::Producer(writer.host));
-    anomaly.since(acked).seen_by(producer).with_evidence([evidence])
+    Anomaly { is_harm: !is_acks_all, ..anomaly.since(acked).seen_by(producer).with_evidence([evidence]) }
 }
 
 /// Checks that when a batch is acknowledged with `acks=all`, some leader has already committed all of it.
@@ -215,10 +215,7 @@ mod tests {
 
         fn acked() -> TraceBuilder {
             let mut trace = TraceBuilder::started(config());
-            trace
-                .write(0, &[1, 2], batch(0, 2, 0, 1))
-                .write(0, &[1, 2], batch(2, 2, 0, 2))
-                .commit(0, 0, 0, 4);
+            trace.commit_two_batches();
             trace.ack(0, values(1..3)).ack(2, values(3..5));
             trace
         }
@@ -259,7 +256,7 @@ mod tests {
 
         #[test]
         fn only_uncommitted_acks_1_records_of_a_stopped_leader_are_undecided_before_the_election() {
-            for (acks, is_committed, is_truncated, is_violated) in [
+            for (acks, is_committed, is_truncated, is_reported) in [
                 (Acks::Leader, false, false, false),
                 (Acks::Leader, true, false, true),
                 (Acks::Leader, false, true, true),
@@ -276,7 +273,7 @@ mod tests {
                 }
                 trace.crash(0, CrashMode::Process);
                 let case = format!("{acks:?}, committed: {is_committed}, truncated: {is_truncated}");
-                assert_eq!(trace.outcome(NAME) == Outcome::Violated, is_violated, "{case}");
+                assert_eq!(trace.verdict(NAME).is_unexplained(), is_reported, "{case}");
             }
         }
 
@@ -293,8 +290,8 @@ mod tests {
         fn a_read_confirms_only_the_record_that_was_acknowledged_with_acks_1() {
             for (acks, read, expected) in [
                 (Acks::Leader, 1..3, Outcome::Held),
-                (Acks::Leader, 3..5, Outcome::Violated),
-                (Acks::Leader, 0..0, Outcome::Violated),
+                (Acks::Leader, 3..5, Outcome::UnknownHarm),
+                (Acks::Leader, 0..0, Outcome::UnknownHarm),
                 (Acks::All, 1..3, Outcome::Violated),
             ] {
                 let not_idempotent = Some(state::NotIdempotent::Disabled);

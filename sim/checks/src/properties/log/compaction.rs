@@ -14,7 +14,7 @@ use broker::time::Instant;
 use broker::trace::{Observation, RecordKind};
 use plan::HostId;
 use plan::history::HistoryEvent;
-use plan::trace::{EventData, TraceEvent, WorldEvent};
+use plan::trace::{EventData, TraceEvent};
 use state::ranges::RangeSet;
 use state::{EndOfRun, Model, ModelStep, RecordStatus};
 
@@ -147,7 +147,6 @@ pub struct TombstonesSeen {
     /// The offsets of each log that each application has read. An application is a group, or one incarnation
     /// of a consumer.
     read: VecMap<(usize, Reader), RangeSet>,
-    incarnations: VecMap<HostId, u32>,
 }
 
 /// The identity of a reading application: its first host and that host's incarnation.
@@ -161,7 +160,7 @@ impl TombstonesSeen {
             None if config.consumers.iter().any(|consumer| consumer.host == host && consumer.is_verifier) => {
                 None
             }
-            None => Some((host, self.incarnations.get(&host).copied().unwrap_or(0))),
+            None => Some((host, model.cluster().incarnation(host))),
         }
     }
 
@@ -225,7 +224,7 @@ impl TombstonesSeen {
 
 impl Check for TombstonesSeen {
     fn interest(&self) -> Interest {
-        Interest::CLEANING.and(Interest::POLLED).and(Interest::STARTED)
+        Interest::CLEANING.and(Interest::POLLED)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
@@ -235,9 +234,6 @@ impl Check for TombstonesSeen {
             {
                 let Some(of) = model.log_of(partition).zip(self.reader(host, model)) else { return };
                 self.read.entry(of).or_default().insert_polled(records);
-            }
-            (EventData::World(WorldEvent::Started { incarnation }), Some(host)) => {
-                _ = self.incarnations.insert(host, *incarnation)
             }
             _ => self.on_cleaner_event(event, step, model, findings),
         }

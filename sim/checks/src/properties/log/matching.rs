@@ -102,10 +102,8 @@ impl Check for TrueHighWatermarkMonotone {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
-        let EventData::Node(Observation::HighWatermark { to, leader: Some(view), .. }) = &event.data else {
-            return;
-        };
-        let Some(index) = step.log else { return };
+        let Some((observation, index, host)) = step.replica_event(event) else { return };
+        let Observation::HighWatermark { to, leader: Some(view), .. } = observation else { return };
         if !step.is_current_leader {
             return;
         }
@@ -121,8 +119,7 @@ impl Check for TrueHighWatermarkMonotone {
         let committed = log.committed.end();
         let is_applied = log.epoch_start.is_some_and(|start| *to >= start);
         // In ZooKeeper mode a restarted leader can continue its epoch, from its checkpointed high watermark.
-        let has_resumed = event.host.is_some_and(|host| model.cluster().is_zookeeper_broker(host))
-            && log.takeover.event > before.event;
+        let has_resumed = model.cluster().is_zookeeper_broker(host) && log.takeover.event > before.event;
         let is_same_term = before.by == now.by && before.epoch == now.epoch && !has_resumed;
         let description = if is_same_term && *to < before.high_watermark {
             format!("decreased from {} to {to} within epoch {}", before.high_watermark, now.epoch)
@@ -225,10 +222,7 @@ mod tests {
         #[test]
         fn identical_replicas_are_accepted() {
             let mut trace = TraceBuilder::started(config());
-            trace
-                .write(0, &[1, 2], batch(0, 2, 0, 1))
-                .write(0, &[1, 2], batch(2, 2, 0, 2))
-                .commit(0, 0, 0, 4);
+            trace.commit_two_batches();
             trace.high_watermark(1, 0, 4, 4, None);
             let result = trace.verdict("log-matching");
             assert_eq!(result.outcome(), Outcome::Held);
@@ -289,17 +283,7 @@ mod tests {
                 trace.write(2, &[], batch(0, 2, 0, 9)).elect(Some(0), 1, &[0, 1]);
                 trace.write(0, &[1], batch(0, 2, 1, 1)).commit(0, 1, 0, 2);
                 trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: log_start });
-                trace.node(
-                    2,
-                    Observation::HighWatermark {
-                        log: log(),
-                        from: 0,
-                        to: 2,
-                        log_start: 0,
-                        log_end: 2,
-                        leader: None,
-                    },
-                );
+                trace.high_watermark(2, 0, 2, 2, None);
                 assert_eq!(trace.outcome("log-matching"), expected);
             }
         }
@@ -322,10 +306,7 @@ mod tests {
         /// committed, and reports the high watermark `to`.
         fn outcome(start: i64, to: i64) -> Outcome {
             let mut trace = TraceBuilder::started(config());
-            trace
-                .write(0, &[1, 2], batch(0, 2, 0, 1))
-                .write(0, &[1, 2], batch(2, 2, 0, 2))
-                .commit(0, 0, 0, 4);
+            trace.commit_two_batches();
             trace.elect(Some(1), 1, &[1, 2]).lead(1, 1, start).commit(1, 1, 0, to);
             trace.outcome(NAME)
         }
@@ -344,8 +325,7 @@ mod tests {
         #[test]
         fn p_7_a_high_watermark_that_decreases_within_an_epoch_is_rejected() {
             let mut trace = TraceBuilder::started(config());
-            trace.write(0, &[1, 2], batch(0, 2, 0, 1)).write(0, &[1, 2], batch(2, 2, 0, 2));
-            trace.commit(0, 0, 0, 4).commit(0, 0, 4, 2);
+            trace.commit_two_batches().commit(0, 0, 4, 2);
             assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
     }

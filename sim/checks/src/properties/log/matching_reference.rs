@@ -2,7 +2,7 @@
 //! check on any history.
 //!
 //! The check compares one hash per event with what it has recorded about leaders and the committed log. The
-//! reference keeps only the logs themselves, batch by batch, and compares all of them every few events. Both
+//! reference keeps only the logs themselves, batch by batch, and compares all of them after every step. Both
 //! are given random histories, most of them faulty: followers sometimes append a different batch than their
 //! leader's.
 
@@ -50,9 +50,8 @@ impl Reference {
                     leader_log.is_some_and(|leader_log| leader_log.get(..=at) == Some(&log[..=at]));
                 self.has_violation |= !is_written;
             }
-            let both =
+            let mut below =
                 log.iter().zip(&self.committed).filter(|(batch, _)| batch.last_offset < high_watermark);
-            let mut below = both;
             self.has_violation |= below.any(|(own, committed)| own != committed);
         }
     }
@@ -60,13 +59,13 @@ impl Reference {
 
 /// Runs one random history. Returns whether the check and whether the reference found a violation. One in
 /// `corrupt_one_in` replicated batches is corrupted.
-fn history(seed: u64, corrupt_one_in: u64, compare_every: u64) -> (bool, bool) {
+fn history(seed: u64, corrupt_one_in: u64) -> (bool, bool) {
     let mut rng = Rng(seed);
     let mut reference = Reference { leader_logs: vec![Vec::new()], ..Reference::default() };
     let mut trace = TraceBuilder::started(config());
     let mut leader = 0_usize;
     let mut crc = 0;
-    for step in 0..120 {
+    for _ in 0..120 {
         let epoch = reference.leader_logs.len() as i32 - 1;
         match rng.below(8) {
             0..=2 => {
@@ -134,18 +133,15 @@ fn history(seed: u64, corrupt_one_in: u64, compare_every: u64) -> (bool, bool) {
                 );
             }
         }
-        if step % compare_every == 0 {
-            reference.compare();
-        }
+        reference.compare();
     }
-    reference.compare();
     (trace.verdict("log-matching").count > 0, reference.has_violation)
 }
 
 #[test]
 fn both_accept_valid_histories() {
     for seed in 0..150 {
-        assert_eq!(history(seed, 0, 10), (false, false), "seed {seed}");
+        assert_eq!(history(seed, 0), (false, false), "seed {seed}");
     }
 }
 
@@ -153,7 +149,7 @@ fn both_accept_valid_histories() {
 fn the_check_and_the_reference_agree_on_faulty_histories() {
     let mut violations = 0;
     for seed in 0..400 {
-        let (check, reference) = history(seed, 40, 1);
+        let (check, reference) = history(seed, 40);
         assert_eq!(check, reference, "seed {seed}");
         violations += u32::from(check);
     }
@@ -161,12 +157,4 @@ fn the_check_and_the_reference_agree_on_faulty_histories() {
         (50..400).contains(&violations),
         "{violations} of 400 histories have violations, so the comparison is meaningless"
     );
-}
-
-#[test]
-fn a_reference_that_compares_rarely_finds_nothing_that_the_check_misses() {
-    for seed in 0..200 {
-        let (check, reference) = history(seed, 40, 7);
-        assert!(check || !reference, "seed {seed}: only the reference found a violation");
-    }
 }

@@ -8,7 +8,6 @@
 //! | `matching.rs` | `log-matching`, `log-bounds`, `true-high-watermark-monotone` |
 //! | `matching_reference.rs` | a reference implementation of `log-matching` with whole logs, for tests |
 //! | `retained.rs` | `deletion-legal`, `retention-legal`, `offsets-never-reused`, `recovery-is-prefix`, `recovery-finds-damage` |
-//! | `tasks.rs` | `log-tasks-on-time` |
 //! | `throttled.rs` | `replication-throttled` |
 //! | `truncation.rs` | `truncation-legal` |
 
@@ -19,7 +18,6 @@ mod matching;
 #[cfg(test)]
 mod matching_reference;
 mod retained;
-mod tasks;
 mod throttled;
 mod truncation;
 
@@ -30,6 +28,5 @@ pub use matching::{LogBounds, LogMatching, TrueHighWatermarkMonotone, agrees_bel
 pub use retained::{
     DeletionLegal, OffsetsNeverReused, RecoveryFindsDamage, RecoveryIsPrefix, RetentionLegal,
 };
-pub use tasks::TasksOnTime;
 pub use throttled::ReplicationThrottled;
 pub use truncation::TruncationLegal;

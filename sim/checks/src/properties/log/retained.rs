@@ -174,24 +174,18 @@ impl Check for OffsetsNeverReused {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
-        let EventData::Node(Observation::Appended { role: AppendRole::Leader(epoch), batch, .. }) =
-            &event.data
-        else {
+        let Some((observation, index, _)) = step.replica_event(event) else { return };
+        let Observation::Appended { role: AppendRole::Leader(epoch), batch, .. } = observation else {
             return;
         };
-        let Some(log) = step.log.map(|index| model.log(index)).filter(|log| *epoch == log.newest_epoch)
-        else {
-            return;
-        };
+        let log = model.log(index);
         let compacted = if log.compacted.predates_run { 0 } else { log.compacted.end };
         let (base, removed_end) = (batch.base_offset, log.start.max(compacted));
-        if removed_end == 0 {
+        if *epoch != log.newest_epoch || removed_end == 0 {
             return;
         }
         findings.count_comparison(1);
-        if let Some(index) = step.log
-            && base < removed_end
-        {
+        if base < removed_end {
             let summary = format!(
                 "offset {base} of {} was reused after the records below offset {removed_end} were removed",
                 log.id
@@ -318,7 +312,7 @@ mod tests {
 
     use broker::ids::{LogId, Offset};
     use broker::trace::{AppendRole, BatchSummary, Observation, TruncationReason};
-    use plan::trace::{CrashMode, WorldEvent};
+    use plan::trace::CrashMode;
     use scenarios::model::AlterTarget;
     use state::CheckerConfig;
 
@@ -362,16 +356,7 @@ mod tests {
             for (end, wanted) in [(5, Outcome::Held), (4, Outcome::Violated)] {
                 let mut trace = TraceBuilder::with(quorum());
                 trace.quorum_append(0, AppendRole::Follower, batch(0, 5, 1, 1)).quorum_flush(0, 5);
-                trace.crash(0, CrashMode::Power).world(0, WorldEvent::Started { incarnation: 1 });
-                let batches = Vec::new();
-                let opened = Observation::LogOpened {
-                    log: log(),
-                    log_start: 0,
-                    log_end: 0,
-                    high_watermark: 0,
-                    batches,
-                };
-                trace.node(0, opened);
+                trace.crash(0, CrashMode::Power).open_log(0, 1, log(), &[]);
                 let reason = TruncationReason::Snapshot;
                 trace.node(0, Observation::Truncated { log: log(), from: 0, to: end, reason });
                 assert_eq!(trace.outcome("recovery-is-prefix"), wanted, "{end}");

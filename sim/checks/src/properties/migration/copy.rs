@@ -124,9 +124,6 @@ impl Check for CopyComplete {
             _ if step.commit == Commit::Valid => return self.on_stored(record, model),
             _ => return,
         };
-        findings.count_comparison(1);
-        if let Some(summary) = problem {
-            findings.report(event, model, None, summary);
-        }
+        findings.compared(event, model, None, problem);
     }
 }

@@ -120,10 +120,7 @@ impl Check for DriverWorks {
                 }
             }
             Observation::ZkMode(ZkModeEvent::Migration(data)) => {
-                findings.count_comparison(1);
-                if let Some(summary) = self.on_driver_event(host, data, model) {
-                    findings.report(event, model, None, summary);
-                }
+                findings.compared(event, model, None, self.on_driver_event(host, data, model));
             }
             _ => {}
         }
@@ -134,14 +131,13 @@ impl Check for DriverWorks {
         let is_due = model.is_dual_writing()
             && (model.cluster().migration().is_zookeeper_behind() || model.write_behind_since().is_some())
             && term.is_some_and(|term| !term.has_failed)
-            && model.has_zookeeper_quorum()
-            && model.config().has_reliable_network();
-        let undisturbed = if is_due { model.undisturbed_since() } else { None };
+            && model.has_zookeeper_quorum();
+        let undisturbed = if is_due { model.fault_free_since() } else { None };
         let Some(undisturbed) = undisturbed else {
             return self.progressed_at = event.at;
         };
         let waited = event.at - self.progressed_at.max(undisturbed);
-        let bound = model.config().broker_session_timeout + model.nodes_clock_loss() + SLACK;
+        let bound = model.config().broker_session_timeout + SLACK;
         if waited > bound && !std::mem::replace(&mut self.is_reported, true) {
             let summary = format!(
                 "the migration driver has written nothing for {} s although changes wait, expected a write within {} s",

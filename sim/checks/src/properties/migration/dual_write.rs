@@ -104,9 +104,6 @@ impl Check for WritesOrdered {
             _ => self.writes.first_report(event).and_then(|write| self.on_write(write, model)),
         };
         let Some(problem) = compared else { return };
-        findings.count_comparison(1);
-        if let Some(summary) = problem {
-            findings.report(event, model, step.log, summary);
-        }
+        findings.compared(event, model, step.log, problem);
     }
 }

@@ -162,9 +162,7 @@ impl Run {
     }
 
     fn delete_controller_znode(&mut self) -> &mut Run {
-        let (id, kind, what) = ("shell".to_owned(), FaultType::Znode, "deletion of /controller".to_owned());
-        self.trace
-            .event(None, EventData::World(WorldEvent::FaultFired { id, n: 1, kind, what, targets: vec![] }));
+        self.trace.fire("shell", FaultType::Znode, &[]);
         self.write(ZnodeWrite::KRaftController(None))
     }
 
@@ -328,7 +326,7 @@ fn a_dead_leader_may_stay_only_if_it_was_fenced_before_the_copy() {
 
 #[test]
 fn after_a_rollback_only_a_state_with_a_higher_controller_epoch_blocks_elections() {
-    let outcome = |quorum_epoch, check| {
+    let outcome = |quorum_epoch| {
         let mut run = Run::hybrid();
         run.store(quorum_epoch, 0, &[0, 1, 2]).roll_back().write(ZnodeWrite::ControllerEpoch(3));
         for broker in 0..3 {
@@ -336,12 +334,10 @@ fn after_a_rollback_only_a_state_with_a_higher_controller_epoch_blocks_elections
         }
         run.trace.active(1, 3, true).crash(0, CrashMode::Process);
         run.trace.commit_metadata(MetadataEvent::BrokerFenced { broker: NodeId(0) });
-        run.trace.outcome_after_idling(90, check)
+        run.trace.outcome_after_idling(90, "leader-elected")
     };
-    for check in ["leader-elected", "controller-acts"] {
-        assert_ne!(outcome(4, check), Violated, "{check}");
-        assert_eq!(outcome(3, check), Violated, "{check}");
-    }
+    assert_ne!(outcome(4), Violated);
+    assert_eq!(outcome(3), Violated);
 }
 
 #[test]

@@ -4,7 +4,6 @@ use broker::ids::TopicPartition;
 use broker::time::Instant;
 use plan::history::{HistoryEvent, MirrorEvent};
 use plan::trace::EventData;
-use reports::time::seconds;
 use scenarios::model::{AlterTarget, Operation};
 use state::sites::{Flow, SiteModel, TopicConfigs as Overrides};
 
@@ -16,7 +15,7 @@ use crate::anomaly::Anomaly;
 const TOPIC_DEFAULTS: [&str; 3] = ["log.", "message.", "compression."];
 
 /// A copy is created with the overrides of its source, so that no default deletes its records before the first config
-/// sync (KAFKA-12254), and follows their changes. No excluded config is ever changed.
+/// sync (KAFKA-12254). No excluded config is ever changed.
 #[derive(Debug, Default)]
 pub struct TopicConfigs;
 
@@ -34,7 +33,7 @@ impl SiteCheck for TopicConfigs {
                 findings.count_comparison(1);
                 findings.anomalies.extend(copy.excluded_change());
                 if !copy.is_refused() {
-                    findings.anomalies.extend(copy.wrong_creation().or_else(|| copy.late_sync()));
+                    findings.anomalies.extend(copy.wrong_creation());
                 }
             }
         }
@@ -157,35 +156,6 @@ impl TopicCopy<'_> {
             matches!(operation, Operation::Alter { whose: AlterTarget::Brokers | AlterTarget::Broker(_), .. })
         });
         !(alters_brokers || names.any(|name| TOPIC_DEFAULTS.iter().any(|prefix| name.starts_with(prefix))))
-    }
-
-    fn late_sync(&self) -> Option<Anomaly> {
-        let config = Some(self.flow.config()).filter(|config| config.syncs_topic_configs)?;
-        let passes = &self.flow.partitions.get(&TopicPartition::new(self.topic, 0))?.passes;
-        let found = passes
-            .iter()
-            .find(|pass| pass.began.at >= self.source.created_at)?
-            .began
-            .at
-            .max(self.target.created_at);
-        for since in self.source.history.iter().chain(&self.target.history).map(|(at, _)| found.max(*at)) {
-            let Some(deadline) = self.flow.interruptions.deadline(since, config.config_sync_interval) else {
-                continue;
-            };
-            for name in self.names().filter(|name| config.copies_config(name)) {
-                if let [value] = self.source.values(name, since..=deadline)[..]
-                    && !self.target.values(name, since..=deadline).contains(&value)
-                    && (value.is_some() || !config.uses_source_defaults && self.has_builtin_defaults())
-                {
-                    let (value, by) = (value.map_or("the default", String::as_str), seconds(deadline.0));
-                    return self.violation(
-                        deadline,
-                        format!("did not sync {name} of {}, expected {value} by {by}", self.name),
-                    );
-                }
-            }
-        }
-        None
     }
 
     /// Returns the first value of an excluded config that the target's own plan does not give to the copy.

@@ -5,20 +5,16 @@ use std::sync::{Arc, LazyLock};
 
 use broker::ids::{LogId, Offset, TopicId, TopicPartition};
 use broker::time::Instant;
-use broker::trace::{
-    AppendRole, BatchSummary, ConfigResource, Election, LeaderView, MetadataEvent, Observation,
-    PartitionSnapshot,
-};
-use plan::history::{Acks, CopiedRecord, HistoryEvent, MirrorEvent, PositionReason, Value};
+use broker::trace::{AppendRole, ConfigResource, MetadataEvent, Observation};
+use plan::history::{Acks, CopiedRecord, HistoryEvent, MirrorEvent, Value};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
 use plan::{HostId, Plan, Seed};
 use scenarios::Language;
-use scenarios::model::Failover;
 use state::sites::RecordDigest;
 use state::{CheckerConfig, ContributingEvent, EndOfRun, FinalCluster, FinalLog, FinalRecord, SiteModel};
 
 use crate::Finding;
-use crate::fixture::{TraceBuilder, batch, nodes};
+use crate::fixture::{TraceBuilder, batch};
 use crate::properties::group::fixture::group_config;
 
 const SCENARIO: &str = "format = 1\nname = 'x'\ncluster = [{ name = 'a' }, { name = 'b' }]
@@ -54,14 +50,8 @@ impl Trace {
 
     /// Like [`Trace::new`], with this `name = value` among the configs of the flow.
     pub fn with(config: &str) -> Trace {
-        Trace::with_nodes(1, config)
-    }
-
-    /// Like [`Trace::with`], for a flow with this many nodes. Only the first has started.
-    pub fn with_nodes(count: u32, config: &str) -> Trace {
         static LANGUAGE: LazyLock<Language> = LazyLock::new(Language::default);
         let mut parsed = LANGUAGE.parse("x.toml", SCENARIO).unwrap();
-        parsed.scenario.sites.mirrors[0].nodes = scenarios::model::Value::Fixed(count);
         for (name, value) in
             ["emit.heartbeats.enabled=false", config].iter().filter_map(|line| line.split_once('='))
         {
@@ -87,13 +77,9 @@ impl Trace {
             values,
         };
         trace.event(0, plan.setup, EventData::Client(acked));
-        trace
-            .event(
-                0,
-                trace.model.sites.mirrors[0].nodes[0],
-                EventData::World(WorldEvent::Started { incarnation: 0 }),
-            )
-            .restart();
+        let node = trace.model.sites.mirrors[0].nodes[0];
+        trace.event(0, node, EventData::World(WorldEvent::Started { incarnation: 0 }));
+        trace.mirror(MirrorEvent::TaskStarted { task: 0, partitions: vec![(source(), None)] });
         trace
     }
 
@@ -121,31 +107,6 @@ impl Trace {
         self.node(cluster, Observation::MetadataCommitted { offset: self.last.event as Offset, record })
     }
 
-    /// Makes the first broker of the source the leader of a log.
-    pub fn lead(&mut self, log: LogId, leader_epoch: i32, epoch_start: Offset) -> &mut Trace {
-        let usual = TraceBuilder::started(group_config()).registration();
-        let state =
-            PartitionSnapshot { leader_epoch, replicas: nodes(&[0]), isr: nodes(&[0]), min_isr: 1, ..usual };
-        self.event(0, HostId(0), EventData::World(WorldEvent::Started { incarnation: 0 }))
-            .metadata(
-                0,
-                MetadataEvent::PartitionChanged { log: log.clone(), election: Election::Unclean, state },
-            )
-            .node(0, Observation::BecameLeader { log, leader_epoch, partition_epoch: 0, epoch_start })
-    }
-
-    /// Appends a batch to a log of the source, and commits it.
-    pub fn commit_batch(&mut self, log: LogId, batch: BatchSummary) -> &mut Trace {
-        let (leader_epoch, to) = (batch.leader_epoch, batch.last_offset + 1);
-        let leader =
-            Some(LeaderView { leader_epoch, isr: nodes(&[0]), maximal_isr: nodes(&[0]), min_isr: 1 });
-        self.node(
-            0,
-            Observation::Appended { log: log.clone(), role: AppendRole::Leader(leader_epoch), batch },
-        )
-        .node(0, Observation::HighWatermark { log, from: 0, to, log_start: 0, log_end: to, leader })
-    }
-
     pub fn wait(&mut self, seconds: u64) -> &mut Trace {
         self.last.at.0 += seconds * 1_000_000;
         self.event(0, HostId(0), EventData::World(WorldEvent::PhaseStarted { name: "later".to_owned() }))
@@ -153,16 +114,6 @@ impl Trace {
 
     pub fn mirror(&mut self, event: MirrorEvent) -> &mut Trace {
         self.event(0, self.model.sites.mirrors[0].nodes[0], EventData::Client(HistoryEvent::Mirror(event)))
-    }
-
-    pub fn restart(&mut self) -> &mut Trace {
-        self.mirror(MirrorEvent::TaskStarted { task: 0, partitions: vec![(source(), None)] })
-    }
-
-    /// Starts a task for the same partition on another host.
-    pub fn start_elsewhere(&mut self) -> &mut Trace {
-        let started = MirrorEvent::TaskStarted { task: 0, partitions: vec![(source(), None)] };
-        self.event(0, self.model.sites.mirrors[0].nodes[1], EventData::Client(HistoryEvent::Mirror(started)))
     }
 
     pub fn store(&mut self, offset: Offset) -> &mut Trace {
@@ -229,42 +180,6 @@ impl Trace {
     pub fn lose_source(&mut self) -> &mut Trace {
         self.model.lose_site(0, ContributingEvent::event(&self.last, "loss".to_owned()));
         self
-    }
-
-    pub fn lose_target(&mut self) -> &mut Trace {
-        self.model.lose_site(1, ContributingEvent::event(&self.last, "loss".to_owned()));
-        self
-    }
-
-    pub fn delete_copy(&mut self) -> &mut Trace {
-        let record = MetadataEvent::TopicDeleted { topic: "a.t".to_owned(), topic_id: log(1).topic_id };
-        self.metadata(1, record)
-    }
-
-    /// Moves the group to `b`, where it gets this position in the copy and then receives these offsets.
-    pub fn fail_over(
-        &mut self,
-        (offset, reason): (Offset, PositionReason),
-        received: Range<Offset>,
-    ) -> &mut Trace {
-        self.model.begin_failover(
-            Failover::to("b"),
-            0,
-            ContributingEvent::event(&self.last, "failover".to_owned()),
-        );
-        self.model.start_groups(1, self.last.at);
-        let member = self.model.plans[1].members[0].host;
-        let records = received.map(|offset| (offset, value(self.copies[offset as usize]))).collect();
-        self.event(
-            1,
-            member,
-            EventData::Client(HistoryEvent::Positioned { partition: log(1).partition, offset, reason }),
-        );
-        self.event(
-            1,
-            member,
-            EventData::Client(HistoryEvent::Polled { partition: log(1).partition, topic_id: None, records }),
-        )
     }
 
     pub fn finding(&mut self, check: &str) -> Finding {

@@ -3,7 +3,7 @@
 //! | file | checks |
 //! |---|---|
 //! | `records.rs` | `mirror-copies-all`, `mirror-copies-once`, `failover-reads-all` |
-//! | `progress.rs` | the time bounds of the first two |
+//! | `tasks.rs` | `mirror-tasks` |
 //! | `offsets.rs` | `mirror-offset-syncs`, `mirror-translation` |
 //! | `configs.rs` | `mirror-topic-configs` |
 
@@ -11,8 +11,8 @@ mod configs;
 #[cfg(test)]
 pub(crate) mod fixture;
 mod offsets;
-mod progress;
 mod records;
+mod tasks;
 #[cfg(test)]
 mod tests;
 
@@ -24,6 +24,7 @@ use state::sites::{Flow, FlowPartition, Pass};
 pub use configs::TopicConfigs;
 pub use offsets::{OffsetSyncs, Translation};
 pub use records::{CopiesAll, CopiesOnce, FailoverReadsAll};
+pub use tasks::SourceTasks;
 
 use state::sites::{CopiedPartition, SiteModel};
 use state::{ContributingEvent, EndOfRun, Model};

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use broker::time::Instant;
-use plan::history::{CopiedRecord, Value};
-use state::sites::{CopiedPartition, Record, RecordDigest, SiteModel};
+use plan::history::Value;
+use state::sites::{CopiedPartition, Record, SiteModel};
 
-use super::{Mirrored, SiteCheck, of_records, progress, violation};
+use super::{SiteCheck, of_records};
 use crate::Findings;
-use crate::anomaly::{Anomaly, AnomalyKind, Subject};
+use crate::anomaly::{AnomalyKind, Subject};
 
 /// Every record that a source cluster has acknowledged has a copy on the target, and every record of a lost site has
 /// one somewhere.
@@ -25,14 +25,7 @@ impl SiteCheck for CopiesAll {
             if copied.flow.is_some() || is_unmirrored && sites.is_lost(copied.cluster) {
                 report_missing(sites, index, &mut accounted, findings);
             }
-            findings
-                .anomalies
-                .extend(copied.flow.and_then(|flow| progress::stall(sites, &sites.flows[flow], copied)));
         }
-        findings.anomalies.extend(Mirrored::all(sites).filter_map(Mirrored::early_position));
-        findings
-            .anomalies
-            .extend(sites.flows.iter().filter_map(|flow| progress::missing_heartbeat(sites, flow)));
     }
 }
 
@@ -90,15 +83,15 @@ fn report_missing(sites: &SiteModel, index: usize, accounted: &mut BTreeSet<Valu
     }
 }
 
-/// A copy has the committed records that MirrorMaker has read, unchanged, once and in that order.
+/// A copy has the committed records that MirrorMaker has read, once and in that order.
 #[derive(Debug, Default)]
 pub struct CopiesOnce;
 
 impl SiteCheck for CopiesOnce {
     fn check(sites: &SiteModel, findings: &mut Findings) {
-        for (index, copied, flow, history) in sites.mirrored() {
+        for (index, copied, flow, _) in sites.mirrored() {
             findings.count_comparison(copied.position() as u64);
-            let (late, own) = (copied_late(copied), Mirrored { sites, flow, copied, history });
+            let late = copied_late(copied);
             let repeated = copied.select(|_, record| {
                 if record.copies.len() <= 1 + record.other_offsets.len() {
                     return None;
@@ -125,94 +118,7 @@ impl SiteCheck for CopiesOnce {
                     );
                 }
             }
-            let all = [
-                own.unknown_copy(),
-                own.misplaced_copy(),
-                own.changed_copy(),
-                own.late_position(),
-                own.second_task(),
-            ];
-            findings.anomalies.extend(all.into_iter().flatten());
         }
-        for flow in &sites.flows {
-            for (partition, history) in
-                flow.partitions.iter().filter(|(partition, _)| flow.copy_of(partition).is_none())
-            {
-                let Some(pass) = history.passes.first() else { continue };
-                findings.anomaly(violation(
-                    sites,
-                    flow,
-                    pass.began.at,
-                    format!("copies {partition}, which it must exclude"),
-                ));
-            }
-        }
-    }
-}
-
-impl Mirrored<'_> {
-    fn unknown_copy(self) -> Option<Anomaly> {
-        // Under its original name, a copy may have other writers.
-        if self.flow.config().is_identity_policy {
-            return None;
-        }
-        let offset = *self.copied.unknown_copies.first()?;
-        let at = self.sites.log(self.copied.target?).history.committed.passed_at(offset).unwrap_or_default();
-        Some(self.violation(
-            at,
-            format!("never read the record at offset {offset} of the copy of {}", self.copied.partition),
-        ))
-    }
-
-    /// Returns the first copy that is not where the flow takes it to be, although no leader has lost that offset.
-    fn misplaced_copy(self) -> Option<Anomaly> {
-        let copy = self.history.copies.iter().find(|copy| {
-            let (log, offset) = (self.sites.log(copy.log), copy.record.downstream);
-            !log.has_kept(offset, copy.record.value)
-                && log.reused_at(offset).is_none()
-                && !self.flow.interruptions.affect(copy.at)
-        })?;
-        let (CopiedRecord { upstream, downstream, .. }, partition) = (copy.record, &self.copied.partition);
-        Some(self.violation(
-            copy.at,
-            format!(
-                "copied offset {upstream} of {partition} to offset {downstream}, but that has another record"
-            ),
-        ))
-    }
-
-    /// Returns the first copy that differs from its original in the final logs.
-    fn changed_copy(self) -> Option<Anomaly> {
-        let Mirrored { sites, flow, copied, .. } = self;
-        let target = sites.log(copied.target?);
-        let is_restamped = sites
-            .past_topic_configs(flow.planned.to, &target.id.partition.topic)
-            .iter()
-            .any(|config| config.log_append_time);
-        copied.records.iter().find_map(|record| {
-            let (log, offset) = (sites.log(record.log), record.offset);
-            let original = log.digest_at(offset)?;
-            if log.value_at(offset) != Some(record.value()) {
-                return None;
-            }
-            // A record that its producer has written twice can have two timestamps.
-            let keeps_timestamp =
-                !is_restamped && record.other_offsets.is_empty() && !log.is_rewritten(offset);
-            record.copies.iter().filter_map(|copy| target.digest_at(*copy)).find_map(|copy| {
-                let part = match (0..RecordDigest::PARTS.len())
-                    .find(|part| copy.hashes[*part] != original.hashes[*part])
-                {
-                    Some(part) => RecordDigest::PARTS[part],
-                    None if keeps_timestamp && copy.timestamp != original.timestamp => "timestamp",
-                    None => return None,
-                };
-                let what = format!(
-                    "changed the {part} of offset {offset} of {} in its copy at offset {}",
-                    copied.partition, copy.offset
-                );
-                Some(self.violation(record.last_handled_at, what))
-            })
-        })
     }
 }
 

@@ -94,15 +94,9 @@ pub struct ProducerStateIsFold {
 /// skipped.
 fn fold(written: &ProducerBatches, log_end: Offset) -> VecMap<ProducerId, Option<ProducerSummary>> {
     let mut folded = VecMap::new();
-    for Entry { state, is_control, .. } in
-        written.entries.iter().filter(|entry| entry.state.last_offset < log_end)
-    {
-        let known = folded.entry(state.producer_id).or_insert(Some(*state));
-        if *is_control || known.is_none() {
-            *known = None;
-        } else {
-            *known = Some(*state);
-        }
+    for entry in written.entries.iter().filter(|entry| entry.state.last_offset < log_end) {
+        let is_skipped = entry.is_control || folded.get(&entry.state.producer_id) == Some(&None);
+        folded.insert(entry.state.producer_id, if is_skipped { None } else { Some(entry.state) });
     }
     folded
 }
@@ -399,32 +393,26 @@ mod tests {
     use super::*;
     use crate::fixture::*;
 
+    fn produced(base: Offset, producer_id: ProducerId, base_sequence: i32) -> BatchSummary {
+        BatchSummary { producer_id, producer_epoch: 0, base_sequence, ..batch(base, 2, 0, 1) }
+    }
+
     mod fold {
         use super::*;
 
         #[test]
         fn log_reset_to_a_later_start_has_no_producer_state() {
-            let produced = |crc| BatchSummary {
-                producer_id: 7,
-                producer_epoch: 0,
-                base_sequence: 0,
-                ..batch(0, 2, 0, crc)
-            };
             for (reason, expected) in [
                 (TruncationReason::OutOfRange, Outcome::Vacuous),
                 (TruncationReason::DivergingEpoch, Outcome::Violated),
             ] {
                 let mut trace = TraceBuilder::started(config());
                 trace
-                    .write(0, &[1], produced(1))
+                    .write(0, &[1], produced(0, 7, 0))
                     .node(1, Observation::Truncated { log: log(), from: 2, to: 9, reason });
                 trace.node(1, Observation::ProducerStates { log: log(), log_end: 9, states: vec![] });
                 assert_eq!(trace.outcome("producer-state-is-fold"), expected, "{reason:?}");
             }
-        }
-
-        fn produced(base: Offset, producer_id: ProducerId, base_sequence: i32) -> BatchSummary {
-            BatchSummary { producer_id, producer_epoch: 0, base_sequence, ..batch(base, 2, 0, 1) }
         }
 
         fn state(producer_id: ProducerId, last_sequence: i32, last_offset: Offset) -> ProducerSummary {
@@ -481,10 +469,6 @@ mod tests {
             MetadataEvent::ProducerIdsAllocated { broker: NodeId(broker), first, size: 1_000 }
         }
 
-        fn produced(base: Offset, producer_id: ProducerId) -> BatchSummary {
-            BatchSummary { producer_id, producer_epoch: 0, base_sequence: 0, ..batch(base, 2, 0, 1) }
-        }
-
         fn started() -> TraceBuilder {
             let mut trace = TraceBuilder::started(config());
             trace.commit_metadata(allocated(0, 0)).commit_metadata(allocated(1, 1_000));
@@ -495,9 +479,9 @@ mod tests {
         fn blocks_side_by_side_and_ids_from_them_are_accepted() {
             let mut trace = started();
             trace
-                .write(0, &[], produced(0, 5))
+                .write(0, &[], produced(0, 5, 0))
                 .ack(0, values(1..3))
-                .write(0, &[], produced(2, 5))
+                .write(0, &[], produced(2, 5, 0))
                 .ack(2, values(3..5));
             assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
@@ -508,8 +492,8 @@ mod tests {
                 let mut config = config();
                 config.producers[0].transactional_id = id.map(str::to_owned);
                 let mut trace = TraceBuilder::started(config);
-                trace.commit_metadata(allocated(0, 0)).write(0, &[], produced(0, 5)).ack(0, values(1..3));
-                trace.write(0, &[], produced(2, 5)).ack(2, vec![Value::new(PRODUCER_NUMBER + 1, 0)]);
+                trace.commit_metadata(allocated(0, 0)).write(0, &[], produced(0, 5, 0)).ack(0, values(1..3));
+                trace.write(0, &[], produced(2, 5, 0)).ack(2, vec![Value::new(PRODUCER_NUMBER + 1, 0)]);
                 assert_eq!(trace.outcome(NAME), wanted);
             }
         }
@@ -526,10 +510,10 @@ mod tests {
         #[test]
         fn d_6_unallocated_or_shared_producer_id_is_rejected() {
             let mut trace = started();
-            trace.write(0, &[], produced(0, 2_000));
+            trace.write(0, &[], produced(0, 2_000, 0));
             assert_eq!(trace.outcome(NAME), Outcome::Violated);
             let mut trace = started();
-            trace.write(0, &[], produced(0, 5)).ack(0, values(1..3)).write(0, &[], produced(2, 5));
+            trace.write(0, &[], produced(0, 5, 0)).ack(0, values(1..3)).write(0, &[], produced(2, 5, 0));
             trace.ack(2, vec![Value::new(7, 1), Value::new(7, 2)]);
             assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
@@ -546,15 +530,12 @@ mod tests {
 
         #[test]
         fn acknowledgement_with_the_batch_offset_is_accepted() {
-            let batch =
-                BatchSummary { producer_id: 9, producer_epoch: 0, base_sequence: 0, ..batch(0, 2, 0, 1) };
-            assert_eq!(outcome(batch, 0), Outcome::Held);
+            assert_eq!(outcome(produced(0, 9, 0), 0), Outcome::Held);
         }
 
         #[test]
         fn d_5_wrong_offset_size_or_producer_is_rejected() {
-            let own =
-                BatchSummary { producer_id: 9, producer_epoch: 0, base_sequence: 0, ..batch(0, 2, 0, 1) };
+            let own = produced(0, 9, 0);
             assert_eq!(outcome(own, 1), Outcome::Violated);
             assert_eq!(outcome(BatchSummary { last_offset: 2, ..own }, 0), Outcome::Violated);
             assert_eq!(outcome(BatchSummary { producer_id: -1, ..own }, 0), Outcome::Violated);

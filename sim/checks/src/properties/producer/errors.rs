@@ -3,16 +3,15 @@
 //!
 //! - `rejections-legal` (REP-10): a broker rejects a batch only if the condition of the error holds, and
 //!   always if it exceeds a limit of its topic.
-//! - `retries-legal` (KIP-91): a producer retries within `retries`, and no request times out early.
+//! - `retries-legal` (KIP-91): a producer retries within `retries`.
 
 use broker::collections::VecSet;
-use broker::time::{Duration, Instant};
 use broker::trace::{AppendRole, BatchSummary, Observation, ProduceRejection};
 use broker::wire::ErrorCode;
 use plan::HostId;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, TraceEvent};
-use state::{LogModel, Model, ModelStep, SendLimits};
+use state::{LogModel, Model, ModelStep};
 
 use crate::{Check, Findings, Interest};
 
@@ -128,23 +127,18 @@ impl Check for RejectionsLegal {
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
-        let (EventData::Node(data), Some(host)) = (&event.data, event.host) else { return };
-        if let (Observation::Appended { log, role: AppendRole::Leader(_), batch }, Some(index)) =
-            (data, step.log)
+        let Some((data, index, host)) = step.replica_event(event) else { return };
+        if let Observation::Appended { log, role: AppendRole::Leader(_), batch } = data
             && !batch.is_control
             && !model.config().has_external_clients
             && model.config().producers.iter().any(|producer| producer.topic == *log.partition.topic)
             && let Some(limit) = exceeded_limit(batch, &log.partition.topic, host, model)
             && self.reported.insert(index)
         {
-            findings.report(
-                event,
-                model,
-                Some(index),
-                format!("{log}: {} appends a batch {limit}", model.name(host)),
-            );
+            let summary = format!("{log}: {} appends a batch {limit}", model.name(host));
+            findings.report(event, model, Some(index), summary);
         }
-        if let (Observation::ProduceRejected { log, rejection }, Some(index)) = (data, step.log) {
+        if let Observation::ProduceRejected { log, rejection } = data {
             findings.count_comparison(1);
             if let Some(reason) = self.check_rejection(host, model.log(index), *rejection, model)
                 && self.reported.insert(index)
@@ -157,31 +151,13 @@ impl Check for RejectionsLegal {
     }
 }
 
-/// A producer retries a batch at most `retries` times, and after `REQUEST_TIMED_OUT` only if the batch, or a
-/// [disturbance](Model::disturbed_for) that holds up an earlier request on its connection, is old enough.
-/// Source: KIP-91.
+/// A producer retries a batch at most `retries` times. Source: KIP-91.
 ///
 /// Retries are in the history only if they can matter to the application: without idempotence, or with a
 /// limit on `retries`.
 #[derive(Debug, Default)]
 pub struct RetriesLegal {
     reported: VecSet<HostId>,
-}
-
-/// Returns whether a request of this producer can have timed out. That fails the younger requests on its
-/// connection too.
-fn can_time_out(host: HostId, sent_at: Instant, limits: &SendLimits, model: &Model) -> bool {
-    let (config, client) = (model.config(), model.client(host));
-    // The oldest request may be a Metadata request, or one that was sent before the disturbance began.
-    let earliest = (limits.request_timeout.min(limits.delivery_timeout) / 4)
-        .saturating_sub(model.clock_drift(host, model.ago(limits.max_recovery_time)).0);
-    let oldest = client.oldest_in_flight().map_or(sent_at, |other| other.min(sent_at));
-    let disturbed = model.disturbed_for(limits.max_recovery_time, &[host]).unwrap_or(Duration::ZERO);
-    disturbed.max(model.now() - oldest) >= earliest
-        || model.now() - sent_at >= limits.replication_timeout
-        || !client.indeterminate.is_empty()
-        || !config.has_reliable_network()
-        || config.quotas_of(host).next().is_some()
 }
 
 impl Check for RetriesLegal {
@@ -198,33 +174,15 @@ impl Check for RetriesLegal {
         let Some(writer) = model.config().producer_of(records.0) else { return };
         let limits = &writer.limits;
         findings.count_comparison(1);
-        let description = match step.sent_at {
-            // The parts of a batch that is split are new batches.
-            _ if step.retries >= limits.retries
-                && limits.counts_retry(*error)
-                && *error != ErrorCode::MessageTooLarge =>
-            {
-                format!(
-                    "was sent {} times, last after {error}, which is more than retries={} allows",
-                    step.retries + 2,
-                    limits.retries
-                )
-            }
-            Some(sent_at)
-                if *error == ErrorCode::RequestTimedOut
-                    && !can_time_out(host, sent_at, limits, model)
-                    && !model.client(host).was_injected_into(ErrorCode::RequestTimedOut, records.1) =>
-            {
-                format!(
-                    "got {error} after {} ms, expected no timeout before request.timeout.ms={}",
-                    (event.at - sent_at).as_millis(),
-                    limits.request_timeout.min(limits.replication_timeout).as_millis()
-                )
-            }
-            _ => return,
-        };
-        if self.reported.insert(host) {
-            let summary = format!("{}: a batch for {partition} {description}", model.name(host));
+        // The parts of a batch that is split are new batches.
+        let is_counted = limits.counts_retry(*error) && *error != ErrorCode::MessageTooLarge;
+        if is_counted && step.retries >= limits.retries && self.reported.insert(host) {
+            let summary = format!(
+                "{}: a batch for {partition} was sent {} times, last after {error}, which is more than retries={} allows",
+                model.name(host),
+                step.retries + 2,
+                limits.retries
+            );
             findings.report(event, model, model.log_of(partition), summary);
         }
     }
@@ -235,6 +193,7 @@ mod tests {
     use super::*;
     use crate::fixture::Outcome::{Held, Violated};
     use crate::fixture::*;
+    use broker::time::Instant;
 
     #[test]
     fn a_batch_beyond_a_limit_must_be_rejected() {
@@ -293,15 +252,6 @@ mod tests {
                 trace.client(PRODUCER, retried(ErrorCode::NetworkException));
             }
             assert_eq!(trace.outcome("retries-legal"), expected, "{retries} retries");
-        }
-    }
-
-    #[test]
-    fn a_request_does_not_time_out_early() {
-        for (ms, expected) in [(30_000, Held), (1_000, Violated)] {
-            let mut trace = TraceBuilder::started(config());
-            trace.send(values(0..1)).wait(ms).client(PRODUCER, retried(ErrorCode::RequestTimedOut));
-            assert_eq!(trace.outcome("retries-legal"), expected, "{ms} ms");
         }
     }
 }

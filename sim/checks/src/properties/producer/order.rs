@@ -8,6 +8,7 @@ use broker::ids::{Offset, TopicPartition};
 use plan::HostId;
 use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent, WorldEvent};
+use reports::render::counted;
 use state::dense_map::DenseMap;
 use state::{CheckerConfig, EndOfRun, LogModel, Model, ModelStep, PartitionKey};
 
@@ -67,21 +68,13 @@ impl KeyOrder {
         let mut moved = MovedKeys::default();
         for of_one_key in sent.chunk_by(|a, b| a.0 == b.0 && a.1.producer() == b.1.producer()) {
             let (key, _, first_partition) = of_one_key[0];
-            let displaced =
-                of_one_key.iter().filter(|(_, _, partition)| *partition != first_partition).count() as u64;
+            let mut displaced = of_one_key.iter().filter(|(_, _, partition)| *partition != first_partition);
             findings.evaluations += 1;
-            if displaced == 0 {
-                continue;
-            }
-
+            let Some(&(_, first, _)) = displaced.next() else { continue };
             moved.keys.insert(key);
-            let first = of_one_key
-                .iter()
-                .find(|(_, _, partition)| *partition != first_partition)
-                .map(|(_, value, _)| *value);
-            let earliest = moved.earliest.entry(of_one_key[0].1.load()).or_insert(Value(u64::MAX));
-            *earliest = first.map_or(*earliest, |first| first.min(*earliest));
-            *moved.by_workload.entry(of_one_key[0].1.load()).or_default() += displaced;
+            let (count, earliest) = moved.by_workload.entry(first.load()).or_insert((0, first));
+            *count += 1 + displaced.count() as u64;
+            *earliest = first.min(*earliest);
             for reader in self.delivered.keys() {
                 let early = self.early(of_one_key, reader);
                 if early > 0 {
@@ -97,10 +90,8 @@ impl KeyOrder {
 #[derive(Debug, Default)]
 struct MovedKeys {
     /// For each workload, the number of records in a different partition than the first record with their key
-    /// and producer.
-    by_workload: VecMap<u32, u64>,
-    /// For each workload, the first record that is in a different partition.
-    earliest: VecMap<u32, Value>,
+    /// and producer, and the first such record.
+    by_workload: VecMap<u32, (u64, Value)>,
     keys: VecSet<u32>,
     /// For each reader, the number of records received before an earlier record with the same key.
     early: VecMap<String, u64>,
@@ -116,10 +107,10 @@ impl MovedKeys {
             few if few <= NAMED => format!("keys {}", named.join(", ")),
             many => format!("{many} keys ({}, …)", named.join(", ")),
         };
-        let early = self.early.iter().map(|(reader, records)| {
-            let noun = if *records == 1 { "record" } else { "records" };
-            format!("; {reader} got {records} {noun} too early")
-        });
+        let early = self
+            .early
+            .iter()
+            .map(|(reader, records)| format!("; {reader} got {} too early", counted(*records, "record")));
         format!("{keys} moved{}", early.collect::<String>())
     }
 }
@@ -224,15 +215,12 @@ impl Check for KeyOrder {
             } else {
                 AnomalyKind::Conflict
             };
-            for (load, records) in &moved.by_workload {
+            for (load, (records, earliest)) in &moved.by_workload {
                 // Another partition count explains a move only to the partition that the key's hash then selects.
                 let mut own = sent.iter().filter(|record| record.1.load() == *load);
                 let is_hashed = own.all(|record| follows_hash(*record, topic, model));
-                let scope = if is_hashed {
-                    Some(Subject::Keys(topic.into()).at(moved.earliest[load].0 as i64))
-                } else {
-                    None
-                };
+                let scope =
+                    if is_hashed { Some(Subject::Keys(topic.into()).at(earliest.0 as i64)) } else { None };
                 let summary = format!(
                     "{topic}: expected each key of a producer in one partition, but {}",
                     moved.describe()
@@ -409,7 +397,6 @@ mod tests {
 
     mod key_order {
         use plan::config::KeyHash;
-        use plan::history::{HistoryEvent, MirrorEvent};
 
         use super::*;
 
@@ -442,22 +429,6 @@ mod tests {
                     values(3..4),
                 );
                 assert_eq!(trace.outcome(NAME), expected, "{partition}");
-            }
-        }
-
-        #[test]
-        fn a_request_of_mirror_maker_explains_only_later_records_of_its_topic() {
-            use Outcome::{Harm, UnknownHarm};
-            for (copy, first_moved, expected) in
-                [("orders", 3, Harm), ("orders", 2, UnknownHarm), ("a.orders", 3, UnknownHarm)]
-            {
-                let request = MirrorEvent::PartitionsRequested { copy: copy.into(), count: 2 };
-                let mut trace = TraceBuilder::keyed(config());
-                trace.send(values(0..3)).client(CONSUMER, HistoryEvent::Mirror(request));
-                trace.add_partition().send(values(3..5));
-                trace.add_final_records(0, Some(7), values(0..first_moved));
-                trace.add_final_records(1, Some(7), values(first_moved..5));
-                assert_eq!(trace.outcome(NAME), expected, "{copy}, record {first_moved}");
             }
         }
 
@@ -511,19 +482,6 @@ mod tests {
 
     mod order {
         use super::*;
-
-        #[test]
-        fn with_one_request_in_flight_a_retry_explains_no_reordering() {
-            for (in_order, expected) in [(false, Outcome::Harm), (true, Outcome::UnknownHarm)] {
-                let config = config().with_producer(|producer| {
-                    (producer.not_idempotent, producer.retries_in_order) =
-                        (Some(NotIdempotent::Disabled), in_order)
-                });
-                let mut trace = TraceBuilder::started(config);
-                trace.send(values(0..2)).retry(values(0..1)).poll(0, values(1..2)).poll(1, values(0..1));
-                assert_eq!(trace.outcome("producer-order"), expected, "{in_order}");
-            }
-        }
 
         const NAME: &str = "producer-order";
 

@@ -42,7 +42,7 @@ fn report_failed(
     let (name, records) = (model.name(host), values.len() as u64);
     findings.count_comparison(records);
     let summary = format!(
-        "{name}: {records} records for {} fail with {error}, which neither a configured limit nor an unavailable partition explains",
+        "{name}: {records} records for {} fail with {error}, although no configured limit was reached",
         partition.topic
     );
     let anomaly =
@@ -128,10 +128,7 @@ impl Check for NoFatalErrors {
             _ => return,
         };
         findings.count_comparison(1);
-        let summary = format!(
-            "{} exits with {error}, which neither its settings nor the faults explain",
-            model.name(host)
-        );
+        let summary = format!("{} exits with {error}", model.name(host));
         findings.anomaly(Anomaly::new(AnomalyKind::Exited, [Subject::Client(host).whole()], summary));
     }
 
@@ -145,17 +142,16 @@ impl Check for NoFatalErrors {
 
 #[cfg(test)]
 mod tests {
-    use broker::io::ExitReason;
+
     use broker::time::Duration;
-    use broker::trace::{MemberSnapshot, Observation};
+
     use plan::history::{Acks, RetryLimit};
-    use plan::trace::{CoordinatorError, RequestPart};
+    use plan::trace::RequestPart;
     use reports::model::Anomaly as Harm;
     use state::CheckerConfig;
 
     use super::*;
     use crate::fixture::*;
-    use crate::properties::group::fixture::{GROUP, group_config};
 
     const NAME: &str = "writes-succeed";
 
@@ -182,28 +178,6 @@ mod tests {
             }
             trace.fail(ErrorCode::NotEnoughReplicas.into(), values(0..2));
             assert_eq!(trace.outcome("writes-succeed"), expected, "after {retries} retries");
-        }
-    }
-
-    #[test]
-    fn a_delivery_timeout_explains_nothing_while_the_partition_is_available() {
-        type Meanwhile = fn(&mut TraceBuilder);
-        let cases: [(Meanwhile, Outcome); 4] = [
-            (|_| (), Outcome::UnknownHarm),
-            (|trace| _ = trace.elect(Some(0), 0, &[0]), Outcome::Harm),
-            (|trace| _ = trace.wait(30_000).fire_admin_fault(CONFIGURE), Outcome::Harm),
-            (
-                |trace| _ = trace.wait(30_000).write(0, &[1, 2], batch(0, 1, 0, 1)).commit(0, 0, 0, 1),
-                Outcome::Harm,
-            ),
-        ];
-        for (number, (meanwhile, expected)) in cases.into_iter().enumerate() {
-            let mut trace = TraceBuilder::started(config());
-            let sent_at = trace.send(values(0..2)).at();
-            meanwhile(&mut trace);
-            let left = 120_001 - (trace.at() - sent_at).as_millis() as u64;
-            trace.wait(left).fail(ClientError::Timeout, values(0..2));
-            assert_eq!(trace.outcome(NAME), expected, "case {number}");
         }
     }
 
@@ -310,29 +284,6 @@ mod tests {
         }
     }
 
-    /// Record 1 is sent after an election and arrives. Record 2 is rejected a second later, and record 3 is lost.
-    #[test]
-    fn a_rejection_explains_the_loss_of_acks_0_records_for_one_round_trip() {
-        let written = |number: u64| HistoryEvent::Acked {
-            partition: partition(),
-            acks: Acks::None,
-            is_idempotent: false,
-            base_offset: None,
-            values: values(number..number + 1),
-        };
-        for (ms, expected) in [(50, Outcome::Harm), (500, Outcome::UnknownHarm)] {
-            let mut trace =
-                TraceBuilder::started(config().with_producer(|producer| producer.acks = Acks::None));
-            trace.wait(1_000).elect(Some(1), 1, &[0, 1, 2]).lead(1, 1, 0);
-            trace.wait(10).client(PRODUCER, written(1)).poll(0, values(1..2));
-            trace.client(PRODUCER, written(2)).wait(1_000);
-            let rejection = broker::trace::ProduceRejection::NotLeader;
-            trace.node(0, Observation::ProduceRejected { log: log(), rejection });
-            trace.wait(ms).client(PRODUCER, written(3)).add_final_records(0, None, values(1..2));
-            assert_eq!(trace.outcome(NAME), expected, "{ms} ms after the rejection");
-        }
-    }
-
     #[test]
     fn record_refused_by_the_client_has_no_partition() {
         let mut trace =
@@ -353,61 +304,6 @@ mod tests {
         let mut trace = TraceBuilder::with(config);
         trace.fail(ClientError::TransactionAborted, values(3..5));
         assert_eq!(trace.outcome(NAME), Outcome::Vacuous);
-    }
-
-    #[test]
-    fn kip_345_only_a_new_coordinator_may_fence_a_member_and_only_one_that_was_not_persisted() {
-        for (is_written, is_new, expected) in
-            [(false, true, Outcome::Harm), (true, true, Outcome::Violated), (false, false, Outcome::Violated)]
-        {
-            let mut trace = TraceBuilder::started(group_config());
-            trace.coordinate(0).owns(1, vec![partition()]);
-            if is_new {
-                trace.coordinate(1);
-            }
-            let group = GROUP.into();
-            trace.client(CONSUMER, HistoryEvent::GroupRevoked { group, is_lost: true, is_saved: true });
-            trace.client(CONSUMER, HistoryEvent::GroupFenced { group: GROUP.into(), is_written });
-            assert_eq!(trace.outcome("no-fatal-errors"), expected, "{is_written} {is_new}");
-        }
-    }
-
-    #[test]
-    fn an_instance_id_is_unreleased_only_within_a_session_after_a_crash() {
-        let crash = StopKind::Crash(scenarios::model::CrashMode::Process);
-        let leave = StopKind::Halt { reason: ExitReason::ControlledShutdown };
-        for (kind, down_ms, epoch, expected) in [
-            (crash.clone(), 2_000, None, Outcome::Violated),
-            (crash.clone(), 2_000, Some(-2), Outcome::Violated),
-            (crash.clone(), 2_000, Some(1), Outcome::Harm),
-            (crash, 50_000, Some(1), Outcome::Violated),
-            (leave, 2_000, Some(1), Outcome::Violated),
-        ] {
-            let mut config = group_config();
-            let group = config.groups.get_mut(GROUP).unwrap();
-            (group.is_static, group.session_timeout.1) = (true, Duration::from_secs(45));
-            let mut trace = TraceBuilder::started(config);
-            trace.coordinate(0).owns(1, vec![partition()]);
-            let instance = Some("static".into());
-            let members = vec![MemberSnapshot {
-                member: "old".into(),
-                instance: instance.clone(),
-                epoch,
-                partitions: Vec::new(),
-            }];
-            trace.node(
-                0,
-                Observation::GroupMembers { group: GROUP.into(), group_epoch: 1, is_all: true, members },
-            );
-            trace.world(CONSUMER, WorldEvent::Stopped { kind }).wait(down_ms);
-            trace.world(CONSUMER, WorldEvent::Started { incarnation: 1 });
-            let (api, error) =
-                (broker::wire::ApiKey::ConsumerGroupHeartbeat, ErrorCode::UnreleasedInstanceId.into());
-            let response =
-                CoordinatorError { broker: plan::HostId(0), api, error, requested_at: trace.at(), instance };
-            trace.world(CONSUMER, WorldEvent::ErrorReceived(response)).halt(CONSUMER, error);
-            assert_eq!(trace.outcome("no-fatal-errors"), expected, "after {down_ms} ms");
-        }
     }
 
     #[test]
@@ -433,42 +329,6 @@ mod tests {
                 .world(host, injected)
                 .fail(ErrorCode::InvalidTopicException.into(), values(0..1));
             assert_eq!(trace.outcome(NAME), expected, "{error} for {host}");
-        }
-    }
-
-    #[test]
-    fn an_injected_error_explains_only_an_immediate_exit() {
-        for (ms, expected) in [(0, Outcome::Harm), (1_000, Outcome::Violated)] {
-            let (api, broker) = (broker::wire::ApiKey::JoinGroup, plan::HostId(0));
-            let (fault, error) = ("f".to_owned(), ErrorCode::InvalidGroupId.into());
-            let kind = StopKind::Halt { reason: ExitReason::client(error) };
-            let mut trace = TraceBuilder::started(group_config());
-            trace.wait(1).world(
-                CONSUMER,
-                WorldEvent::ErrorInjected { fault, api, error, is_applied: false, broker, parts: Vec::new() },
-            );
-            trace.wait(ms).at_same_time().world(CONSUMER, WorldEvent::Stopped { kind });
-            assert_eq!(trace.outcome("no-fatal-errors"), expected, "after {ms} ms");
-        }
-    }
-
-    #[test]
-    fn an_exit_is_explained_only_if_its_error_was_legitimate() {
-        for (largest_record, reason, expected) in [
-            (100, ExitReason::ControlledShutdown, Outcome::Held),
-            (2 << 20, ExitReason::client(ErrorCode::MessageTooLarge), Outcome::Harm),
-            (100, ExitReason::client(ErrorCode::MessageTooLarge), Outcome::Violated),
-            (2 << 20, ExitReason::client(ErrorCode::InvalidTxnState), Outcome::Violated),
-        ] {
-            let mut trace = TraceBuilder::started(
-                transform_config()
-                    .with_producer(|producer| producer.limits.max_record_bytes = largest_record),
-            );
-            trace
-                .send(values(1..2))
-                .fail(ErrorCode::MessageTooLarge.into(), values(1..2))
-                .exit(PRODUCER, reason.clone());
-            assert_eq!(trace.outcome("no-fatal-errors"), expected, "{largest_record} {reason}");
         }
     }
 }

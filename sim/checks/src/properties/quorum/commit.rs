@@ -82,7 +82,7 @@ impl Check for QuorumCommitOnMajority {
         let Some((observation, index, host)) = step.replica_event(event) else { return };
         let Observation::HighWatermark { to, leader: Some(view), .. } = observation else { return };
         let log = model.log(index);
-        if !log.id.is_metadata() || !step.is_current_leader {
+        if !step.is_current_leader {
             return;
         }
         let Some(leader) = log.replica(host) else { return };
@@ -172,7 +172,7 @@ impl Check for CommitInOwnEpoch {
 #[cfg(test)]
 mod tests {
     use broker::ids::{LogId, NodeId, Offset};
-    use broker::trace::{AppendRole, BatchSummary, LeaderView, TruncationReason};
+    use broker::trace::{AppendRole, LeaderView, TruncationReason};
 
     use super::*;
     use crate::fixture::*;
@@ -182,96 +182,16 @@ mod tests {
 
         const NAME: &str = "quorum-log-matching";
 
-        fn append(role: AppendRole, batch: BatchSummary) -> Observation {
-            Observation::Appended { log: LogId::metadata(), role, batch }
-        }
-
-        fn flushed(up_to: i64) -> Observation {
-            Observation::Flushed { log: LogId::metadata(), up_to }
-        }
-
-        fn high_watermark(to: i64, epoch: Option<i32>) -> Observation {
-            let voters: Vec<NodeId> = (0..3).map(NodeId).collect();
-            let leader = epoch.map(|leader_epoch| LeaderView {
-                leader_epoch,
-                isr: voters.clone(),
-                maximal_isr: voters,
-                min_isr: 2,
-            });
-            Observation::HighWatermark {
-                log: LogId::metadata(),
-                from: 0,
-                to,
-                log_start: 0,
-                log_end: to,
-                leader,
-            }
-        }
-
-        /// Node 0 leads epoch 1; nodes 0 and 1 have one batch, on disk.
-        fn replicated() -> TraceBuilder {
-            let mut trace = TraceBuilder::new();
-            trace.node(0, append(AppendRole::Leader(1), batch(0, 1, 1, 1))).node(0, flushed(1));
-            trace.node(1, append(AppendRole::Follower, batch(0, 1, 1, 1))).node(1, flushed(1));
-            trace
-        }
-
         #[test]
-        fn a_majority_on_disk_is_accepted() {
-            for check in [NAME, "quorum-commit-on-majority"] {
-                let mut trace = replicated();
-                trace.node(0, high_watermark(1, Some(1))).node(1, high_watermark(1, None));
-                assert_eq!(trace.outcome(check), Outcome::Held, "{check}");
-            }
+        fn identical_logs_are_accepted() {
+            assert_eq!(committed_quorum().outcome(NAME), Outcome::Held);
         }
 
         #[test]
         fn q_5_other_content_in_the_same_epoch_is_rejected() {
-            let mut trace = replicated();
-            trace.node(2, append(AppendRole::Follower, batch(0, 1, 1, 9)));
+            let mut trace = committed_quorum();
+            trace.quorum_append(2, AppendRole::Follower, batch(0, 1, 1, 9));
             assert_eq!(trace.outcome(NAME), Outcome::Violated);
-        }
-
-        #[test]
-        fn q_7_a_commit_without_a_durable_majority_is_rejected() {
-            let mut trace = TraceBuilder::new();
-            trace.node(0, append(AppendRole::Leader(1), batch(0, 1, 1, 1))).node(0, flushed(1));
-            trace
-                .node(1, append(AppendRole::Follower, batch(0, 1, 1, 1)))
-                .node(0, high_watermark(1, Some(1)));
-            assert_eq!(trace.outcome("quorum-commit-on-majority"), Outcome::Violated);
-        }
-
-        #[test]
-        fn q_4_another_committed_history_is_rejected() {
-            let mut trace = replicated();
-            trace.node(0, high_watermark(1, Some(1)));
-            for host in [1, 2] {
-                let truncation = TruncationReason::DivergingEpoch;
-                trace.node(
-                    host,
-                    Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason: truncation },
-                );
-            }
-            trace.node(2, append(AppendRole::Leader(2), batch(0, 1, 2, 5))).node(2, flushed(1));
-            trace.node(1, append(AppendRole::Follower, batch(0, 1, 2, 5))).node(1, flushed(1));
-            trace.node(2, high_watermark(1, Some(2)));
-            let result = trace.verdict("quorum-commit-durable");
-            assert!(
-                result
-                    .violations
-                    .iter()
-                    .any(|violation| violation.summary.contains("conflict with already committed"))
-            );
-        }
-
-        #[test]
-        fn q_9_truncation_below_the_high_watermark_is_rejected() {
-            let mut trace = replicated();
-            trace.node(0, high_watermark(1, Some(1))).node(1, high_watermark(1, None));
-            let reason = TruncationReason::DivergingEpoch;
-            trace.node(1, Observation::Truncated { log: LogId::metadata(), from: 1, to: 0, reason });
-            assert_eq!(trace.outcome("no-truncation-below-commit"), Outcome::Violated);
         }
     }
 

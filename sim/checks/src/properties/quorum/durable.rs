@@ -58,13 +58,7 @@ impl Check for QuorumCommitDurable {
             EventData::Node(Observation::QuorumRoleChanged { .. }) => return,
             EventData::Node(_) if step.log != Some(index) => return,
             EventData::Node(Observation::HighWatermark { .. }) => find_conflict(step, log, host),
-            _ => {
-                if is_commit_lost(log, model) {
-                    Some("no voter has the newest committed record any more")
-                } else {
-                    None
-                }
-            }
+            _ => is_commit_lost(log, model).then_some("no voter has the newest committed record any more"),
         };
         findings.evaluations += u64::from(log.committed.end() > 0);
         findings.examined += 1;
@@ -118,21 +112,18 @@ impl Check for QuorumHighWatermarkMonotone {
         let Some(host) = event.host else { return };
         let reported_offsets = slot(&mut self.reported_offsets, host.0 as usize);
         let problem = match &event.data {
-            EventData::Node(Observation::HighWatermark { log, to, leader, .. }) if log.is_metadata() => {
-                let own = check_monotone(&mut reported_offsets.committed, *to, "its high watermark");
-                let is_exposed = leader.is_some() && step.is_current_leader;
-                let lower = is_exposed && *to < self.exposed;
-                let before = self.exposed;
-                if is_exposed {
+            EventData::Node(Observation::HighWatermark { to, .. }) => {
+                let mut problem = check_monotone(&mut reported_offsets.committed, *to, "its high watermark");
+                if step.is_current_leader {
+                    let before = self.exposed;
                     self.exposed = before.max(*to);
-                }
-                own.or_else(|| {
-                    if !lower {
-                        return None;
+                    if *to < before && problem.is_none() {
+                        problem = Some(format!(
+                            "it exposes high watermark {to} after an earlier leader exposed {before}"
+                        ));
                     }
-
-                    Some(format!("it exposes high watermark {to} after an earlier leader exposed {before}"))
-                })
+                }
+                problem
             }
             EventData::Node(Observation::MetadataCommitted { offset, .. })
                 if model.node_of(host).is_some() =>
@@ -154,11 +145,8 @@ impl Check for QuorumHighWatermarkMonotone {
                 return;
             }
         };
-        findings.count_comparison(1);
-        if let Some(description) = problem {
-            let summary = format!("{}: {description} (metadata log)", model.name(host));
-            findings.report(event, model, model.metadata_log().map(|(log, _)| log), summary);
-        }
+        let problem = problem.map(|problem| format!("{}: {problem} (metadata log)", model.name(host)));
+        findings.compared(event, model, model.metadata_log().map(|(log, _)| log), problem);
     }
 }
 
@@ -200,7 +188,7 @@ impl Check for SyncedBeforePromised {
 #[cfg(test)]
 mod tests {
     use broker::ids::{LogId, NodeId};
-    use broker::trace::{AppendRole, BatchSummary, TruncationReason};
+    use broker::trace::{AppendRole, TruncationReason};
     use plan::trace::{CrashMode, WorldEvent};
     use state::CheckerConfig;
 
@@ -212,16 +200,6 @@ mod tests {
 
         const NAME: &str = "quorum-commit-durable";
 
-        fn reopened(host: u32, trace: &mut TraceBuilder, batches: &[BatchSummary]) {
-            trace.world(host, WorldEvent::Started { incarnation: 1 });
-            let log_end = batches.last().map_or(0, |batch| batch.last_offset + 1);
-            let (log, batches) = (LogId::metadata(), batches.to_vec());
-            trace.node(
-                host,
-                Observation::LogOpened { log, log_start: 0, log_end, high_watermark: 0, batches },
-            );
-        }
-
         fn leads(epoch: i32, leader: i32) -> Observation {
             Observation::QuorumRoleChanged { epoch, role: QuorumRole::Leader, leader: Some(NodeId(leader)) }
         }
@@ -232,8 +210,8 @@ mod tests {
             for host in 0..3 {
                 trace.crash(host, CrashMode::Power);
             }
-            reopened(0, &mut trace, &[batch(0, 1, 1, 1)]);
-            reopened(2, &mut trace, &[]);
+            trace.open_log(0, 1, LogId::metadata(), &[batch(0, 1, 1, 1)]);
+            trace.open_log(2, 1, LogId::metadata(), &[]);
             trace.node(0, leads(2, 0));
             assert_eq!(trace.outcome(NAME), Outcome::Held);
         }
@@ -248,7 +226,7 @@ mod tests {
             for host in 0..2 {
                 trace.crash(host, CrashMode::Power);
             }
-            reopened(1, &mut trace, &[]);
+            trace.open_log(1, 1, LogId::metadata(), &[]);
             assert_eq!(trace.outcome(NAME), Outcome::Violated);
         }
 

@@ -6,11 +6,11 @@
 
 use broker::collections::{VecMap, VecSet, sort_by_key};
 use broker::ids::{LeaderEpoch, NodeId};
-use broker::time::{Duration, Instant};
+use broker::time::Instant;
 use broker::trace::{Observation, QuorumRole};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
 use plan::{HostId, HostKind};
-use state::{CheckerConfig, EndOfRun, EvidenceStep, Model, ModelStep, QuorumState};
+use state::{EndOfRun, EvidenceStep, Model, ModelStep, QuorumState};
 
 use crate::{Check, Findings, Interest, Violation};
 
@@ -54,8 +54,7 @@ impl PreVoteQuiet {
         if *in_epoch == epoch {
             hosts.insert(host);
         }
-        let leads = model.leads_quorum(host);
-        if !leads {
+        if !model.leads_quorum(host) {
             return None;
         }
         Some(format!("leads epoch {epoch} but grants a pre-vote to {candidate}"))
@@ -229,9 +228,8 @@ impl Check for QuorumRolesLegal {
 /// A paused machine does not count, because it serves no requests.
 #[derive(Debug, Default)]
 pub struct SingleActiveController {
-    bound: Duration,
-    /// Whether each host reports itself as the active controller.
-    active: Vec<bool>,
+    /// The hosts that report themselves as the active controller.
+    active: VecSet<HostId>,
     /// The start of the current overlap, and the two active controllers.
     since: Option<(Instant, [HostId; 2])>,
 }
@@ -242,9 +240,7 @@ impl SingleActiveController {
 
     /// Returns two controllers that are both active and running, if there are two.
     fn active_pair(&self, model: &Model) -> Option<[HostId; 2]> {
-        let runs = |host: &HostId| model.is_running(*host);
-        let claimed = self.active.iter().enumerate().filter(|(_, active)| **active);
-        let mut both = claimed.map(|(index, _)| HostId(index as u32)).filter(runs);
+        let mut both = self.active.iter().copied().filter(|host| model.is_running(*host));
         Some([both.next()?, both.next()?])
     }
 
@@ -252,7 +248,10 @@ impl SingleActiveController {
     fn exceeded_bound(&self, now: Instant, model: &Model) -> Option<(Instant, String)> {
         let (since, [first, second]) = self.since?;
         let lasted = now - since;
-        let bound = self.bound + model.clock_drift(first, since).1 + model.clock_drift(second, since).1;
+        let timeout = model.config().plan.first_controller_config().quorum_fetch_timeout;
+        let bound = timeout * Self::FETCH_TIMEOUTS
+            + model.clock_drift(first, since).1
+            + model.clock_drift(second, since).1;
         if lasted <= bound {
             return None;
         }
@@ -289,12 +288,6 @@ fn with_overlap_start(mut violation: Violation, since: Instant) -> Violation {
 }
 
 impl Check for SingleActiveController {
-    fn new(config: &CheckerConfig) -> Self {
-        let active = vec![false; config.plan.hosts.len()];
-        let bound = config.plan.first_controller_config().quorum_fetch_timeout * Self::FETCH_TIMEOUTS;
-        SingleActiveController { bound, active, ..SingleActiveController::default() }
-    }
-
     fn interest(&self) -> Interest {
         Interest::CONTROLLER.and(Interest::HOST_STATE)
     }
@@ -304,16 +297,21 @@ impl Check for SingleActiveController {
         let Some(host) = event.host.filter(|host| !model.cluster().is_zookeeper_broker(*host)) else {
             return;
         };
-        let Some(active) = self.active.get_mut(host.0 as usize) else { return };
         match &event.data {
             EventData::Node(Observation::ControllerActive { active: is_active, .. }) => {
-                *active = *is_active;
+                if *is_active {
+                    self.active.insert(host);
+                } else {
+                    self.active.remove(&host);
+                }
                 findings.evaluations += u64::from(*is_active);
                 findings.examined += 1;
             }
             // The end of the run stops every node. `finish` checks an overlap that lasts until then.
             EventData::World(WorldEvent::Stopped { kind: StopKind::End }) => return,
-            EventData::World(WorldEvent::Stopped { .. } | WorldEvent::Started { .. }) => *active = false,
+            EventData::World(WorldEvent::Stopped { .. } | WorldEvent::Started { .. }) => {
+                _ = self.active.remove(&host)
+            }
             _ => {}
         }
         self.update_overlap(event, model, findings);

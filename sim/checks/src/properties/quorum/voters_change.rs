@@ -76,12 +76,9 @@ impl Check for VotersOneAtATime {
         if !leads || offset <= old_offset {
             return;
         }
-        findings.count_comparison(1);
-        if let Some(description) = check_voter_change(model, host, offset, (old_offset, &old), voters) {
-            let summary = format!("{}: {description}", model.name(host));
-            let log = model.metadata_log().map(|(log, _)| log);
-            findings.report(event, model, log, summary);
-        }
+        let problem = check_voter_change(model, host, offset, (old_offset, &old), voters);
+        let problem = problem.map(|problem| format!("{}: {problem}", model.name(host)));
+        findings.compared(event, model, model.metadata_log().map(|(log, _)| log), problem);
     }
 }
 

@@ -21,11 +21,6 @@ pub struct DeadLetters {
     copies: Vec<DeadLetter>,
 }
 
-/// Returns whether a deleted topic has had the name of this log's topic, so that a header may mean either.
-fn is_ambiguous(log: usize, model: &Model) -> bool {
-    model.deleted_logs(&model.log(log).id.partition).next().is_some()
-}
-
 fn report(letter: &DeadLetter, problem: &str, event: &TraceEvent, model: &Model, findings: &mut Findings) {
     let DeadLetter { source: (group, log), source_offset: offset, .. } = letter;
     let summary = format!(
@@ -109,7 +104,7 @@ impl DeadLetters {
         }
         // A leader cannot copy what the object store does not return, or what it does not know to be committed yet.
         let may_be_unreadable = source.replicas.values().any(|replica| offset < replica.local_start)
-            || !model.do_share_requests_succeed(&[]);
+            || !model.do_share_requests_succeed();
         if !is_empty || !may_be_unreadable {
             self.copies.push(letter.clone());
         }
@@ -136,7 +131,8 @@ impl Check for DeadLetters {
         };
         let batches = broker::log::batches(batches.clone()).map_while(Result::ok);
         for letter in batches.flat_map(|batch| model.dead_letters_in(index, &batch)) {
-            if !is_ambiguous(letter.source.1, model)
+            // A header may also mean a deleted topic of the same name.
+            if !model.was_deleted(&model.log(letter.source.1).id.partition)
                 && let Some(problem) = self.check_letter(&letter, &log.partition, model)
             {
                 report(&letter, &problem, event, model, findings);

@@ -95,7 +95,7 @@ pub struct DeliversAll {
 
 /// Returns the offsets that need nothing further.
 fn handled(key: &ShareKey, partition: &SharePartition, end: &EndOfRun, model: &Model) -> RangeSet {
-    let (mut handled, mut other_record) = (RangeSet::default(), RangeSet::default());
+    let mut other_record = RangeSet::default();
     // After a truncation, an offset that was processed may hold another record.
     if let Some((log, values)) =
         end.logs.get(&model.log(key.1).id.partition).zip(model.shares().processed_values.get(&key.0))
@@ -110,10 +110,7 @@ fn handled(key: &ShareKey, partition: &SharePartition, end: &EndOfRun, model: &M
     let has_topic = model.config().share_groups[&key.0].dead_letter_topic().is_some();
     let kept = if has_topic { &partition.dead_letters } else { &partition.rejected };
     let given_up = partition.unprocessable.ranges().flat_map(|range| kept.overlaps(range.start, range.end));
-    for (from, to) in processed.chain(given_up) {
-        handled.insert_range(from, to);
-    }
-    handled
+    processed.chain(given_up).map(|(from, to)| from..to).collect()
 }
 
 impl DeliversAll {
@@ -125,7 +122,7 @@ impl DeliversAll {
         // `failover-reads-all` covers what a moved group had not passed.
         let passed = if model.is_on_other_cluster(group) { passed.min(partition.max_start) } else { passed };
         let to =
-            if end.is_drained && !model.is_on_other_cluster(group) { log.committed.end() } else { passed };
+            if end.is_final() && !model.is_on_other_cluster(group) { log.committed.end() } else { passed };
         let Some(start) = model.first_share_start(key) else { return };
         let from = log.forks.iter().map(|fork| fork.offsets.start).fold(start, Offset::min);
         findings.count_comparison((to - from).max(0) as u64);
@@ -142,7 +139,7 @@ impl DeliversAll {
         let handled = handled(key, partition, end, model);
         // A member may still process records that the start offset has passed, unless the run has waited for it.
         let is_final = |offsets: &(Offset, Offset)| {
-            end.is_drained || partition.polled.overlaps(offsets.0, offsets.1).is_empty()
+            end.is_final() || partition.polled.overlaps(offsets.0, offsets.1).is_empty()
         };
         for (range, is_passed) in [(from..passed, true), (from.max(passed)..to, false)] {
             let gaps = handled.gaps(range.start, range.end).into_iter().filter(is_final);

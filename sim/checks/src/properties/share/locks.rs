@@ -24,8 +24,6 @@ const TIMER_SLACK: Duration = Duration::from_secs(1);
 /// stored state again. Source: KIP-932, KAFKA-18084.
 #[derive(Debug, Default)]
 pub struct OneHolder {
-    /// When each broker was last resumed.
-    resumed_at: VecMap<HostId, Instant>,
     /// By log, the brokers that have become followers, each with the number and the time of that event.
     resigned: VecMap<(usize, HostId), (u64, Instant)>,
 }
@@ -33,7 +31,6 @@ pub struct OneHolder {
 impl OneHolder {
     fn track_brokers(&mut self, event: &TraceEvent, step: &ModelStep) {
         match (&event.data, event.host, step.log) {
-            (EventData::World(_), Some(host), _) => _ = self.resumed_at.insert(host, event.at),
             (EventData::Node(Observation::BecameFollower { .. }), Some(host), Some(log)) => {
                 self.resigned.insert((log, host), (event.event, event.at));
             }
@@ -61,16 +58,14 @@ impl OneHolder {
     }
 
     /// Reports a lock that has outlived its duration, at an event that shows that the leader still has its locks.
-    fn check_expired(&self, changed: &Changed<'_>, findings: &mut Findings) {
+    fn check_expired(changed: &Changed<'_>, findings: &mut Findings) {
         let Some(load) = changed.partition.loads.get(&changed.broker) else { return };
-        let resumed_at = self.resumed_at.get(&changed.broker).copied().unwrap_or_default();
+        let Some(fault_free_since) = changed.model.fault_free_since() else { return };
         let before = changed.before(ALL).filter_map(|(offsets, record)| Some((offsets, record?)));
         for (offsets, record) in before.chain(load.records.entries()) {
             let InFlight { lock: Some(lock), write: None, .. } = record else { continue };
-            let due = resumed_at.max(lock.since + lock.duration);
-            if changed.event.at
-                > due + changed.model.nodes_clock_loss() + changed.model.fault_delay() + TIMER_SLACK
-            {
+            let due = fault_free_since.max(lock.since + lock.duration);
+            if changed.event.at > due + TIMER_SLACK {
                 let held = (changed.event.at - lock.since).as_millis();
                 let text = format!(
                     "offset {} is still locked after {held} ms, expected {} ms",
@@ -105,7 +100,7 @@ fn early_expiry(changed: &Changed<'_>, record: Option<&InFlight>) -> Option<Stri
 
 impl Check for OneHolder {
     fn interest(&self) -> Interest {
-        Interest::SHARE.and(Interest::PAUSED).and(Interest::REPLICA_ROLE)
+        Interest::SHARE.and(Interest::REPLICA_ROLE)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
@@ -115,7 +110,7 @@ impl Check for OneHolder {
         if changed.planned().is_some()
             && matches!(changed.change, ShareChange::Acquired { .. } | ShareChange::Changed { .. })
         {
-            self.check_expired(&changed, findings);
+            Self::check_expired(&changed, findings);
         }
         for (offsets, record) in changed.before(ALL) {
             let (first, holder) = (offsets.start, holder(record));
@@ -165,6 +160,8 @@ struct Failure {
     delivery_count: i16,
     /// When it failed, if nothing could keep that from being stored.
     stored_from: Option<Instant>,
+    /// Whether the time to store it has passed without a fault.
+    is_stored: bool,
 }
 
 impl DeliveryCounts {
@@ -268,29 +265,23 @@ impl DeliveryCounts {
     fn on_failure(&mut self, changed: &Changed<'_>, batch: &StateBatch) {
         let failures = self.failures.get_or_insert_with(&changed.key, RangeMap::default);
         let stored_from =
-            if changed.model.do_share_requests_succeed(&[]) { Some(changed.event.at) } else { None };
+            if changed.model.do_share_requests_succeed() { Some(changed.event.at) } else { None };
         for (offsets, known) in failures.parts(batch_offsets(batch)) {
             if known.is_none_or(|known| known.delivery_count < batch.delivery_count) {
-                failures.set(offsets, Some(Failure { delivery_count: batch.delivery_count, stored_from }));
+                failures.set(
+                    offsets,
+                    Some(Failure { delivery_count: batch.delivery_count, stored_from, is_stored: false }),
+                );
             }
         }
     }
 
     /// Compares the counts that a leader has loaded with those of the failed deliveries.
     fn check_loaded(&mut self, changed: &Changed<'_>, findings: &mut Findings) {
-        let (model, now) = (changed.model, changed.event.at);
+        let model = changed.model;
         let Some(load) = changed.partition.loads.get(&changed.broker) else { return };
         let failures = self.failures.get_or_insert_with(&changed.key, RangeMap::default);
         let is_intact = model.share_state_log(&changed.key).is_none_or(|log| model.log(log).forks.is_empty());
-        let is_stored = |failure: &Failure| {
-            is_intact
-                && failure.stored_from.is_some_and(|at| {
-                    now - at
-                        > model.disturbed_for(now - at, &[]).unwrap_or_default()
-                            + model.round_trips(4)
-                            + TIMER_SLACK
-                })
-        };
         for (offsets, record) in load.records.parts(load.start..Offset::MAX) {
             if record.as_ref().is_some_and(|record| record.state != RecordState::Available) {
                 continue;
@@ -298,7 +289,8 @@ impl DeliveryCounts {
             let loaded = record.map_or(0, |record| record.delivery_count);
             for (offsets, failure) in failures.parts(offsets) {
                 let count = failure.map_or(0, |failure| failure.delivery_count);
-                if loaded > count || loaded < count && failure.as_ref().is_some_and(is_stored) {
+                let is_stored = is_intact && failure.is_some_and(|failure| failure.is_stored);
+                if loaded > count || loaded < count && is_stored {
                     let text = format!(
                         "offset {} is stored with delivery count {loaded}, expected {count}",
                         offsets.start
@@ -312,7 +304,18 @@ impl DeliveryCounts {
 
 impl Check for DeliveryCounts {
     fn interest(&self) -> Interest {
-        Interest::SHARE
+        Interest::SHARE.and(Interest::TICK)
+    }
+
+    fn tick(&mut self, event: &TraceEvent, model: &Model, _findings: &mut Findings) {
+        let Some(since) = model.fault_free_since() else { return };
+        for failures in self.failures.values_mut() {
+            failures.retain(|_, failure| {
+                failure.is_stored |=
+                    failure.stored_from.is_some_and(|at| since <= at && event.at - at > TIMER_SLACK);
+                true
+            });
+        }
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
@@ -336,6 +339,7 @@ impl Check for DeliveryCounts {
             ShareChange::Initialized { .. } if let Some(failures) = self.failures.get_mut(&changed.key) => {
                 failures.retain(|_, failure| {
                     failure.stored_from = None;
+                    failure.is_stored = false;
                     true
                 });
             }

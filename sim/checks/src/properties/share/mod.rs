@@ -7,7 +7,6 @@
 //! | `progress.rs` | `share-acknowledged-once`, `share-start-offset` |
 //! | `settings.rs` | `share-settings-applied` |
 //! | `members.rs` | `share-members-agree` |
-//! | `sessions.rs` | `share-sessions` |
 //! | `dead_letters.rs` | `share-dead-letters` |
 //! | `delivery.rs` | `share-reads-committed`, `share-delivers-all` |
 
@@ -18,7 +17,6 @@ pub(crate) mod fixture;
 mod locks;
 mod members;
 mod progress;
-mod sessions;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -36,7 +34,6 @@ pub use delivery::{DeliversAll, ReadsCommitted};
 pub use locks::{DeliveryCounts, OneHolder};
 pub use members::MembersAgree;
 pub use progress::{AcknowledgedOnce, StartOffset};
-pub use sessions::Sessions;
 pub use settings::SettingsApplied;
 
 use state::{InFlight, LogModel, Model, ShareKey, SharePartition};

@@ -128,7 +128,7 @@ impl StartOffset {
             ShareChange::Written { write, error: None } => {
                 if let Some(&(broker, id, start)) = self.writing.get(key)
                     && (broker, id) == (changed.broker, write)
-                    && model.do_share_requests_succeed(&[])
+                    && model.do_share_requests_succeed()
                 {
                     self.stored.insert(key.clone(), start);
                 }

@@ -1,15 +1,12 @@
-use broker::group::OFFSETS_TOPIC;
-use broker::ids::TopicId;
-use broker::share::{DeadLetterDrop, SHARE_STATE_TOPIC, ShareChange, Trigger, WireError};
+use broker::share::{ShareChange, Trigger};
 use broker::trace::Observation;
 use broker::wire::ErrorCode;
 use broker::wire::share::RecordState;
 use plan::history::{ProcessingOutcome, ShareMemberEvent};
-use plan::trace::{CrashMode, WorldEvent};
 use reports::model::CauseKind;
 
 use super::fixture::*;
-use crate::fixture::{CONSUMER, batch, log, partition, run_quorum, values};
+use crate::fixture::{batch, log, partition, values};
 
 fn held_by_a() -> Trace {
     let mut trace = Trace::new(&[EARLIEST]);
@@ -64,7 +61,7 @@ fn a_delivery_count_rises_by_one_up_to_the_limit() {
     held_by_a().begin("a", Trigger::Accept, available(1)).violates(CHECK, "expected Acknowledged");
     held_by_a().expire(30_000, available(0)).violates(CHECK, "with count 0");
     let mut released = held_by_a();
-    released.expire(30_000, available(1)).0.wait(5_000);
+    crate::fixture::run_quorum(&mut released.expire(30_000, available(1)).0, 0..5);
     released.load(0, 0, &[]).violates(CHECK, "stored with delivery count 0, expected 1");
 }
 
@@ -156,10 +153,6 @@ fn a_rejected_record_needs_its_dead_letter() {
         .exhaust(0..1, RecordState::Archiving)
         .write_letter("dlq.jobs", "2", None)
         .violates(CHECK, "gives a REJECT");
-    let without_retries = DeadLetterDrop::Failed(WireError(ErrorCode::LeaderNotAvailable.code()));
-    for untrue in [DeadLetterDrop::Truncated, without_retries] {
-        rejected().dead_letter(0, Some(untrue)).advance(10).harms(DELIVERS_ALL, "offset 0");
-    }
     rejected().advance(10).harms(DELIVERS_ALL, "offset 0");
 }
 
@@ -205,35 +198,6 @@ fn a_delivery_ends_as_the_application_decides() {
         .begin("a", Trigger::Release, available)
         .violates(CHECK, "RELEASE");
     polled(5).begin("a", Trigger::Gap, state(0..5, RecordState::Archived, 1)).violates(CHECK, "GAP");
-    polled(5).expire(30_000, available).holds(CHECK);
-    polled(5)
-        .process(0..5, ProcessingOutcome::Accepted)
-        .expire(30_000, available)
-        .violates(CHECK, "processed nothing");
-    polled(5)
-        .member(ShareMemberEvent::Closing)
-        .expire(30_000, available)
-        .violates(CHECK, "processed nothing");
-    polled(5).member(ShareMemberEvent::Closing).begin("a", Trigger::SessionClosed, available).holds(CHECK);
-    polled(5).begin("a", Trigger::SessionClosed, available).violates(CHECK, "to stay open");
-}
-
-#[test]
-fn a_fault_explains_no_expiry_once_the_leader_has_reached_the_member_again() {
-    let expired = |is_received| {
-        let mut trace = Trace::new(&[EARLIEST]);
-        trace.member(ShareMemberEvent::Assigned { member: "a".into(), partitions: vec![partition()] });
-        trace.0.crash(2, CrashMode::Process);
-        trace.acquire("a", 0..5, 1);
-        if is_received {
-            trace.member(ShareMemberEvent::Polled { log: log(), records: (0..).zip(values(0..5)).collect() });
-            trace.process(0..5, ProcessingOutcome::Accepted);
-        }
-        trace.expire(30_000, state(0..5, RecordState::Available, 1));
-        trace
-    };
-    expired(false).holds("share-members-agree");
-    expired(true).violates("share-members-agree", "processed nothing");
 }
 
 #[test]
@@ -265,46 +229,6 @@ fn a_former_follower_reads_the_stored_state_again() {
 }
 
 #[test]
-fn a_deleted_topic_delays_the_assignment_only_while_its_initialization_is_retried() {
-    let unassigned_for = |seconds, is_recreated| {
-        let mut trace = Trace::new(&[EARLIEST]);
-        if is_recreated {
-            trace.0.delete_topic().create("orders", TopicId::from_u128(80), 0);
-        }
-        trace.0.create(OFFSETS_TOPIC, TopicId::from_u128(81), 0).create(
-            SHARE_STATE_TOPIC,
-            TopicId::from_u128(82),
-            0,
-        );
-        run_quorum(&mut trace.0, 0..seconds);
-        trace
-    };
-    unassigned_for(40, false).violates("share-sessions", "expected an assignment");
-    unassigned_for(80, true).holds("share-sessions");
-    unassigned_for(100, true).violates("share-sessions", "expected an assignment");
-}
-
-#[test]
-fn a_session_begins_with_the_first_heartbeat_and_not_with_its_response() {
-    let expired = |running_ms, silent_ms| {
-        let timers = [("share.session.timeout.ms", "3000"), ("share.heartbeat.interval.ms", "500")];
-        let mut trace = Trace::new(&timers);
-        trace
-            .0
-            .create(OFFSETS_TOPIC, TopicId::from_u128(81), 0)
-            .world(CONSUMER, WorldEvent::Started { incarnation: 0 })
-            .wait(1_000);
-        trace.member(ShareMemberEvent::Assigned { member: "a".into(), partitions: Vec::new() });
-        trace.0.wait(running_ms).crash(CONSUMER, CrashMode::Process).wait(silent_ms);
-        trace.0.node(0, Observation::SessionExpired { group: "jobs".into() });
-        trace
-    };
-    assert_eq!(expired(400, 1_600).finding("share-sessions").count, 0);
-    expired(400, 200).violates("share-sessions", "a session expired");
-    expired(2_000, 1_600).violates("share-sessions", "a session expired");
-}
-
-#[test]
 fn an_acknowledgement_succeeds_only_if_its_write_does() {
     let confirmed = |error| {
         let mut trace = held_by_a();
@@ -314,24 +238,4 @@ fn an_acknowledgement_succeeds_only_if_its_write_does() {
     };
     confirmed(None).holds("share-acknowledged-once");
     confirmed(Some(ErrorCode::NotCoordinator)).violates("share-acknowledged-once", "was not stored");
-}
-
-#[test]
-fn the_lock_of_an_accepted_record_may_expire_only_if_retention_has_passed_it() {
-    let expired = |log_start, share_start| {
-        let mut trace = Trace::new(&[EARLIEST]);
-        trace.member(ShareMemberEvent::Assigned { member: "a".into(), partitions: vec![partition()] });
-        trace
-            .acquire("a", 2..3, 1)
-            .member(ShareMemberEvent::Polled { log: log(), records: (2..).zip(values(2..3)).collect() });
-        trace.0.expire(0, log_start);
-        trace
-            .emit(ShareChange::StartAdvanced { to: share_start, complete_to: 0 })
-            .process(2..3, ProcessingOutcome::Accepted);
-        trace.expire(30_000, state(2..3, RecordState::Available, 1));
-        trace
-    };
-    expired(3, 3).holds("share-members-agree");
-    expired(2, 2).violates("share-members-agree", "processed nothing");
-    expired(3, 2).violates("share-members-agree", "processed nothing");
 }

@@ -32,7 +32,7 @@ pub use pull_queries::{PullQueryAvailability, PullQueryResults};
 pub use results::StreamResults;
 pub use standbys::StandbysConfigured;
 pub use stores::StoresMatch;
-pub use tasks::{TaskOwnedOnce, TasksBalanced};
+pub use tasks::TaskOwnedOnce;
 pub use threads::{PollsInTime, TaskLockedOnce};
 
 use state::{ContributingEvent, EndOfRun, LogModel, Model};
@@ -82,7 +82,7 @@ const UNKNOWN_CHANGELOG: &str = "the changelog was compacted, deleted or mirrore
 /// Returns the offsets of a changelog for which the end of the run shows what a store must have had there. The final
 /// contents reach up to the first open transaction, and to the high watermark of the last leader.
 fn known_offsets(changelog: &TopicPartition, log: &LogModel, end: &EndOfRun, model: &Model) -> Range<Offset> {
-    let is_known = end.is_drained
+    let is_known = end.is_final()
         && end.contents.contains_key(changelog)
         && !model.was_deleted(changelog)
         && !model.config().is_copy(&changelog.topic)

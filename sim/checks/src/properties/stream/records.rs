@@ -42,7 +42,7 @@ impl Application<'_> {
             Some(false)
         } else if held.binary_search_by_key(&(offset, Some(id)), |(offset, id, _)| (*offset, *id)).is_ok() {
             Some(true)
-        } else if log.was_discarded(offset) {
+        } else if log.is_forked_at(offset) {
             Some(false)
         } else if !self.spec.is_exactly_once || offset < log.compacted.end {
             Some(true)

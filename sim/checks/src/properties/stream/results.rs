@@ -50,7 +50,7 @@ impl Check for StreamResults {
             let application = Application { name, spec, records, end, model };
             report_uncommitted_input(application, findings);
             report_malformed_input(application, findings);
-            if end.is_drained {
+            if end.is_final() {
                 report_unreadable_output(application, findings);
             }
             self.compare_results(application, findings);
@@ -239,14 +239,14 @@ fn report_uncommitted_input(application: Application<'_>, findings: &mut Finding
         let required = if is_reset { InputStage::InTransaction } else { InputStage::Committed };
         let is_due = |record: &ReceivedRecord| {
             let log = model.log(record.log);
-            record.stage < required && !log.is_deleted && !log.was_discarded(record.offset)
+            record.stage < required && !log.is_deleted && !log.is_forked_at(record.offset)
         };
         let mut rest = &input.records[..];
         for run in input.records.chunk_by(|a, b| is_due(a) == is_due(b) && a.offset + 1 == b.offset) {
             rest = &rest[run.len()..];
             let (first, last) = (&run[0], &run[run.len() - 1]);
             let passing = rest.iter().find(|later| later.stage == InputStage::Committed);
-            if !is_due(first) || passing.is_none() && !end.is_drained {
+            if !is_due(first) || passing.is_none() && !end.is_final() {
                 continue;
             }
             let offsets = first.offset..last.offset + 1;

@@ -18,6 +18,8 @@ struct Transaction {
     records: Option<Range<i64>>,
     sent: u64,
     acked: u64,
+    /// The records whose send has failed, until the producer ends the transaction or stops.
+    failed: u64,
     /// The log and the first offset of the last acknowledged batch.
     location: Option<(usize, Offset)>,
     is_checkpointed: bool,
@@ -48,7 +50,11 @@ impl Check for TransactionsCommit {
     }
 
     fn interest(&self) -> Interest {
-        Interest::TRANSACTION.and(Interest::SENT).and(Interest::ACKED).and(Interest::STOPPED)
+        Interest::TRANSACTION
+            .and(Interest::SENT)
+            .and(Interest::ACKED)
+            .and(Interest::FAILED)
+            .and(Interest::STOPPED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, _findings: &mut Findings) {
@@ -58,6 +64,7 @@ impl Check for TransactionsCommit {
         }
         let Some(last) = all.last_mut() else { return };
         match &event.data {
+            EventData::Client(HistoryEvent::Failed { values, .. }) => last.failed += values.len() as u64,
             EventData::Client(HistoryEvent::Sent { values, .. }) => {
                 last.records.get_or_insert(values.ids()).end = values.ids().end;
                 last.sent += values.count();
@@ -68,18 +75,32 @@ impl Check for TransactionsCommit {
             }
             EventData::Client(HistoryEvent::TransactionCheckpointed) => last.is_checkpointed = true,
             EventData::Client(HistoryEvent::TransactionEnded { is_committed: Some(false) }) => {
-                last.is_abandoned = true
+                last.is_abandoned = true;
+                last.failed = 0;
             }
-            EventData::Client(HistoryEvent::TransactionEnded { .. }) => last.acked = last.sent,
+            EventData::Client(HistoryEvent::TransactionEnded { .. }) => {
+                last.acked = last.sent;
+                last.failed = 0;
+            }
             EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
-                last.is_abandoned |= last.acked < last.sent
+                last.is_abandoned |= last.acked < last.sent;
+                last.failed = 0;
             }
             _ => {}
         }
     }
 
-    fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
+    fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for producer in &model.config().producers {
+            let last = self.0.get(&producer.host).and_then(|all| all.last());
+            if let Some(stuck) = last.filter(|last| last.failed > 0 && !last.is_abandoned && end.is_final()) {
+                let name = model.name(producer.host);
+                let summary =
+                    format!("{} sends of {name} failed, and it cannot abort their transaction", stuck.failed);
+                let anomaly =
+                    Anomaly::new(AnomalyKind::Unresolved, [Subject::Client(producer.host).whole()], summary);
+                findings.anomaly(anomaly.in_topic(&producer.topic).with_record_count(stuck.failed));
+            }
             let replays = producer.has_checkpoints();
             let all = self.0.get(&producer.host).into_iter().flatten();
             for commit in all.filter(|commit| commit.is_checkpointed || !replays) {

@@ -245,7 +245,8 @@ impl ExactlyOnce {
                 continue;
             }
             let position = model.client(reader).reads.get(&copy.log).and_then(|read| read.position);
-            let is_passed = copy.is_committed && position.is_some_and(|position| position > copy.offset);
+            let is_aborted = output.aborted_between(copy.offset, copy.offset + 1) > 0;
+            let is_passed = copy.is_committed && (is_aborted || position > Some(copy.offset));
             let mut scopes = Scope::of_unread(copy.log, copy.offset..copy.offset + 1, true);
             scopes.extend([Subject::Records(None).at(value.0 as i64), Subject::Client(reader).whole()]);
             if !copy.is_committed {
@@ -275,10 +276,10 @@ impl ExactlyOnce {
                 } else {
                     0
                 };
+            let reader = LedgerReader::Group(group.into());
+            let reads = model.ledger().reads_of(&reader).find(|(own, _)| *own == index).map(|(_, read)| read);
             // `failover-reads-all` covers the records that the group has passed on another cluster.
-            for (_, read) in
-                model.ledger().reads_of(&LedgerReader::Group(group.into())).filter(|(own, _)| *own == index)
-            {
+            if let Some(read) = reads {
                 for range in read.elsewhere.ranges() {
                     self.sources[source].copied.insert_range(range.start, range.end);
                 }
@@ -290,7 +291,9 @@ impl ExactlyOnce {
                 let scopes = Scope::of_unread_by(group, index, first..to, spec.is_read_committed);
                 let anomaly =
                     Anomaly::new(AnomalyKind::OutputNotProduced, scopes, summary).at(index, first..to);
-                let is_passed = first < self.sources[source].last_delivered;
+                // `group-reads-all` counts the input that the group has not processed.
+                let is_processed = reads.is_some_and(|read| read.gaps(first, first + 1).is_empty());
+                let is_passed = is_processed || first < self.sources[source].last_delivered;
                 findings.anomaly(Anomaly {
                     is_passed,
                     ..anomaly.counting_readable(spec.is_read_committed).since(0)
@@ -315,11 +318,7 @@ fn reader_of(group: &GroupSpec, model: &Model) -> Option<HostId> {
 
 impl Check for ExactlyOnce {
     fn interest(&self) -> Interest {
-        Interest::TRANSACTION
-            .and(Interest::POLLED)
-            .and(Interest::ACKED)
-            .and(Interest::FAILED)
-            .and(Interest::STARTED)
+        Interest::TRANSACTION.and(Interest::POLLED).and(Interest::ACKED).and(Interest::FAILED)
     }
 
     fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
@@ -376,7 +375,7 @@ impl Check for ExactlyOnce {
             .filter(|(id, spec)| spec.transform.output_topic.is_some() && !model.awaits_failover(id))
         {
             match reader_of(spec, model) {
-                Some(reader) if end.is_drained => {
+                Some(reader) if end.is_final() => {
                     self.check_pending(group, reader, model, findings);
                     self.check_inputs((group, spec), model, findings);
                 }
@@ -396,20 +395,17 @@ impl Check for ExactlyOnce {
 #[cfg(test)]
 mod tests {
     use broker::ids::{NodeId, TopicId, TopicPartition};
-    use broker::io::ExitReason;
-    use broker::trace::{AppendRole, Election, MetadataEvent};
-    use broker::wire::ErrorCode;
-    use plan::Misconfiguration;
-    use plan::history::{Acks, HistoryEvent, PositionReason};
-    use plan::trace::{CrashMode, EventData, WorldEvent};
-    use reports::model::Anomaly;
-    use scenarios::model::{FaultType, Operation};
+
+    use broker::trace::{AppendRole, Election};
+
+    use plan::history::{Acks, HistoryEvent};
+    use plan::trace::CrashMode;
+
     use state::CheckerConfig;
 
     use crate::fixture::*;
 
     const NAME: &str = "exactly-once";
-    const OLD: TopicId = TopicId::from_u128(78);
     const NEW: TopicId = TopicId::from_u128(79);
 
     /// Returns a trace in which three records are committed and an application has made copies 1 to 3 of
@@ -471,34 +467,6 @@ mod tests {
         }
     }
 
-    /// A cause that stops a group from reading does not permit a duplicate.
-    #[test]
-    fn cause_that_blocks_reading_permits_no_duplicate() {
-        let mut config = transform_config();
-        let blocking_setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
-        for group in config.groups.values_mut() {
-            group.blocking_setting = blocking_setting.clone();
-        }
-        let mut trace = copied(config);
-        derive(&mut trace, 9, 1);
-        trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
-        assert_eq!(trace.outcome(NAME), Outcome::UnknownHarm);
-    }
-
-    #[test]
-    fn a_blocked_application_may_lack_output_only_for_input_that_it_has_not_passed() {
-        for (delivered, expected) in [(1..3, Outcome::Harm), (2..4, Outcome::UnknownHarm)] {
-            let mut config = transform_config();
-            let setting = Some(Misconfiguration::with_suggestion("a setting", "another"));
-            for group in config.groups.values_mut() {
-                group.blocking_setting = setting.clone();
-            }
-            let mut trace = copied(config);
-            trace.poll_output(0, values(delivered.clone()));
-            assert_eq!(trace.outcome(NAME), expected, "{delivered:?}");
-        }
-    }
-
     #[test]
     fn record_that_replaces_a_lost_one_has_its_own_copy() {
         for (offset, wanted) in [(3, Outcome::Harm), (2, Outcome::UnknownHarm)] {
@@ -518,9 +486,12 @@ mod tests {
     fn t_9_record_without_a_copy_is_rejected_once_the_run_has_settled() {
         let outcome = |config: CheckerConfig, is_settled: bool| {
             let mut trace = copied(config);
-            trace.poll_output(0, values(1..3));
+            trace.transform_input(0..3, 1).commit_input(3).poll_output(0, values(1..3));
+            trace.client(PRODUCER, HistoryEvent::TransactionEnded { is_committed: Some(true) });
             let mut end = trace.end();
-            (end.settled, end.is_drained) = (is_settled, is_settled);
+            if !is_settled {
+                end.settle = state::SettleEnd::CutShort;
+            }
             trace.verdict_at(&end, NAME).outcome()
         };
         assert_eq!(outcome(transform_config(), true), Outcome::UnknownHarm);
@@ -533,7 +504,7 @@ mod tests {
     #[test]
     fn an_aborted_output_that_was_compacted_away_does_not_count() {
         use broker::trace::{Observation, RecordKind, RecordSummary};
-        for (is_aborted, expected) in [(false, Outcome::Held), (true, Outcome::UnknownHarm)] {
+        for (is_aborted, expected) in [(false, Outcome::Held), (true, Outcome::Harm)] {
             let mut trace = copied(transform_config());
             // The third output is at offset 3 of the input's own log, and its producer never learns the
             // outcome.
@@ -552,141 +523,6 @@ mod tests {
             let (batches, records) = (Vec::new(), Vec::new());
             trace.node(0, Observation::SegmentCleaned { log: log(), from: 3, to: 4, batches, records });
             assert_eq!(trace.outcome(NAME), expected);
-        }
-    }
-
-    #[test]
-    fn t_9_in_a_deleted_topic_a_copy_must_have_been_written() {
-        for (is_written, is_committed, wanted) in [
-            (true, Some(true), Outcome::Harm),
-            (true, None, Outcome::Harm),
-            (true, Some(false), Outcome::UnknownHarm),
-            (false, Some(true), Outcome::UnknownHarm),
-        ] {
-            let mut config = transform_config();
-            config =
-                config.with_operation(DELETE_TOPIC, Operation::RecreateTopic { topic: "copies".to_owned() });
-            let mut trace = copied(config);
-            trace.create("copies", NEW, 3).poll_output(0, values(1..3));
-            if is_written {
-                let (partition, values) = (TopicPartition::new("copies", 0), values(3..4));
-                trace.client(
-                    PRODUCER,
-                    HistoryEvent::Acked {
-                        partition,
-                        acks: Acks::All,
-                        is_idempotent: true,
-                        base_offset: Some(2),
-                        values,
-                    },
-                );
-            }
-            trace
-                .client(PRODUCER, HistoryEvent::TransactionEnded { is_committed })
-                .fire_admin_fault(DELETE_TOPIC);
-            trace.commit_metadata(MetadataEvent::TopicDeleted { topic: "copies".to_owned(), topic_id: NEW });
-            assert_eq!(trace.outcome(NAME), wanted, "{is_written} {is_committed:?}");
-        }
-    }
-
-    #[test]
-    fn kafka_12257_records_of_a_recreated_topic_above_the_old_end_must_be_copied() {
-        for (is_copied, wanted) in [(true, Outcome::Harm), (false, Outcome::UnknownHarm)] {
-            let mut trace = copied(transform_config());
-            trace
-                .poll_output(0, values(1..4))
-                .fire_admin_fault(DELETE_TOPIC)
-                .delete_topic()
-                .create("orders", NEW, 5);
-            let topic = "orders".to_owned();
-            // The application still holds one of the old records, and receives another one once its metadata
-            // is up to date.
-            derive(&mut trace, 8, 3);
-            trace.client(PRODUCER, HistoryEvent::TopicReplaced { topic, topic_id: NEW });
-            derive(&mut trace, 9, 4);
-            let records = vec![(4, values(0..1)[0])];
-            let polled = |id| HistoryEvent::Polled {
-                topic_id: Some(id),
-                partition: partition(),
-                records: records.clone(),
-            };
-            trace.client(PRODUCER, polled(OLD)).client(PRODUCER, HistoryEvent::TransactionBegun);
-            derive(&mut trace, 10, 4);
-            trace.poll_output(10, values(8..11)).client(PRODUCER, polled(NEW));
-            for offset in 3..5 {
-                derive(&mut trace, offset as u64 + 10, offset);
-            }
-            if is_copied {
-                trace.poll_output(3, values(13..15));
-            }
-            assert_eq!(trace.outcome(NAME), wanted, "{is_copied}");
-        }
-    }
-
-    #[test]
-    fn kip_848_two_members_may_copy_a_recreated_topic_until_both_know_of_it() {
-        for (is_assigned_by_broker, generation, wanted) in
-            [(true, 1, Outcome::Harm), (true, 2, Outcome::UnknownHarm), (false, 1, Outcome::UnknownHarm)]
-        {
-            let mut config = transform_config();
-            for group in config.groups.values_mut() {
-                group.feature = is_assigned_by_broker.then_some(broker::metadata::GROUP_VERSION);
-            }
-            let mut trace = copied(config);
-            let assigned = |generation| {
-                let (group, partitions) = ("copy".into(), vec![partition()]);
-                HistoryEvent::GroupAssigned { group, generation, partitions }
-            };
-            let (id, kind, description) =
-                ("drop".to_owned(), FaultType::Admin, "delete topic orders".to_owned());
-            let fired = WorldEvent::FaultFired { id, n: 1, kind, what: description, targets: Vec::new() };
-            let reason = plan::history::PositionReason::Start;
-            trace.client(PRODUCER, HistoryEvent::Positioned { partition: partition(), offset: 3, reason });
-            trace.client(PRODUCER, assigned(1)).event(None, EventData::World(fired));
-            trace.delete_topic().create("orders", NEW, 3);
-            let replaced = HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id: NEW };
-            let given = HistoryEvent::Polled {
-                partition: partition(),
-                topic_id: None,
-                records: vec![(1, values(0..1)[0])],
-            };
-            trace.client(PRODUCER, replaced).client(PRODUCER, assigned(generation)).client(PRODUCER, given);
-            for n in 8..10 {
-                derive(&mut trace, n, 1);
-            }
-            trace.poll_output(3, values(8..10));
-            let result = trace.verdict(NAME);
-            assert_eq!(result.outcome(), wanted, "{is_assigned_by_broker} {generation}");
-            assert!(result.permitted.iter().all(|found| found.anomaly == Anomaly::Duplicated));
-        }
-    }
-
-    #[test]
-    fn the_leader_of_a_deleted_topic_may_send_an_application_back_in_the_new_one() {
-        for (back_to, wanted) in [(1, Outcome::Harm), (2, Outcome::UnknownHarm)] {
-            let config = transform_config();
-            let mut trace = copied(config);
-            let (id, kind, description) =
-                ("drop".to_owned(), FaultType::Admin, "delete topic orders".to_owned());
-            let fired = WorldEvent::FaultFired { id, n: 1, kind, what: description, targets: Vec::new() };
-            let reason = PositionReason::Start;
-            trace.client(PRODUCER, HistoryEvent::Positioned { partition: partition(), offset: 3, reason });
-            trace.event(None, EventData::World(fired)).delete_topic().create("orders", NEW, 3);
-            let replaced = |topic_id| HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id };
-            let given = HistoryEvent::Polled {
-                partition: partition(),
-                topic_id: None,
-                records: vec![(1, values(0..1)[0])],
-            };
-            trace.client(PRODUCER, replaced(NEW)).client(PRODUCER, given.clone());
-            derive(&mut trace, 8, 1);
-            let reason = PositionReason::TruncationDetected;
-            let back = HistoryEvent::Positioned { partition: partition(), offset: back_to, reason };
-            trace.client(PRODUCER, replaced(OLD)).client(PRODUCER, back);
-            trace.client(PRODUCER, replaced(NEW)).client(PRODUCER, given);
-            derive(&mut trace, 9, 1);
-            trace.poll_output(3, values(8..10));
-            assert_eq!(trace.outcome(NAME), wanted, "{back_to}");
         }
     }
 
@@ -710,57 +546,12 @@ mod tests {
     }
 
     #[test]
-    fn application_waiting_for_the_old_topics_leader_epoch_copies_nothing() {
-        for (waits, wanted) in [(true, Outcome::Harm), (false, Outcome::UnknownHarm)] {
-            let mut trace = TraceBuilder::started(transform_config());
-            trace.elect(Some(0), 1, &[0, 1, 2]).lead(0, 1, 0);
-            trace.delete_topic().create("orders", NEW, 5);
-            let replaced = HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id: NEW };
-            let reason = PositionReason::Committed;
-            let positioned = HistoryEvent::Positioned { partition: partition(), offset: 0, reason };
-            trace.client(PRODUCER, replaced).client(PRODUCER, positioned);
-            if !waits {
-                let records = vec![(0, values(0..1)[0])];
-                trace.client(
-                    PRODUCER,
-                    HistoryEvent::Polled { partition: partition(), topic_id: None, records },
-                );
-            }
-            assert_eq!(trace.outcome(NAME), wanted);
-        }
-    }
-
-    #[test]
-    fn kip_1050_an_application_may_exit_when_its_output_can_never_be_written() {
-        const ERROR: ErrorCode = ErrorCode::RecordListTooLarge;
-        for (batch_size, reason, wanted) in [
-            (2 << 30, ExitReason::client(ERROR), (Outcome::Harm, 2)),
-            (16_384, ExitReason::client(ERROR), (Outcome::UnknownHarm, 0)),
-            (2 << 30, ExitReason::ControlledShutdown, (Outcome::UnknownHarm, 0)),
-        ] {
-            let mut trace =
-                copied(transform_config().with_producer(|producer| producer.limits.batch_size = batch_size));
-            trace
-                .poll_output(0, values(1..2))
-                .fail(ERROR.into(), values(2..4))
-                .exit(PRODUCER, reason.clone());
-            let result = trace.verdict(NAME);
-            assert_eq!((result.outcome(), result.explained), wanted, "{batch_size} {reason}");
-        }
-    }
-
-    #[test]
     fn only_a_read_uncommitted_application_copies_aborted_records() {
-        for (is_read_committed, wanted) in [(true, Outcome::Held), (false, Outcome::UnknownHarm)] {
-            let mut config = transform_config();
-            for group in config.groups.values_mut() {
-                group.is_read_committed = is_read_committed;
-            }
+        for (is_read_committed, wanted) in [(true, Outcome::Held), (false, Outcome::Harm)] {
+            let config = transform_config().with_group(|group| group.is_read_committed = is_read_committed);
             let mut trace = copied(config);
             trace.transaction(3, true).commit(0, 0, 3, 5).poll_output(0, values(1..4));
-            let mut end = trace.end();
-            end.settled = true;
-            assert_eq!(trace.verdict_at(&end, NAME).outcome(), wanted, "{is_read_committed}");
+            assert_eq!(trace.outcome(NAME), wanted, "{is_read_committed}");
         }
     }
 

@@ -108,8 +108,7 @@ impl Check for NoAbortedReads {
             // The outcome of an earlier incarnation's transaction is unknown.
             EventData::World(WorldEvent::Started { .. }) => self.ended(host, false, model, findings),
             EventData::Client(HistoryEvent::Sent { values, .. }) => {
-                let records = self.open.get_mut(&host).into_iter();
-                for records in records {
+                if let Some(records) = self.open.get_mut(&host) {
                     *records = Some((records.map_or(values.first, |(first, _)| first), values.last));
                 }
             }
@@ -179,10 +178,8 @@ mod tests {
             (true, false, false, vec![]),
             (true, true, true, vec![]),
         ] {
-            let mut config = transform_config();
-            for group in config.groups.values_mut() {
-                group.transform.output_topic = Some("orders".to_owned());
-            }
+            let mut config = transform_config()
+                .with_group(|group| group.transform.output_topic = Some("orders".to_owned()));
             let reader = &mut config.consumers[0];
             (reader.topic, reader.is_read_committed) = ("orders".to_owned(), false);
             reader.is_verifier = is_verifier;

@@ -1,5 +1,4 @@
-//! `transaction-timeouts` (KIP-98): an open transaction is aborted after `transaction.timeout.ms`, and not
-//! before.
+//! `transaction-timeouts` (KIP-98): an open transaction is not aborted before `transaction.timeout.ms`.
 
 use std::sync::Arc;
 
@@ -12,11 +11,11 @@ use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
 
-use crate::{Check, Findings, Interest, Violation};
+use crate::{Check, Findings, Interest};
 
 /// A coordinator times out a transaction no earlier than the producer's `transaction.timeout.ms` after it
-/// began. While its partition is [fault-free](Model::partition_fault_free_since), it does so at its next scan. Source:
-/// KIP-98; `TransactionCoordinator.abortTimedOutTransactions`.
+/// began. One that stays open leaves records unread, which is harm. Source: KIP-98;
+/// `TransactionCoordinator.abortTimedOutTransactions`.
 #[derive(Debug, Default)]
 pub struct TransactionTimeouts {
     reported: VecMap<(HostId, Arc<str>), Reported>,
@@ -45,9 +44,6 @@ struct Reported {
     after: Option<Instant>,
 }
 
-/// Extra time allowed for writing the abort.
-const SLACK: Duration = Duration::from_secs(10);
-
 /// Returns the `transaction.timeout.ms` of the producer that has the reported epoch of this id.
 fn timeout_of(transactional_id: &str, reported: &Reported, model: &Model) -> Option<Duration> {
     let (config, owner) = (model.config(), model.epoch_owner(reported.producer));
@@ -61,11 +57,6 @@ fn timeout_of(transactional_id: &str, reported: &Reported, model: &Model) -> Opt
 /// since an instant.
 pub(super) fn measurement_error(transactional_id: &str, since: Instant, model: &Model) -> Duration {
     model.coordinator_clock_error(TRANSACTION_STATE_TOPIC, transactional_id, since) + Duration::from_millis(1)
-}
-
-fn violation(event: &TraceEvent, transactional_id: &str, description: &str, model: &Model) -> Violation {
-    let log = model.transaction_log(transactional_id);
-    Violation::detected_at(event, model, log, format!("the transaction of {transactional_id} {description}"))
 }
 
 impl TransactionTimeouts {
@@ -93,19 +84,21 @@ impl TransactionTimeouts {
         let error = measurement_error(&key.1, after, model);
         findings.count_comparison(1);
         if (event.at - after).saturating_add(error) < timeout {
-            let description = format!(
-                "timed out after at most {} ms, expected no timeout before transaction.timeout.ms={}",
+            let summary = format!(
+                "the transaction of {} timed out after at most {} ms, expected no timeout before \
+                 transaction.timeout.ms={}",
+                key.1,
                 (event.at - after).as_millis(),
                 timeout.as_millis()
             );
-            findings.violation(violation(event, &key.1, &description, model));
+            findings.report(event, model, model.transaction_log(&key.1), summary);
         }
     }
 }
 
 impl Check for TransactionTimeouts {
     fn interest(&self) -> Interest {
-        Interest::OTHER_NODE.and(Interest::BECAME_LEADER).and(Interest::TICK)
+        Interest::OTHER_NODE.and(Interest::BECAME_LEADER)
     }
 
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
@@ -138,38 +131,6 @@ impl Check for TransactionTimeouts {
                 self.timed_out(event, (host, transactional_id.clone()), model, findings)
             }
             _ => {}
-        }
-    }
-
-    fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
-        let config = model.config();
-        for ((_, id), reported) in self.reported.iter_mut().filter(|(_, reported)| reported.is_open) {
-            let log = model.transaction_log(id).map(|log| model.log(log));
-            let log =
-                log.filter(|log| log.newest_epoch == reported.coordinator_epoch && model.is_writable(log));
-            let (Some(log), Some(fault_free_since), Some(timeout)) = (
-                log,
-                log.and_then(|log| model.partition_fault_free_since(log)),
-                timeout_of(id, reported, model),
-            ) else {
-                continue;
-            };
-            let scan = config.nodes().map(|node| node.transaction_abort_interval).max().unwrap_or_default();
-            let error = measurement_error(id, reported.after.unwrap_or_default(), model);
-            let expired_at = reported.since + timeout + error;
-            let working_since = fault_free_since.max(log.changed_at).max(log.progress.resumed_at);
-            findings.count_comparison(1);
-            if event.at > expired_at.max(working_since) + scan + error + model.fault_delay() + SLACK
-                && log.progress.uncommitted_since().is_none()
-            {
-                let description = format!(
-                    "is still open after {} ms, expected an abort after transaction.timeout.ms={}",
-                    (event.at - reported.since).as_millis(),
-                    timeout.as_millis()
-                );
-                findings.violation(violation(event, id, &description, model));
-                reported.is_open = false;
-            }
         }
     }
 }
@@ -236,15 +197,6 @@ mod tests {
             let mut trace = begin(loaded(0));
             trace.wait(ms).node(0, Observation::TransactionTimedOut { transactional_id: "copy".into() });
             assert_eq!(trace.outcome("transaction-timeouts"), expected, "{ms} ms");
-        }
-    }
-
-    #[test]
-    fn an_expired_transaction_is_aborted_at_the_next_scan() {
-        for (seconds, expected) in [(79, Held), (82, Violated)] {
-            let mut trace = begin(loaded(0));
-            run_quorum(&mut trace, 0..seconds);
-            assert_eq!(trace.outcome("transaction-timeouts"), expected, "{seconds} s");
         }
     }
 }

@@ -47,20 +47,17 @@ impl<G: Goal> Check for Converges<G> {
     }
 
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
-        let Some((faults_ended, undisturbed)) = model.fault_free_since(&[]).zip(model.undisturbed_since())
-        else {
-            return;
-        };
+        let Some(faults_ended) = model.fault_free_since() else { return };
         let Some(problem) = self.goal.problem(model) else {
             self.last = None;
             return findings.count_comparison(1);
         };
         let since =
             self.last.take().filter(|(last, _)| *last == problem).map_or(event.at, |(_, since)| since);
-        let (config, fault_free) = (model.config(), event.at - faults_ended.max(undisturbed));
+        let config = model.config();
+        let fault_free = event.at - faults_ended;
         let request_timeout = config.nodes().map(|node| node.request_timeout).max();
-        let bound =
-            config.broker_session_timeout + request_timeout.unwrap_or_default() + model.nodes_clock_loss();
+        let bound = config.broker_session_timeout + request_timeout.unwrap_or_default();
         if fault_free > bound + PERSISTENT && event.at - since > PERSISTENT && !self.is_reported {
             self.is_reported = true;
             findings.count_comparison(1);
@@ -166,6 +163,10 @@ impl Goal for BrokerViews {
     }
 
     fn problem(&self, model: &Model) -> Option<Problem> {
+        // Brokers cannot know what the migration driver has yet to send them.
+        if model.write_behind_since().is_some() {
+            return None;
+        }
         let cluster = model.cluster();
         let is_registered = |(node, host): &(_, _)| {
             cluster.is_zookeeper_broker(*host)
@@ -173,8 +174,9 @@ impl Goal for BrokerViews {
                 && cluster.is_fenced(*node) == Some(false)
         };
         cluster.nodes().filter(is_registered).find_map(|(_, host)| {
-            let mut logs = model.logs().filter(|(_, log)| !log.is_deleted);
-            logs.find_map(|(index, log)| Some((Some(index), self.difference(host, index, log, model)?)))
+            model
+                .logs()
+                .find_map(|(index, log)| Some((Some(index), self.difference(host, index, log, model)?)))
         })
     }
 }

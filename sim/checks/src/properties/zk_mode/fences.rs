@@ -49,10 +49,7 @@ impl Check for ControllerEpochsFenced {
             }
             _ => return,
         };
-        findings.count_comparison(1);
-        if let Some(summary) = problem {
-            findings.report(event, model, log, summary);
-        }
+        findings.compared(event, model, log, problem);
     }
 }
 

@@ -82,11 +82,9 @@ impl Check for PartitionWritesLegal {
         let Some(ZnodeWrite::State { partition, version, state }) = self.writes.first_report(event) else {
             return;
         };
-        findings.count_comparison(1);
-        if let Some(problem) = self.problem(partition, *version, state, model) {
-            let summary = format!("{partition}: {problem}");
-            findings.report(event, model, model.log_of(partition), summary);
-        }
+        let problem =
+            self.problem(partition, *version, state, model).map(|problem| format!("{partition}: {problem}"));
+        findings.compared(event, model, model.log_of(partition), problem);
         if let Some(proposed) = self.proposed.get_mut(partition) {
             proposed.retain(|(epoch, _)| *version > 0 && *epoch == state.leader_epoch);
         }

@@ -1,11 +1,10 @@
 //! What the checks of both modes accept only in ZooKeeper mode. Each test has a trace that needs the
 //! exemption, and one next to it that is a violation.
 
-use broker::SHUTTING_DOWN;
 use broker::ids::{LogId, NodeId, TopicId, TopicPartition};
-use broker::trace::{AppendRole, ConfigResource, Election, MetadataEvent, Observation, PartitionSnapshot};
+use broker::trace::{AppendRole, Election, MetadataEvent, Observation, PartitionSnapshot};
 use plan::trace::{CrashMode, WorldEvent};
-use scenarios::model::{AlterTarget, FaultType};
+use scenarios::model::AlterTarget;
 
 use super::tests::{started, started_with};
 use crate::fixture::Outcome::{Harm, Held, Violated};
@@ -124,12 +123,10 @@ fn a_lossy_replica_may_join_the_isr_only_by_a_proposal_from_before_its_restart()
     for is_stale in [true, false] {
         let trace = || {
             let mut trace = committed();
-            let (from, to) = (nodes(&[0, 1]), nodes(&[0, 1, 2]));
-            let proposal = Observation::IsrProposed { log: log(), leader_epoch: 0, from, to };
-            trace.elect(Some(0), 0, &[0, 1]).node(0, proposal.clone());
+            trace.elect(Some(0), 0, &[0, 1]).propose_isr(&[0, 1], &[0, 1, 2]);
             trace.crash(2, CrashMode::Power).open(2, 1, &[]).register(2).control_request(2, 1, 0);
             if !is_stale {
-                trace.node(0, proposal);
+                trace.propose_isr(&[0, 1], &[0, 1, 2]);
             }
             trace.register_partition(|state| state.isr = nodes(&[0, 1, 2]));
             trace
@@ -249,60 +246,6 @@ fn a_high_watermark_falls_within_an_epoch_only_after_a_restart_and_only_below_th
 }
 
 #[test]
-fn a_session_expires_no_earlier_than_one_ping_interval_before_its_timeout() {
-    let session = config().broker().zookeeper_session_timeout.min(config().broker_session_timeout * 3 / 2);
-    let earliest_ms = session.as_millis() as u64 * 2 / 3;
-    for (ms, expected) in [(earliest_ms + 100, Held), (earliest_ms - 100, Violated)] {
-        let mut trace = started();
-        trace.wait(10_000).crash(1, CrashMode::Process).wait(ms).expire_session(1);
-        assert_eq!(trace.outcome("fencing-legal"), expected, "{ms} ms");
-    }
-}
-
-/// Found by the random plan zookeeper-2026123000402.
-#[test]
-fn a_process_that_shuts_down_may_close_a_later_session_but_its_successor_may_not() {
-    for has_restarted in [false, true] {
-        let mut trace = started();
-        trace.node(1, Observation::BrokerState { state: SHUTTING_DOWN }).expire_session(1);
-        if has_restarted {
-            trace.world(1, WorldEvent::Started { incarnation: 1 });
-        }
-        trace.register(1).wait(60_000).expire_session(1);
-        assert_eq!(trace.outcome("fencing-legal") == Violated, has_restarted);
-    }
-}
-
-/// Found by seed 476 of chaos/migration.
-#[test]
-fn a_broker_may_close_its_session_without_a_controlled_shutdown_only_while_it_starts() {
-    for is_running in [false, true] {
-        let mut trace = started();
-        trace.node(1, Observation::BrokerState { state: SHUTTING_DOWN }).expire_session(1).wait(60_000);
-        trace.world(1, WorldEvent::Started { incarnation: 1 }).register(1);
-        if is_running {
-            trace.node(1, Observation::BrokerState { state: "running" });
-        }
-        let (id, kind, targets) = ("f".to_owned(), FaultType::Shutdown, vec![plan::HostId(1)]);
-        trace
-            .world(1, WorldEvent::FaultFired { id, n: 1, kind, what: String::new(), targets })
-            .expire_session(1);
-        assert_eq!(trace.outcome("fencing-legal") == Violated, is_running);
-    }
-}
-
-#[test]
-fn a_forced_expiry_covers_only_its_target() {
-    for (broker, is_violated) in [(1, false), (2, true)] {
-        let mut trace = started();
-        let (id, kind, targets) = ("f".to_owned(), FaultType::ExpireSession, vec![plan::HostId(1)]);
-        trace.world(1, WorldEvent::FaultFired { id, n: 1, kind, what: String::new(), targets });
-        trace.expire_session(broker);
-        assert_eq!(trace.outcome("fencing-legal") == Violated, is_violated, "broker {broker}");
-    }
-}
-
-#[test]
 fn a_dead_leader_is_replaced_within_a_session() {
     for is_replaced in [true, false] {
         let mut trace = started();
@@ -371,12 +314,7 @@ fn a_resent_write_explains_only_the_previous_state_in_the_caches_of_its_controll
         for host in 0..3 {
             trace.update_metadata(host, 1, true);
         }
-        for host in 1..3 {
-            trace.node(
-                host,
-                Observation::BecameFollower { log: log(), leader_epoch: 0, leader: Some(NodeId(0)) },
-            );
-        }
+        trace.follow(1, 0, 0).follow(2, 0, 0);
         trace.elect(Some(0), 0, &[0, 1]).abandon_write(case != "no lost connection");
         if case == "new controller" {
             trace.active(0, 1, false).active(1, 2, true);
@@ -395,11 +333,7 @@ fn enabling_unclean_elections_elects_a_leader_at_once() {
             .crash(1, CrashMode::Process)
             .elect(None, 2, &[1])
             .fire_admin_fault(CONFIGURE);
-        trace.commit_metadata(MetadataEvent::ConfigChanged {
-            resource: ConfigResource::Topic("orders".to_owned()),
-            name: "unclean.leader.election.enable".to_owned(),
-            value: Some(enabled.to_owned()),
-        });
+        trace.commit_setting("unclean.leader.election.enable", Some(enabled));
         assert_eq!(trace.outcome_after_idling(90, "leader-elected") == Violated, is_violated);
     }
 }

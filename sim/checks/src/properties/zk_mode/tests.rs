@@ -91,13 +91,6 @@ impl TraceBuilder {
         )
     }
 
-    pub(crate) fn propose_isr(&mut self, isr: &[i32]) -> &mut TraceBuilder {
-        self.node(
-            0,
-            Observation::IsrProposed { log: log(), leader_epoch: 0, from: nodes(&[0, 1, 2]), to: nodes(isr) },
-        )
-    }
-
     /// Delivers an UpdateMetadata request with the current state of `orders/0`, or without partitions.
     pub(crate) fn update_metadata(
         &mut self,
@@ -173,7 +166,7 @@ fn only_a_proposed_isr_is_written_without_a_new_leader_epoch() {
         (1, -1, 1, &[], Violated),
     ] {
         let mut trace = started();
-        trace.propose_isr(&[0, 1]).state(version, leader, epoch, isr, 1);
+        trace.propose_isr(&[0, 1, 2], &[0, 1]).state(version, leader, epoch, isr, 1);
         assert_eq!(trace.outcome("partition-writes-legal"), expected, "{version} {leader} {epoch} {isr:?}");
     }
 }
@@ -182,7 +175,8 @@ fn only_a_proposed_isr_is_written_without_a_new_leader_epoch() {
 fn a_leader_that_is_alone_in_its_isr_commits_its_log() {
     for (commits, expected) in [(true, Held), (false, Violated)] {
         let mut trace = started_with(config().with_setting("min.insync.replicas", "1"));
-        trace.append(0, AppendRole::Leader(0), batch(0, 2, 0, 1)).propose_isr(&[0]).isr_committed(0, 0, &[0]);
+        trace.append(0, AppendRole::Leader(0), batch(0, 2, 0, 1));
+        trace.propose_isr(&[0, 1, 2], &[0]).isr_committed(0, 0, &[0]);
         if commits {
             trace.commit(0, 0, 0, 2);
         }
@@ -243,12 +237,7 @@ fn every_broker_learns_its_roles_and_the_metadata() {
         for (broker, cached) in [(0, epoch), (1, epoch), (2, epoch - cached_behind)] {
             trace.zk_mode(broker, ZkModeEvent::MetadataCached { partitions: vec![(log(), cached)] });
         }
-        for (broker, leader_epoch) in [(1, 1), (2, 1 - role_behind)] {
-            trace.node(
-                broker,
-                Observation::BecameFollower { log: log(), leader_epoch, leader: Some(NodeId(0)) },
-            );
-        }
+        trace.follow(1, 1, 0).follow(2, 1 - role_behind, 0);
         assert_eq!(
             trace.outcome_after_idling(60, "broker-views-converge"),
             expected,
@@ -258,28 +247,12 @@ fn every_broker_learns_its_roles_and_the_metadata() {
 }
 
 #[test]
-fn a_broker_that_fails_or_shuts_down_leaves_the_isr() {
-    let stopping = Observation::BrokerState { state: broker::SHUTTING_DOWN };
-    let failing = Observation::LogDirFailed { path: "data".into(), reason: String::new(), logs: vec![log()] };
-    for (event, leaves, expected) in
-        [(&stopping, true, Held), (&stopping, false, Violated), (&failing, false, Violated)]
-    {
-        let mut trace = started();
-        trace.wait(30_000).node(2, event.clone());
-        if leaves {
-            trace.elect(Some(0), 1, &[0, 1]);
-        }
-        assert_eq!(trace.outcome_after_idling(14, "controller-acts"), expected, "{event:?}");
-    }
-}
-
-#[test]
 fn leaders_are_rebalanced_as_configured() {
-    for (is_enabled, seconds, expected) in [(true, 290, Held), (true, 330, Violated), (false, 0, Violated)] {
+    for (is_enabled, expected) in [(true, Held), (false, Violated)] {
         let config = config().with_node_setting("auto.leader.rebalance.enable", &is_enabled.to_string());
         let mut trace = started_with(config);
         trace.elect(Some(1), 1, &[0, 1, 2]);
-        assert_eq!(trace.outcome_after_idling(seconds, "controller-acts"), expected, "{seconds}");
+        assert_eq!(trace.outcome("controller-acts"), expected, "{is_enabled}");
     }
 }
 

@@ -4,7 +4,7 @@
 use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
 use broker::zookeeper::{SessionId, ZooKeeperEvent, Zxid};
-use plan::{HostId, ZOOKEEPER_TICK};
+use plan::HostId;
 use state::Model;
 
 use super::Comparison::{self, Holds, Violated};
@@ -58,7 +58,7 @@ impl Property for EphemeralsLegal {
     }
 }
 
-/// A leader expires a session no earlier than at the first tick after a full timeout, by its own clock. The
+/// A leader expires a session no earlier than after a full timeout, by its own clock. The
 /// timeout starts when the leader starts to serve, and again whenever it learns of a contact with the client.
 #[derive(Default)]
 pub(crate) struct ExpiryLegal {
@@ -75,8 +75,7 @@ impl ExpiryLegal {
                 "expires session {session:#x} without a new timeout since its election"
             )));
         };
-        let tick = ZOOKEEPER_TICK.as_micros() as u64;
-        let due = Instant((renewed + timeout).as_micros().next_multiple_of(tick));
+        let due = renewed + timeout;
         Some(if clock >= due {
             Holds
         } else {

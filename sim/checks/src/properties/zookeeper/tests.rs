@@ -157,7 +157,7 @@ fn a_session_expires_only_after_a_full_timeout_under_the_current_leader() {
         (0, SessionRenewed { session: 7, clock: at(500) }),
     ];
     let check = |end: &[_]| outcome("zookeeper-expiry-legal", &start, end);
-    assert_eq!(check(&[expired(1_000, true), expired(20_000, false)]), Held);
-    assert_eq!(check(&[expired(19_999, false)]), Violated);
+    assert_eq!(check(&[expired(1_000, true), expired(18_500, false)]), Held);
+    assert_eq!(check(&[expired(18_499, false)]), Violated);
     assert_eq!(check(&[(0, leads(2)), expired(20_000, false)]), Violated);
 }

@@ -148,7 +148,7 @@ impl Admin {
 
     /// Returns whether all topics are ready and all initial offsets are committed.
     pub fn is_done(&self) -> bool {
-        self.commits.is_empty() && self.has_topics()
+        self.commits.is_empty() && self.group_configs.is_empty() && self.has_topics()
     }
 
     /// Returns whether all topics exist and every partition has a leader.
@@ -185,9 +185,10 @@ impl Admin {
         let waiting_since = *self.waiting_since.get_or_insert(now);
         let has_all_brokers = self.cluster.metadata().broker_count() >= self.expected_brokers
             || now >= waiting_since + BROKER_REGISTRATION_TIMEOUT;
+        let has_requests = !self.to_create.is_empty() || !self.group_configs.is_empty();
         if !self.to_create.is_empty() && !has_all_brokers {
             self.cluster.request_update();
-        } else if !self.to_create.is_empty() && !self.is_in_flight && self.retry_at <= now {
+        } else if has_requests && !self.is_in_flight && self.retry_at <= now {
             // Any broker forwards to the active controller (KIP-590).
             if let Some(node) = self.cluster.any_ready(now, out) {
                 self.is_in_flight = true;

@@ -9,6 +9,7 @@ use broker::defects::DefectSet;
 use broker::ids::{NodeId, Offset, TopicId, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Instant, earliest};
+use broker::timing::ProcessTiming;
 use broker::wire::StrBytes;
 use broker::wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use broker::wire::messages::offset_for_leader_epoch_request::{
@@ -128,6 +129,11 @@ impl Consumer {
         self.cluster.set_first_connection_id(first);
     }
 
+    /// Sets the phases of its timers, and the orders that Kafka leaves open.
+    pub fn set_timing(&mut self, timing: ProcessTiming) {
+        self.cluster.set_timing(timing);
+    }
+
     /// Enables the given injected bugs. Call it before the first step.
     pub fn enable_defects(&mut self, defects: &DefectSet) {
         self.cluster.enable_defects(defects);
@@ -205,9 +211,6 @@ impl Consumer {
         {
             self.retries.pop_first();
             self.changed.insert(number);
-        }
-        if let Some(&(at, _)) = self.retries.first() {
-            out.report_backoff(at, now);
         }
         let mut by_leader: VecMap<NodeId, Vec<i32>> = VecMap::new();
         for number in std::mem::take(&mut self.changed) {

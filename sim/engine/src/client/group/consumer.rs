@@ -10,6 +10,7 @@ use broker::defects::{Defect, DefectSet};
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
+use broker::timing::{Periodic, ProcessTiming};
 use broker::wire::{ApiKey, ClientError, ErrorCode, Response};
 use plan::config::{ConsumerConfig, GroupProtocol};
 use plan::history::HistoryEvent;
@@ -135,6 +136,15 @@ impl GroupConsumer {
             commit_behind_join: None,
             is_closing: false,
             now: Instant::ZERO,
+        }
+    }
+
+    /// Sets the phases of its timers, and the orders that Kafka leaves open.
+    pub fn set_timing(&mut self, timing: ProcessTiming) {
+        self.membership.timing = timing;
+        self.coordinator.set_timing(timing);
+        for reader in self.readers.values_mut() {
+            reader.set_timing(timing);
         }
     }
 
@@ -523,7 +533,7 @@ impl GroupConsumer {
         self.remember_metadata();
         // A timer runs regardless of rebalances.
         if self.behaviour().commit_point != CommitPoint::Timer {
-            self.commit_at = now + self.config.auto_commit_interval;
+            self.schedule_auto_commit(now);
         }
     }
 
@@ -568,9 +578,14 @@ impl GroupConsumer {
         }
     }
 
+    fn schedule_auto_commit(&mut self, now: Instant) {
+        self.commit_at =
+            self.membership.timing.next(Periodic::AutoCommit, self.config.auto_commit_interval, now);
+    }
+
     fn auto_commit(&mut self, now: Instant, out: &mut Outputs) {
         if self.config.enable_auto_commit && self.commit_at <= now {
-            self.commit_at = now + self.config.auto_commit_interval;
+            self.schedule_auto_commit(now);
             self.commit_positions(out);
         }
     }

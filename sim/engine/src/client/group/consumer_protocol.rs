@@ -17,6 +17,7 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{TopicId, TopicPartition, Uuid};
 use broker::time::{Duration, Instant};
+use broker::timing::Periodic;
 use broker::wire::messages::consumer_group_heartbeat_request::TopicPartitions;
 use broker::wire::messages::consumer_group_heartbeat_response::Assignment;
 use broker::wire::messages::{ConsumerGroupHeartbeatRequest, GroupId, TopicName};
@@ -169,7 +170,7 @@ impl Membership {
             let epoch = if is_joining { JOIN } else { self.generation };
             let request = self.heartbeat_request(&remote, epoch);
             remote.in_flight = Some(remote.local_epoch);
-            self.heartbeat_at = now + remote.interval;
+            self.heartbeat_at = self.timing.next(Periodic::MemberHeartbeat, remote.interval, now);
             // Source: `rd_kafka_ConsumerGroupHeartbeatRequest`.
             let own = if remote.interval.is_zero() { self.config.session_timeout } else { remote.interval };
             let timeout = self.librdkafka_timeout(own);
@@ -254,7 +255,7 @@ impl Membership {
         (self.member_id, self.persisted_id, self.generation) = (remote.id.clone(), remote.id.clone(), epoch);
         if self.stage == Stage::Joining {
             self.stage = Stage::Stable;
-            self.heartbeat_at = now + remote.interval;
+            self.heartbeat_at = self.timing.next(Periodic::MemberHeartbeat, remote.interval, now);
         }
         let has_new_target = match (result, &mut remote.tasks) {
             (Ok(Response::StreamsGroupHeartbeat(response)), Some(tasks)) => tasks.on_response(&response),

@@ -7,6 +7,7 @@ use broker::collections::VecMap;
 use broker::ids::{NodeId, TopicId};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
+use broker::timing::ProcessTiming;
 use broker::wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse, MetadataResponse};
 use broker::wire::{NO_ERROR, Request, Response};
 use plan::config::{Backoff, ConsumerConfig};
@@ -93,6 +94,11 @@ impl Coordinator {
         }
     }
 
+    /// Sets the phases of its timers, and the orders that Kafka leaves open.
+    pub fn set_timing(&mut self, timing: ProcessTiming) {
+        self.cluster.set_timing(timing);
+    }
+
     /// Handles one input and returns the completed requests.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) -> Vec<ClientResponse<RequestTag>> {
         let responses = self.cluster.step(now, input, out);
@@ -140,7 +146,6 @@ impl Coordinator {
         if self.node.is_none() && !self.is_finding && self.retry_at <= now {
             self.find(now, out);
         }
-        out.report_backoff(self.retry_at, now);
         self.cluster.refresh(now, out);
     }
 

@@ -6,6 +6,7 @@ use broker::IdleTimers;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
+use broker::timing::{Periodic, ProcessTiming};
 use broker::wire::messages::join_group_request::JoinGroupRequestProtocol;
 use broker::wire::messages::leave_group_request::MemberIdentity;
 use broker::wire::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -79,6 +80,7 @@ pub(super) struct Membership {
     pub deferred_assignment: Option<DeferredAssignment>,
     pub attempt: u64,
     pub heartbeat_at: Instant,
+    pub timing: ProcessTiming,
     /// Set when the coordinator computes assignments (KIP-848); it then handles all membership requests.
     pub remote: Option<HeartbeatState>,
     /// Set when the application computes assignments.
@@ -107,6 +109,7 @@ impl Membership {
             deferred_assignment: None,
             attempt: 0,
             heartbeat_at: Instant::ZERO,
+            timing: ProcessTiming::REGULAR,
         }
     }
 
@@ -179,6 +182,11 @@ impl Membership {
         }
     }
 
+    /// Sets the time of the next heartbeat.
+    pub fn schedule_heartbeat(&mut self, interval: Duration, now: Instant) {
+        self.heartbeat_at = self.timing.next(Periodic::MemberHeartbeat, interval, now);
+    }
+
     /// Sends a heartbeat if one is due.
     pub fn heartbeat(&mut self, coordinator: &mut Coordinator, now: Instant, out: &mut Outputs) {
         if self.remote.is_some() {
@@ -187,7 +195,7 @@ impl Membership {
         if !self.is_in_generation() || self.heartbeat_at > now || !coordinator.ready(now, out) {
             return;
         }
-        self.heartbeat_at = now + self.config.heartbeat_interval;
+        self.schedule_heartbeat(self.config.heartbeat_interval, now);
         let request = HeartbeatRequest::default()
             .with_group_id(GroupId(text(&self.member.group)))
             .with_generation_id(self.generation)
@@ -259,7 +267,7 @@ impl Membership {
             .with_protocol_name(protocol)
             .with_assignments(assignments.into_iter().map(assignment).collect());
         self.stage = Stage::Syncing;
-        self.heartbeat_at = now + self.config.heartbeat_interval;
+        self.schedule_heartbeat(self.config.heartbeat_interval, now);
         let timeout = self.librdkafka_timeout(self.config.session_timeout + LIBRDKAFKA_SYNC_MARGIN);
         coordinator.send(request, RequestTag::SyncGroup { attempt: self.attempt }, timeout, now, out);
     }

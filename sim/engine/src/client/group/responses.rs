@@ -122,7 +122,7 @@ impl Membership {
                 metadata_version: coordinator.metadata_version(),
             });
             self.stage = Stage::Syncing;
-            self.heartbeat_at = now + self.config.heartbeat_interval;
+            self.schedule_heartbeat(self.config.heartbeat_interval, now);
             return;
         }
         self.assign(response, coordinator, now, out);
@@ -202,7 +202,7 @@ impl Membership {
             custom.encoded_assignment = response.assignment.clone();
         }
         self.has_new_assignment = true;
-        self.heartbeat_at = now + self.config.heartbeat_interval;
+        self.schedule_heartbeat(self.config.heartbeat_interval, now);
         self.stage = Stage::Stable;
     }
 

@@ -3,10 +3,12 @@
 //! Differs from Kafka (affects results): there are no config and status topics. What the connectors have
 //! found travels in JoinGroup and SyncGroup.
 //!
-//! Differs from Kafka (affects results): tasks are dealt round robin to the nodes in the order of their
-//! names, so more of them may move.
+//! Differs from Kafka (affects results): tasks are dealt round robin to the nodes in an order that is fixed
+//! for a run, so more of them may move.
 
+use broker::collections::sort_by_key;
 use broker::time::Duration;
+use broker::timing::ProcessTiming;
 use plan::config::MirrorConfig;
 use serde::{Deserialize, Serialize};
 
@@ -112,6 +114,7 @@ impl Assignment {
         members: &[Subscription],
         generation: i32,
         config: &MirrorConfig,
+        node_order: ProcessTiming,
     ) -> Assignment {
         let last = members.iter().map(|member| &member.last).max_by_key(|last| last.version);
         let mut next = last.cloned().unwrap_or_default();
@@ -122,6 +125,7 @@ impl Assignment {
         let mut present: Vec<NodeKey> = members.iter().map(|member| member.node.clone()).collect();
         present.sort();
         present.dedup();
+        sort_by_key(&mut present, |(name, _)| node_order.rank(name));
         let is_lost = |node| !present.contains(node) && !next.jobs_of(node, config).is_empty();
         let remaining = next.delay.unwrap_or(config.rebalance_delay);
         let waits = next.leader == *leader && next.nodes.iter().any(is_lost) && !remaining.is_zero();
@@ -187,5 +191,32 @@ impl Assignment {
             jobs.extend(tasks.map(|(task, version)| (task, Job::SourceTask { task, version })));
         }
         jobs.into_iter().filter(|(turn, _)| turn % self.nodes.len() == place).map(|(_, job)| job).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use broker::collections::VecSet;
+    use plan::config::FromConfigMap;
+
+    use super::*;
+
+    #[test]
+    fn the_seed_decides_which_node_runs_the_source_connector() {
+        let config = MirrorConfig::from_config_map(&Default::default()).unwrap();
+        let members = ["a", "b"].map(|name| Subscription {
+            node: (name.to_owned(), 0),
+            last: Assignment::default(),
+            running: Vec::new(),
+            results: JobResults::default(),
+        });
+        let first = &members[0].node;
+        let runs_on_first = |order| {
+            let next = Assignment::next(first, &members, 1, &config, order);
+            next.jobs_of(first, &config).contains(&Job::SourceConnector)
+        };
+        assert!(runs_on_first(ProcessTiming::REGULAR));
+        let seen: VecSet<_> = (0..20).map(|seed| runs_on_first(ProcessTiming::started(seed))).collect();
+        assert_eq!(seen.len(), 2);
     }
 }

@@ -4,6 +4,7 @@
 use broker::collections::{VecMap, VecSet};
 use broker::defects::Defect;
 use broker::ids::{NodeId, Offset, TopicPartition};
+use broker::timing::Periodic;
 use broker::wire::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, GroupId, ListGroupsRequest,
 };
@@ -78,7 +79,11 @@ pub(super) async fn run_connector(context: &Context, worker: &WorkerHandle) {
         return;
     }
     loop {
-        context.sleep(context.config.refresh_groups_interval).await;
+        context
+            .sleep_until(
+                context.next_run(Periodic::MirrorGroupRefresh, context.config.refresh_groups_interval),
+            )
+            .await;
         _ = refresh_groups(context, &mut source, worker).await;
     }
 }
@@ -123,7 +128,7 @@ pub(super) async fn run_task(context: &Context, groups: Vec<String>) {
     let mut writer =
         TopicWriter::new(context, config.checkpoints_topic(&context.source.alias), worker_producer());
     loop {
-        let due = context.now() + config.checkpoint_interval;
+        let due = context.next_run(Periodic::MirrorCheckpoint, config.checkpoint_interval);
         context.timeout(config.checkpoint_interval, writer.flush()).await;
         context.sleep_until(due).await;
         if !stores.with(|stores| stores.is_loaded) {
@@ -179,7 +184,10 @@ async fn read_stores(context: Context, groups: Vec<String>, stores: Shared<Store
 async fn sync_groups(context: Context, groups: Vec<String>, stores: Shared<Stores>) {
     let (mut target, mut due) = (AdminClient::new(&context, &context.target), context.now());
     loop {
-        due = context.now().max(due + context.config.group_sync_interval);
+        due = context
+            .timing
+            .next(Periodic::MirrorGroupSync, context.config.group_sync_interval, due)
+            .max(context.now());
         context.sleep_until(due).await;
         for group in &groups {
             let Ok(own) = offsets_if_empty(&mut target, group).await else { continue };

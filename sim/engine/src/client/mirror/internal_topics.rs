@@ -9,6 +9,7 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::log::{Header, batches};
 use broker::time::{Duration, Instant, earliest};
+use broker::timing::Periodic;
 use plan::config::MirrorTopic;
 use plan::history::{HistoryEvent, Value};
 use serde::Serialize;
@@ -69,7 +70,11 @@ pub(super) async fn emit_heartbeats(context: &Context) {
     create(context, &topic).await;
     let mut writer = TopicWriter::new(context, topic, worker_producer());
     loop {
-        context.sleep(context.config.heartbeat_record_interval).await;
+        context
+            .sleep_until(
+                context.next_run(Periodic::MirrorHeartbeat, context.config.heartbeat_record_interval),
+            )
+            .await;
         writer
             .write((context.target.alias.clone(), context.source.alias.clone()), context.now().as_unix_ms());
         writer.flush().await;

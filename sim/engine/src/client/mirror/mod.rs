@@ -33,6 +33,7 @@ mod worker;
 
 use broker::defects::DefectSet;
 use broker::io::Address;
+use broker::timing::ProcessTiming;
 
 pub use node::MirrorNode;
 
@@ -62,8 +63,12 @@ pub struct MirrorLoad {
     pub config: MirrorConfig,
     /// Whether another node joins the group first, so that a scenario knows the initial leader.
     pub joins_late: bool,
+    /// Ranks the names of the nodes, in place of their random member ids. It is the same on all nodes.
+    pub node_order: ProcessTiming,
     /// The enabled bugs.
     pub defects: DefectSet,
+    /// The phases of the timers of the running process.
+    pub timing: ProcessTiming,
 }
 
 impl MirrorLoad {

@@ -13,6 +13,7 @@ use std::task::Poll;
 use broker::collections::{VecMap, VecSet};
 use broker::io::{ConnectionId, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
+use broker::timing::Periodic;
 use broker::zk::{Shared, Task};
 use plan::history::{HistoryEvent, MirrorEvent};
 
@@ -271,6 +272,11 @@ impl Context {
         .await
     }
 
+    /// Returns when a periodic task that is scheduled now runs next.
+    pub fn next_run(&self, timer: Periodic, period: Duration) -> Instant {
+        self.timing.next(timer, period, self.now())
+    }
+
     /// Creates a client of this thread. `create` receives its seed and its first connection id.
     pub fn client<C>(&self, create: impl FnOnce(u64, u64) -> C) -> Client<C> {
         let id = self.scheduler.with(Scheduler::next_id);
@@ -288,6 +294,7 @@ impl Context {
         self.client(|seed, first_connection| {
             let mut producer = Producer::new(config, &self.name, &cluster.bootstrap, seed, self.now());
             producer.set_first_connection_id(first_connection);
+            producer.set_timing(self.timing);
             producer.allow_topic_creation(true);
             match transactional_id {
                 Some(id) => producer.transactional(id, cluster.transaction_version),
@@ -306,6 +313,7 @@ impl Context {
         self.client(|seed, first_connection| {
             let mut consumer =
                 Consumer::new(config, &self.name, &cluster.bootstrap, topic, Some(Vec::new()), seed);
+            consumer.set_timing(self.timing);
             consumer.set_first_connection_id(first_connection);
             consumer.deliver_on_poll();
             consumer

@@ -2,6 +2,7 @@
 
 use broker::collections::VecMap;
 use broker::defects::Defect;
+use broker::timing::Periodic;
 use broker::wire::messages::create_partitions_request::CreatePartitionsTopic;
 use broker::wire::messages::describe_configs_request::DescribeConfigsResource;
 use broker::wire::messages::incremental_alter_configs_request::AlterableConfig;
@@ -50,17 +51,16 @@ pub(super) async fn run(context: &Context, worker: &WorkerHandle) {
     while connector.refresh(worker).await.is_err() {
         context.sleep(MAX_BACKOFF).await;
     }
-    let mut refresh_at =
-        if config.refreshes_topics { Some(context.now() + config.refresh_topics_interval) } else { None };
+    let next_refresh = || context.next_run(Periodic::MirrorTopicRefresh, config.refresh_topics_interval);
+    let mut refresh_at = config.refreshes_topics.then(next_refresh);
     let mut sync_at = config.syncs_topic_configs.then(|| context.now());
     while let Some(due) = refresh_at.into_iter().chain(sync_at).min() {
         context.sleep_until(due).await;
-        let now = context.now();
         if sync_at == Some(due) {
-            sync_at = Some(now + config.config_sync_interval);
+            sync_at = Some(context.next_run(Periodic::MirrorConfigSync, config.config_sync_interval));
             _ = connector.sync_configs().await;
         } else {
-            refresh_at = Some(now + config.refresh_topics_interval);
+            refresh_at = Some(next_refresh());
             _ = connector.refresh(worker).await;
         }
     }

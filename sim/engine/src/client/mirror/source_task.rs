@@ -12,9 +12,11 @@ use broker::defects::Defect;
 use broker::ids::{NO_EPOCH, Offset, TopicPartition};
 use broker::log::batches;
 use broker::time::{Instant, earliest};
+use broker::timing::Periodic;
+use broker::wire::ClientError;
 use bytes::Bytes;
 use plan::config::MirrorConfig;
-use plan::history::{CopiedRecord, HistoryEvent, MirrorEvent, Value};
+use plan::history::{CopiedRecord, HistoryEvent, MirrorEvent, TaskError, Value};
 
 use super::admin::MAX_BACKOFF;
 use super::internal_topics::{
@@ -26,8 +28,7 @@ use super::translation::OffsetPair;
 use super::worker::WorkerHandle;
 use crate::client::{Consumer, NewRecord, Producer, SendError, TransactionStage};
 
-/// The error is the name of the exception or the error code with which the task fails.
-type TaskResult<T = ()> = Result<T, String>;
+type TaskResult<T = ()> = Result<T, TaskError>;
 
 /// A record that was passed to the producer.
 struct Submitted {
@@ -78,7 +79,7 @@ struct SourceTask<'a> {
     uncommitted: Vec<(usize, OffsetPair)>,
     /// The last offset of each partition in the open transaction.
     uncommitted_positions: Vec<(usize, Offset)>,
-    error: Option<String>,
+    error: Option<TaskError>,
 }
 
 /// Runs a task until it fails or is stopped.
@@ -126,12 +127,13 @@ async fn create_producer(context: &Context, task: usize) -> TaskResult<Client<Pr
     Ok(producer)
 }
 
-fn error_of(producer: &Client<Producer>) -> Option<String> {
-    match producer.inner.transaction() {
+fn error_of(producer: &Client<Producer>) -> Option<TaskError> {
+    let text = match producer.inner.transaction() {
         Some(TransactionStage::Fenced) => Some(producer.inner.fatal_error().to_string()),
         Some(TransactionStage::Failed) => Some("TransactionAbortableException".to_owned()),
         _ => producer.fatal_error.clone(),
-    }
+    };
+    text.map(TaskError::from)
 }
 
 impl<'a> SourceTask<'a> {
@@ -162,7 +164,7 @@ impl<'a> SourceTask<'a> {
             syncs: SyncWriter::new(context, partitions),
             positions_topic: topic.name.as_str().into(),
             positions: has_writer.then(|| TopicWriter::new(context, topic, worker_producer())),
-            flush_at: context.now() + config.offset_flush_interval,
+            flush_at: context.next_run(Periodic::MirrorOffsetFlush, config.offset_flush_interval),
             uncommitted: Vec::new(),
             uncommitted_positions: Vec::new(),
             error: None,
@@ -307,13 +309,13 @@ impl<'a> SourceTask<'a> {
             let Client { inner, out, .. } = &mut self.producer;
             match inner.send_to_partition(now, &to.topic, Some(to.partition), record, out) {
                 Ok(_) => return Ok(now),
-                Err(SendError::RecordTooLarge { .. }) => return Err("RecordTooLargeException".to_owned()),
-                Err(error) if !error.would_block() => return Err(error.to_string()),
+                Err(SendError::RecordTooLarge { .. }) => return Err(ClientError::RecordTooLarge.into()),
+                Err(error) if !error.would_block() => return Err(error.to_string().into()),
                 Err(_) => self.producer.call(Producer::pump),
             }
             let end = start + self.context.config.producer.max_block;
             if now >= end {
-                return Err("TimeoutException".to_owned());
+                return Err(ClientError::Timeout.into());
             }
             self.wait(Some(end)).await?;
             now = self.context.now();
@@ -385,8 +387,9 @@ impl<'a> SourceTask<'a> {
                 self.context.report_about(&own.source.topic, event);
             }
             HistoryEvent::Failed { partition, error, setting, values, .. } => {
-                let error =
+                let text =
                     error.to_string() + &setting.map(|setting| format!(" ({setting})")).unwrap_or_default();
+                let error = TaskError { of_send: Some(error), text };
                 self.error.get_or_insert_with(|| error.clone());
                 let Some((&index, ends)) =
                     self.by_copy.get(&partition).zip(values.first().zip(values.last()))
@@ -401,7 +404,7 @@ impl<'a> SourceTask<'a> {
             HistoryEvent::TransactionEnded { is_committed: Some(true) } => self.on_committed(),
             HistoryEvent::TransactionEnded { .. } => {
                 self.error.get_or_insert_with(|| {
-                    error_of(&self.producer).unwrap_or("TransactionAbortedException".to_owned())
+                    error_of(&self.producer).unwrap_or("TransactionAbortedException".to_owned().into())
                 });
             }
             _ => {}
@@ -462,7 +465,8 @@ impl<'a> SourceTask<'a> {
 
     /// Queues the positions that have changed and the delayed offset syncs.
     fn flush(&mut self) {
-        self.flush_at = self.context.now() + self.context.config.offset_flush_interval;
+        self.flush_at =
+            self.context.next_run(Periodic::MirrorOffsetFlush, self.context.config.offset_flush_interval);
         self.syncs.flush();
         let Some(writer) = &mut self.positions else { return };
         for own in &mut self.partitions {

@@ -73,11 +73,7 @@ impl SyncWriter {
 
     /// Handles the producer's input. A sync that fails is not sent again.
     pub fn poll(&mut self) {
-        let pending = self.writer.pending();
-        let acknowledged = self.writer.poll().len();
-        if acknowledged + self.writer.pending() < pending {
-            self.context.report(MirrorEvent::SyncFailed);
-        }
+        self.writer.poll();
     }
 
     fn make_due(&mut self, index: usize, sync: OffsetPair) {

@@ -6,6 +6,7 @@
 
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant, earliest};
+use broker::timing::Periodic;
 use broker::wire::messages::join_group_request::JoinGroupRequestProtocol;
 use broker::wire::messages::leave_group_request::MemberIdentity;
 use broker::wire::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -139,7 +140,8 @@ impl Worker {
     }
 
     async fn wait_for_next_request(&mut self) {
-        let heartbeat_at = self.context.now() + self.context.config.heartbeat_interval;
+        let heartbeat_at =
+            self.context.next_run(Periodic::MemberHeartbeat, self.context.config.heartbeat_interval);
         while self.context.now() < heartbeat_at
             && !self.needs_rebalance()
             && self.handle.confirmations.with(|(requested, confirmed)| requested == confirmed)
@@ -231,7 +233,8 @@ impl Worker {
             .iter()
             .filter_map(|member| serde_json::from_slice(&member.metadata).ok())
             .collect();
-        let next = Assignment::next(&self.node, &members, joined.generation_id, &self.context.config);
+        let order = self.context.node_order;
+        let next = Assignment::next(&self.node, &members, joined.generation_id, &self.context.config, order);
         let assignment = Bytes::from(encode(&next));
         let assignments = joined.members.iter().map(|member| {
             SyncGroupRequestAssignment::default()

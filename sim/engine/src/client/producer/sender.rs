@@ -7,6 +7,7 @@ use broker::defects::{Defect, DefectSet};
 use broker::ids::{NO_EPOCH, NodeId, TopicId, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
+use broker::timing::ProcessTiming;
 use broker::wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use broker::wire::messages::{InitProducerIdRequest, ProduceRequest, ProducerId, TopicName};
 use broker::wire::{ErrorCode, StrBytes};
@@ -172,6 +173,11 @@ impl Producer {
     /// Sets whether the producer asks brokers to create its topics while they are missing.
     pub fn allow_topic_creation(&mut self, is_allowed: bool) {
         self.cluster.allow_topic_creation(is_allowed);
+    }
+
+    /// Sets the phases of its timers, and the orders that Kafka leaves open.
+    pub fn set_timing(&mut self, timing: ProcessTiming) {
+        self.cluster.set_timing(timing);
     }
 
     /// Enables the planted bugs of the producer. Call it before the first step.

@@ -6,6 +6,7 @@ use broker::collections::VecSet;
 use broker::ids::{LogId, TopicId, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
+use broker::timing::{Periodic, ProcessTiming};
 use broker::wire::share::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use broker::wire::{ErrorCode, Response};
 use plan::config::ConsumerConfig;
@@ -55,6 +56,7 @@ pub(super) struct Membership {
     is_in_sync: bool,
     is_in_flight: bool,
     heartbeat_at: Instant,
+    pub timing: ProcessTiming,
     max_poll_interval: Duration,
     /// When the member leaves for lack of polls, unless the application is waiting in one.
     poll_deadline: Option<Instant>,
@@ -77,6 +79,7 @@ impl Membership {
             is_in_sync: false,
             is_in_flight: false,
             heartbeat_at: Instant::ZERO,
+            timing: ProcessTiming::REGULAR,
             max_poll_interval: config.max_poll_interval,
             poll_deadline: None,
             is_closing: false,
@@ -120,8 +123,8 @@ impl Membership {
             None => {
                 self.coordinator.on_success(now);
                 (self.epoch, self.is_in_sync) = (response.member_epoch, true);
-                self.heartbeat_at =
-                    now + Duration::from_millis(response.heartbeat_interval_ms.unsigned_abs().into());
+                let interval = Duration::from_millis(response.heartbeat_interval_ms.unsigned_abs().into());
+                self.heartbeat_at = self.timing.next(Periodic::MemberHeartbeat, interval, now);
                 self.target =
                     response.assignment.map(|assignment| assignment.partitions).or(self.target.take());
             }

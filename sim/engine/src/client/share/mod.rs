@@ -14,6 +14,7 @@ mod records;
 use broker::ids::{LogId, Offset};
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
+use broker::timing::ProcessTiming;
 use broker::wire::ErrorCode;
 
 pub use records::ShareRecords;
@@ -49,6 +50,12 @@ impl ShareConsumer {
         let membership = Membership::new(member, &config.consumer, bootstrap, seed);
         let fetcher = Fetcher::new(member, membership.id.clone(), config, bootstrap, seed);
         ShareConsumer { membership, fetcher, close_deadline: None, now: Instant::ZERO }
+    }
+
+    /// Sets the phases of its timers, and the orders that Kafka leaves open.
+    pub fn set_timing(&mut self, timing: ProcessTiming) {
+        self.membership.timing = timing;
+        self.membership.coordinator.set_timing(timing);
     }
 
     /// Handles one input. Call [`ShareConsumer::pump`] afterwards.

@@ -1,7 +1,6 @@
 //! Subscriptions and task assignment by the group leader (`StreamsPartitionAssignor`).
 //!
-//! Differs from Kafka: the user data of a subscription is JSON, and instances are ordered by name, not by
-//! random ids.
+//! Differs from Kafka: the user data of a subscription is JSON.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,7 +74,7 @@ impl PendingAssignment {
         }
         round.members.sort_by_cached_key(|member| {
             let Subscription { instance, thread, .. } = decode_user_data(member);
-            (instance, thread)
+            (application.instance_order.rank(&instance), instance, thread)
         });
         PendingAssignment { round, until: now + application.config.api_timeout }
     }

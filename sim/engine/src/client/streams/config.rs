@@ -3,6 +3,7 @@
 use broker::defects::DefectSet;
 use broker::ids::TopicPartition;
 use broker::io::Address;
+use broker::timing::ProcessTiming;
 use plan::config::{ConsumerConfig, ProducerConfig, StreamsConfig};
 use streams::assignor::TaskId;
 use streams::{TopicId, Topology};
@@ -31,6 +32,11 @@ pub struct Application {
     pub handler: scenarios::model::ExceptionHandler,
     /// Whether the instances have a `group.instance.id`.
     pub is_static: bool,
+    /// Ranks the names of the instances, in place of their random process ids. It is the same on all instances.
+    ///
+    /// Differs from Kafka (affects results): an instance keeps its place among the instances when it restarts
+    /// without a state directory. In Kafka it gets a new random process id.
+    pub instance_order: ProcessTiming,
     /// The time that records take; `None`: none.
     pub processing: Option<scenarios::model::Processing>,
     /// The slow records that have already delayed a thread.

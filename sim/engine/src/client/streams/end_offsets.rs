@@ -88,7 +88,6 @@ impl EndOffsets {
 
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.retry_at.take_if(|at| *at <= now);
-        out.report_backoff(self.retry_at.unwrap_or(now), now);
         for (partition, end) in
             self.ends.iter_mut().filter(|(_, end)| **end == EndOffset::Needed && self.retry_at.is_none())
         {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use broker::defects::Defect;
 use broker::io::{ConnectionId, Disk, Effect, ExitReason, Input};
 use broker::time::{Instant, earliest};
+use broker::timing::ProcessTiming;
 use plan::HostId;
 use streams::GlobalStores;
 
@@ -50,6 +51,7 @@ pub struct StreamInstance {
     global_stores: GlobalStores,
     directory: StateDirectory,
     seed: u64,
+    timing: ProcessTiming,
     is_first_start: bool,
     /// The output of the thread that is taking a step.
     outputs: Outputs,
@@ -61,7 +63,7 @@ impl StreamInstance {
         application: Arc<Application>,
         specs: Vec<ThreadSpec>,
         global_thread: Option<HostId>,
-        Boot { now, disk, seed, out, incarnation, .. }: Boot<'_>,
+        Boot { now, disk, seed, timing, out, incarnation, .. }: Boot<'_>,
     ) -> StreamInstance {
         let (mut global_stores, name) =
             (GlobalStores::new(), format!("{}-global", specs[0].member.client_id));
@@ -86,6 +88,7 @@ impl StreamInstance {
             global,
             global_stores,
             seed,
+            timing,
         };
         instance.step(now, Input::TimerDue, disk, out);
         instance
@@ -99,14 +102,10 @@ impl StreamInstance {
         }
         for (spec, tag) in self.specs.iter().zip(0..) {
             let (place, seed) = ((self.specs[0].member.client_id.clone(), tag), thread_seed(self.seed, tag));
-            self.threads.push(Some(StreamThread::new(
-                self.application.clone(),
-                spec,
-                place,
-                self.is_first_start,
-                seed,
-                now,
-            )));
+            let mut thread =
+                StreamThread::new(self.application.clone(), spec, place, self.is_first_start, seed, now);
+            thread.set_timing(self.timing);
+            self.threads.push(Some(thread));
         }
         for index in 0..self.threads.len() {
             self.step_thread(index, now, Input::TimerDue, disk, out);
@@ -157,7 +156,6 @@ impl StreamInstance {
             out.effects.push(effect);
         }
         out.thread_history.extend(self.outputs.history.drain(..).map(|event| (host, event)));
-        out.backoff_end = out.backoff_end.max(self.outputs.backoff_end.take());
         has_shut_down
     }
 }

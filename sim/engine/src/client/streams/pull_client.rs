@@ -75,16 +75,9 @@ pub struct PullClient {
 
 impl PullClient {
     /// Creates a client that sends its first queries at `now`.
-    pub fn new(config: PullClientConfig, incarnation: u32, now: Instant) -> PullClient {
+    pub fn new(config: PullClientConfig, incarnation: u32, send_at: Instant) -> PullClient {
         let (connections, owners, pending) = Default::default();
-        PullClient {
-            config,
-            connections,
-            owners,
-            pending,
-            next_id: u64::from(incarnation) << 32,
-            send_at: now,
-        }
+        PullClient { config, connections, owners, pending, next_id: u64::from(incarnation) << 32, send_at }
     }
 
     fn take_id(&mut self) -> u64 {

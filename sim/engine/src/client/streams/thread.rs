@@ -11,6 +11,7 @@ use broker::defects::Defect;
 use broker::ids::TopicPartition;
 use broker::io::{Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
+use broker::timing::{Periodic, ProcessTiming};
 use broker::wire::{ClientError, ErrorCode};
 use plan::history::{BlockingCall, HistoryEvent, RetryLimit, StreamEvent};
 
@@ -82,6 +83,7 @@ pub(super) struct StreamThread {
     failure: Option<Failure>,
     pending_assignment: Option<PendingAssignment>,
     commit_at: Instant,
+    timing: ProcessTiming,
     probe_at: Option<Instant>,
     /// The reason for shutting down, once there is one.
     shutdown_reason: Option<ExitReason>,
@@ -123,6 +125,7 @@ impl StreamThread {
             failure: None,
             pending_assignment: None,
             commit_at: now,
+            timing: ProcessTiming::REGULAR,
             probe_at: None,
             shutdown_reason: None,
             is_busy: false,
@@ -132,6 +135,18 @@ impl StreamThread {
             place,
             application,
         }
+    }
+
+    /// Sets the phases of its timers, and the orders that Kafka leaves open.
+    pub fn set_timing(&mut self, timing: ProcessTiming) {
+        self.timing = timing;
+        self.consumer.set_timing(timing);
+        self.collector.producer.set_timing(timing);
+    }
+
+    fn schedule_commit(&mut self, now: Instant) {
+        self.commit_at =
+            self.timing.next(Periodic::StreamCommit, self.application.config.commit_interval, now);
     }
 
     /// Handles the producer's history events and returns what has failed.
@@ -233,8 +248,8 @@ impl StreamThread {
                     _ if self.consumer.is_lost() => {}
                     _ => self.tasks.committed(),
                 }
-                (self.stage, self.commit_at) =
-                    (Stage::Working, self.now + self.application.config.commit_interval);
+                self.stage = Stage::Working;
+                self.schedule_commit(self.now);
                 if self.flushes_late() {
                     self.tasks.flush(&mut self.collector, self.now);
                 }
@@ -271,7 +286,7 @@ impl StreamThread {
             return true;
         }
         if !has_work && self.commit_at <= now {
-            self.commit_at = now + self.application.config.commit_interval;
+            self.schedule_commit(now);
         }
         if let Some(member) = &member {
             self.record_joined(member.generation, assignment.as_ref().map(|(given, _)| given), out);

@@ -38,8 +38,6 @@ pub(super) struct ClientTimers {
     /// The end of the session of each member that has stopped without leaving its group.
     sessions: VecMap<HostId, Instant>,
     stopped_at: VecMap<HostId, Instant>,
-    /// The latest backoff of each consumer whose backoffs are long.
-    backoffs: VecMap<HostId, Pending>,
     /// Each slow member, with the time and the number of records of its last poll.
     slow_members: VecMap<HostId, (PlannedMember, Instant, u64)>,
     progress: VecMap<(String, TopicPartition), Progress>,
@@ -51,10 +49,6 @@ impl ClientTimers {
     /// Creates the state of a run that has not started.
     pub fn new(plan: &Plan) -> ClientTimers {
         let mut timers = ClientTimers::default();
-        for (client, max_us) in plan.long_backoffs_us() {
-            let kind = PendingKind::Backoff { max_delay: Duration::from_micros(max_us) };
-            timers.backoffs.insert(client, Pending { kind, client, due: Instant::ZERO });
-        }
         // A stream thread reports by itself that it has uncommitted work.
         for member in plan.slow_members().filter(|member| member.stream.is_none()) {
             timers.slow_members.insert(member.host, (member.clone(), Instant::ZERO, 0));
@@ -62,9 +56,9 @@ impl ClientTimers {
         timers
     }
 
-    /// Returns the refreshes, sessions, backoffs and slow polls.
+    /// Returns the refreshes, sessions and slow polls.
     pub fn pending(&self, plan: &Plan, view: &ClusterView) -> Vec<Pending> {
-        let mut pending = Vec::from_iter(self.backoffs.values().copied().chain(self.slow_polls()));
+        let mut pending = Vec::from_iter(self.slow_polls());
         for (partition, refresh) in &self.refreshes {
             if view.partition(partition).is_some() && !has_sent_all(refresh.client, plan, view) {
                 pending.push(*refresh);
@@ -97,13 +91,6 @@ impl ClientTimers {
         let Some(owners) = self.owners.get(group.name.as_str()) else { return false };
         owners.values().any(|owner| *owner == dead)
             && group.members.iter().any(|member| view.cluster.state(*member).is_running())
-    }
-
-    /// Notes that a client backs off until `end`.
-    pub fn on_backoff(&mut self, host: HostId, end: Instant) {
-        if let Some(backoff) = self.backoffs.get_mut(&host) {
-            backoff.due = backoff.due.max(end);
-        }
     }
 
     /// Processes an event that `view` includes already.

@@ -1,6 +1,6 @@
 //! The director of one of several clusters. It leaves the end of each phase to the observer of all clusters.
 
-use broker::time::{Duration, Instant};
+use broker::time::Instant;
 use plan::HostId;
 use scenarios::model::PhaseKind;
 
@@ -49,8 +49,7 @@ impl Director {
     /// Moves the settle deadline of a cluster that was settled until now, because MirrorMaker can give it new work.
     pub(super) fn wait_for_other_clusters(&mut self, now: Instant) {
         if self.phase_result == Some(true) {
-            self.settle.extended_deadline =
-                self.settle.extended_deadline.max(now + Duration::from_micros(self.plan.settle_within_us));
+            self.settle.settled_at = now;
         }
     }
 }

@@ -4,7 +4,6 @@ use broker::time::{Duration, Instant};
 use plan::HostId;
 
 use super::Director;
-use super::settle::PROGRESS_WINDOW;
 use crate::nemesis::ClusterView;
 
 /// What has yet to happen to a client.
@@ -12,15 +11,10 @@ use crate::nemesis::ClusterView;
 pub(super) enum PendingKind {
     /// The metadata refresh at which it finds added partitions or a new topic.
     NewPartitions,
-    /// The metadata refresh at which it leaves a removed leader. In ZooKeeper mode, one that misses StopReplica
-    /// answers fetches without an error. Source: `findings/zookeeper-removed-leader-keeps-its-role.sh`.
-    NewLeader,
     /// The expiry of its session, after it has stopped without leaving its group.
     SessionExpiry,
     /// The abort of the transaction that it has left open.
     TransactionTimeout,
-    /// The end of a long backoff. All its backoffs together may delay its recovery by `max_delay`.
-    Backoff { max_delay: Duration },
     /// The commit after a slow poll, which shows whether it is still in its group.
     SlowPoll,
 }
@@ -57,17 +51,6 @@ impl Director {
                 pending.push(Pending { kind: PendingKind::TransactionTimeout, client, due: since + time });
             }
         }
-        if let Some(start) = self.settle_start()
-            && !view.partitions_with_removed_leader().is_empty()
-        {
-            for (client, config) in self.plan.consumer_configs() {
-                pending.push(Pending {
-                    kind: PendingKind::NewLeader,
-                    client,
-                    due: start + config.metadata_max_age,
-                });
-            }
-        }
         pending
     }
 
@@ -83,11 +66,6 @@ impl Director {
         latest
     }
 
-    /// Notes that a client backs off until `end`.
-    pub fn on_backoff(&mut self, host: HostId, end: Instant) {
-        self.timers.on_backoff(host, end);
-    }
-
     /// Returns whether the settle phase would keep an item from happening: it stops the producers, and a client that
     /// it restarts ends its own transaction and, as a static member, resumes its session.
     fn is_preempted_by_settle(&self, item: &Pending) -> bool {
@@ -99,7 +77,7 @@ impl Director {
             }
             PendingKind::SessionExpiry => is_restarted && member.is_some_and(|member| member.is_static),
             PendingKind::TransactionTimeout => is_restarted,
-            PendingKind::NewLeader | PendingKind::Backoff { .. } | PendingKind::SlowPoll => false,
+            PendingKind::SlowPoll => false,
         }
     }
 
@@ -135,59 +113,6 @@ impl Director {
         now < self.run_extension.until
     }
 
-    /// Returns until when an item may extend the settle phase that began at `start`, if that is after `now`.
-    fn recovery_deadline(&self, item: &Pending, start: Instant, now: Instant) -> Option<Instant> {
-        let recovered = item.due + self.settle_timeout();
-        let deadline = match item.kind {
-            PendingKind::NewLeader => recovered,
-            PendingKind::TransactionTimeout if item.due > now => item.due + PROGRESS_WINDOW,
-            PendingKind::Backoff { max_delay } if item.due > start => {
-                recovered.min(self.ordinary_deadline(start) + max_delay)
-            }
-            // The ordinary deadline allows for the other kinds.
-            _ => return None,
-        };
-        if deadline <= now {
-            return None;
-        }
-        Some(deadline)
-    }
-
-    /// Extends a settle phase that has reached its deadline, if everything has recovered that no item can delay.
-    pub(super) fn extend_settle(&mut self, view: &ClusterView, start: Instant, now: Instant) {
-        if now < self.settle_deadline(start) || !view.all_isr_full() {
-            return;
-        }
-        let (mut deadlines, mut consumers, mut partitions) = (Vec::new(), Vec::new(), Vec::new());
-        let mut awaits_abort = false;
-        for item in self.pending(view) {
-            let Some(deadline) = self.recovery_deadline(&item, start, now) else { continue };
-            deadlines.push(deadline);
-            match item.kind {
-                PendingKind::TransactionTimeout => awaits_abort = true,
-                PendingKind::NewLeader => partitions = view.partitions_with_removed_leader(),
-                _ => consumers.push(item.client),
-            }
-        }
-        if let Some(next) = deadlines.into_iter().min()
-            && (awaits_abort || view.drained_except(&consumers, partitions))
-        {
-            self.settle.extended_deadline = next;
-        }
-    }
-
-    /// Returns whether a consumer still has time to recover from a long backoff.
-    ///
-    /// Limit (checks): a consumer with a backoff above 30 s, and its group, get the settle timeout again
-    /// after each backoff that it takes, for up to five backoffs in all. Whether the error that made it back
-    /// off was legitimate is not checked.
-    pub(super) fn awaits_backoff(&self, view: &ClusterView, start: Instant, now: Instant) -> bool {
-        self.pending(view).iter().any(|item| {
-            matches!(item.kind, PendingKind::Backoff { .. })
-                && self.recovery_deadline(item, start, now).is_some()
-        })
-    }
-
     /// Reports what will never happen because the settle phase begins now.
     pub(super) fn report_preempted(&mut self, view: &ClusterView, now: Instant) {
         for item in self.pending(view) {
@@ -200,7 +125,7 @@ impl Director {
     /// Reports what is pending at the end of the run. What only delays reads does not matter once all is read.
     pub(super) fn report_pending_at_end(&mut self, view: &ClusterView, now: Instant) {
         for item in self.pending(view) {
-            if !self.ending.is_settled || self.needs_load(&item) || item.kind == PendingKind::SlowPoll {
+            if !self.is_settled() || self.needs_load(&item) || item.kind == PendingKind::SlowPoll {
                 self.report_pending(&item, now);
             }
         }
@@ -208,10 +133,9 @@ impl Director {
 
     fn report_pending(&mut self, item: &Pending, now: Instant) {
         let what = match item.kind {
-            PendingKind::NewPartitions | PendingKind::NewLeader => "a metadata refresh",
+            PendingKind::NewPartitions => "a metadata refresh",
             PendingKind::SessionExpiry => "the session timeout",
             PendingKind::TransactionTimeout => "the transaction timeout",
-            PendingKind::Backoff { .. } => "a retry",
             PendingKind::SlowPoll => "the commit after a slow poll",
         };
         let (name, seconds) = (self.plan.host_name(item.client), item.due.0.div_ceil(1_000_000));

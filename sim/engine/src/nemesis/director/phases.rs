@@ -4,8 +4,10 @@ use broker::time::{Duration, Instant};
 use plan::trace::WorldEvent;
 use plan::{FaultScope, PlannedPhase};
 use scenarios::model::{Condition, PhaseEnd, PhaseKind};
+use state::SettleEnd;
 
 use super::Director;
+use super::settle::PROGRESS_WINDOW;
 use crate::nemesis::condition::ConditionContext;
 use crate::nemesis::{ClusterView, PhaseRecord, heal};
 use crate::world::Control;
@@ -83,7 +85,6 @@ impl Director {
             self.settle.is_delivering =
                 self.plan.producers.iter().any(|producer| view.is_delivering(producer.host));
             self.wait_for_other_clusters(now);
-            self.extend_settle(view, record.start, now);
         }
         let passed = now.saturating_since(record.start);
         let is_past = |micros: u64| passed >= Duration::from_micros(micros);
@@ -120,15 +121,6 @@ impl Director {
                 (is_over && !self.extend_run(view, Duration::from_micros(quiet.0), now), true)
             }
         };
-        let is_settle = phase.kind == PhaseKind::Settle;
-        // A blocked client that keeps retrying can have a write in flight at any instant, and so can MirrorMaker.
-        let is_last_second = || now + Duration::from_secs(1) >= self.settle_deadline(record.start);
-        if is_settle
-            && (is_over || (view.has_blocked_clients() || self.plan.has_other_clusters()) && is_last_second())
-            && self.is_healthy_except_blocked(view)
-        {
-            self.settle.healthy_at = Some(now);
-        }
         self.phase_result = is_over.then_some(is_met);
         if is_over && !self.plan.has_other_clusters() {
             self.end_phase(is_met, view, now, control);
@@ -142,25 +134,25 @@ impl Director {
         now: Instant,
         control: &mut dyn Control,
     ) {
-        let is_settle = self.is_settling();
         self.phase_result = None;
-        let was_healthy = self.settle.was_just_healthy(now);
-        (self.ending.is_settled, self.ending.is_unsettled_by_cause) =
-            (is_settle && is_met, is_settle && !is_met && was_healthy);
-        self.ending.ended_while_progressing = is_settle && view.data_work.is_loading();
+        let mut is_met = is_met;
+        if let Some(start) = self.settle_start() {
+            let is_stuck =
+                now >= self.settle_deadline(start).min(self.last_activity(start) + PROGRESS_WINDOW);
+            self.ending.settle = if is_met {
+                SettleEnd::Settled
+            } else if is_stuck {
+                SettleEnd::Stuck
+            } else {
+                SettleEnd::CutShort
+            };
+            // What is stuck is a result of the run.
+            is_met |= is_stuck;
+        }
         if let Some(record) = self.phases.last_mut() {
-            record.is_met = is_met || self.ending.is_unsettled_by_cause;
+            record.is_met = is_met;
         }
         self.enter_phase(self.phases.len(), view, now, control);
-    }
-
-    /// Returns whether the cluster is healthy, apart from clients that are blocked for permitted reasons.
-    fn is_healthy_except_blocked(&self, view: &ClusterView) -> bool {
-        let is_busy = self.is_operator_busy()
-            && !view.has_partition_without_eligible_leader()
-            && !view.has_stuck_partition()
-            && !view.has_node_out_of_service();
-        view.drained_except_blocked() && view.all_isr_full() && !is_busy
     }
 
     /// Returns when the last scripted fault ended, or the phase start if that is later; `None` while one is
@@ -186,6 +178,4 @@ impl Director {
         self.ending.is_ended = true;
         control.end_run();
     }
-
-    // ---- faults ----
 }

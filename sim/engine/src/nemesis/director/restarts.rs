@@ -77,9 +77,9 @@ impl Director {
     /// Hands a process that has failed over to its restart policy, if it has one.
     ///
     /// A real supervisor never gives up. The run must end, so a crash loop counts as permanent once a process
-    /// fails that was started after the settle timeout had passed without progress.
+    /// fails that was started after [`plan::Plan::crash_loop_timeout`] had passed without progress.
     pub(super) fn on_failure(&mut self, host: HostId, now: Instant) {
-        let timeout = Duration::from_micros(self.plan.max_settle_us());
+        let timeout = self.plan.crash_loop_timeout();
         let last_chance = self.settle_start().map(|start| start.max(self.settle.progressed_at) + timeout);
         let is_removed =
             self.active_faults.is_standby(host) || self.active_faults.is_stopped_permanently(host);

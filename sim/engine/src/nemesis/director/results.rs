@@ -2,6 +2,7 @@
 
 use reports::model::{Operations, StuckOperation, UnfiredFault, UnfiredReason};
 use scenarios::model::{FaultAction, Operation};
+use state::SettleEnd;
 
 use super::Director;
 use crate::nemesis::{ClusterView, PhaseRecord, target};
@@ -11,14 +12,10 @@ use crate::nemesis::{ClusterView, PhaseRecord, target};
 pub(super) struct Ending {
     /// Whether the run is over.
     pub(super) is_ended: bool,
-    /// See [`Director::is_settled`].
-    pub(super) is_settled: bool,
-    /// See [`Director::is_unsettled_by_cause`].
-    pub(super) is_unsettled_by_cause: bool,
+    /// How the settle phase has ended.
+    pub(super) settle: SettleEnd,
     /// See [`Director::hit_time_limit`].
     pub(super) hit_time_limit: bool,
-    /// See [`Director::ended_while_progressing`].
-    pub(super) ended_while_progressing: bool,
 }
 
 impl Director {
@@ -27,6 +24,9 @@ impl Director {
         let mut operations = Operations { exits: self.exits.all.clone(), ..self.operations.clone() };
         let pending = self.operator.pending.iter().map(|index| &self.plan.faults[*index].action);
         operations.stuck.extend(pending.filter_map(|action| self.stuck_reassignment(action, view)));
+        if self.settle_end() == SettleEnd::Stuck {
+            operations.unsettled = self.unsettled(view);
+        }
         operations
     }
 
@@ -38,12 +38,12 @@ impl Director {
     /// Returns whether the cluster recovered in the final (settle) phase: by default, all ISRs are full and
     /// all records are read.
     pub fn is_settled(&self) -> bool {
-        self.ending.is_settled
+        self.ending.settle == SettleEnd::Settled
     }
 
     /// Returns the reasons why the cluster has not recovered by the end of the run, one line each.
     pub fn unsettled(&self, view: &ClusterView) -> Vec<String> {
-        if self.ending.is_settled {
+        if self.is_settled() {
             return Vec::new();
         }
         let at_work =
@@ -51,18 +51,20 @@ impl Director {
         let tasks =
             at_work.map(|(_, fault)| format!("the admin operation of {} is still in progress", fault.id));
         let migration = self.migration.describe_wait(&self.plan, view);
-        view.unsettled().into_iter().chain(tasks).chain(migration).collect()
+        let mut lines = view.unsettled();
+        if !self.plan.is_zookeeper_mode() {
+            for host in view.nodes_without_metadata(self.settle.metadata_end) {
+                lines.push(format!("{} lacks committed metadata", view.name(host)));
+            }
+        }
+        lines.extend(tasks);
+        lines.extend(migration);
+        lines
     }
 
-    /// Returns whether the failure to recover at the end of the run is expected: only clients with a known
-    /// cause, such as a quota, are blocked, or the run's time limit came before the recovery timeout.
-    pub fn is_unsettled_by_cause(&self) -> bool {
-        self.ending.is_unsettled_by_cause
-    }
-
-    /// Returns whether the run ended while clients or replicas were still making progress.
-    pub fn ended_while_progressing(&self) -> bool {
-        self.ending.ended_while_progressing
+    /// Returns how the settle phase has ended.
+    pub fn settle_end(&self) -> SettleEnd {
+        self.ending.settle
     }
 
     /// Returns whether the run ended at the plan's time limit.

@@ -11,7 +11,8 @@ use super::Director;
 use crate::nemesis::{ClusterView, heal};
 use crate::world::Control;
 
-/// How long after the last progress a client or replica still counts as making progress. Source: ours.
+/// How long nothing must have advanced at the end of a settle phase of fixed length, for what is left to count as stuck.
+/// Source: ours.
 pub(super) const PROGRESS_WINDOW: Duration = Duration::from_secs(20);
 /// The minimum length of the final recovery (settle) phase, so that the cluster notices what was healed at
 /// its start. Source: ours.
@@ -35,6 +36,7 @@ impl Director {
             self.note_cut_durations(control.now());
             self.keep_stopped_nodes(control);
         }
+        self.settle.metadata_end = view.committed_metadata_end();
         let active = self.active_scripted_faults(control);
         let what = heal.unwrap_or(&Heal::All);
         self.cancel(what, control.now(), control);
@@ -100,7 +102,7 @@ impl Director {
     /// Tracks log recovery and coordinator loading, which the final recovery (settle) phase waits for. During that
     /// phase, also removes replication throttles.
     pub(super) fn follow_data_work(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) {
-        self.settle.note_loading(view.data_work.is_loading(), now);
+        self.settle.note_loading(view.cluster.loads().next().is_some(), now);
         if self.settle_start().is_some() {
             self.throttle_removal.run(&self.plan, view, control);
         }
@@ -130,42 +132,29 @@ impl Director {
         Instant(limit - reserve.min(limit / 2))
     }
 
-    /// Returns the deadline of the settle phase that began at `start`.
+    /// Returns when the settle phase that began at `start` gives up: once nothing has advanced for the settle timeout.
     pub(super) fn settle_deadline(&self, start: Instant) -> Instant {
-        self.ordinary_deadline(start).max(self.settle.extended_deadline)
+        self.last_activity(start) + self.settle_timeout()
     }
 
-    /// Returns the settle deadline without the waits for backoffs, aborts and metadata refreshes. It is extended
-    /// while clients and replicas make progress, until producers' delivery timeouts expire, and until a broker
-    /// whose controlled shutdown is not approved exits on its own. It counts from the last restart by a restart
-    /// policy or a migration.
-    pub(super) fn ordinary_deadline(&self, start: Instant) -> Instant {
-        let start = start.max(self.settle.last_shutdown_at.min(start + CONTROLLED_SHUTDOWN_TIMEOUT));
-        let start = start.max(self.migration.last_progress());
-        let probed = self
-            .supervisors
-            .values()
-            .map(|supervisor| supervisor.restart_time().unwrap_or(start) + supervisor.startup_limit());
-        let start = probed.fold(start.max(self.processing_end()), Instant::max);
-        (start + self.settle_timeout()).max(self.progress_deadline())
+    /// Returns the last time at which a record has advanced, or a process was starting, stopping or working.
+    pub(super) fn last_activity(&self, start: Instant) -> Instant {
+        let progress = &self.settle;
+        // A broker whose controlled shutdown is not approved exits on its own.
+        let shutdown = progress.last_shutdown_at.min(start + CONTROLLED_SHUTDOWN_TIMEOUT);
+        let mut times = vec![progress.progressed_at, progress.settled_at, shutdown];
+        times.push(self.migration.last_progress());
+        times.push(self.processing_end());
+        times.extend(progress.load_wait_end());
+        for supervisor in self.supervisors.values() {
+            times.push(supervisor.restart_time().unwrap_or(start) + supervisor.startup_limit());
+        }
+        times.into_iter().fold(start, Instant::max)
     }
 
     /// Returns how long the cluster may take to recover at the end of a run while nothing makes progress.
     pub(super) fn settle_timeout(&self) -> Duration {
         self.settle.client_time() + Duration::from_micros(self.plan.settle_within_us)
-    }
-
-    /// Returns the time after which clients and replicas count as stalled, unless they make further progress.
-    /// Applications with a processing time get longer, since they may have a backlog, and so do stream
-    /// applications, which finish their records only at their next commit.
-    pub(super) fn progress_deadline(&self) -> Instant {
-        let is_prompt = self.settle.max_processing_time.is_zero()
-            && self.plan.members.iter().all(|member| member.stream.is_none())
-            && self.plan.share_groups.is_empty()
-            && self.plan.applications.is_empty();
-        let window = if is_prompt { PROGRESS_WINDOW } else { self.settle_timeout() };
-        let after_load = self.settle.load_wait_end().map_or(Instant::ZERO, |end| end + self.settle_timeout());
-        (self.settle.progressed_at + window).max(after_load)
     }
 
     /// Returns whether the cluster state can be trusted after healing. A just-healed cluster may only look
@@ -176,9 +165,10 @@ impl Director {
         let mut nodes = self.plan.hosts().filter(|(host, _)| is_node(*host));
         now >= self.earliest_settle_end(start)
             && (view.is_metadata_lost()
-                || view.is_quorum_lost()
                 || nodes.all(|(host, _)| view.is_in_service(host) || view.is_out_of_service(host))
                     && view.has_lasting_controller()
+                    && (self.plan.is_zookeeper_mode()
+                        || view.nodes_without_metadata(self.settle.metadata_end).is_empty())
                     && !self.is_operator_busy())
     }
 

@@ -1,5 +1,6 @@
 //! The work of clients and brokers that the settle phase gives time to finish.
 
+use broker::ids::Offset;
 use broker::time::{Duration, Instant};
 use plan::Plan;
 
@@ -9,11 +10,11 @@ const TIME_AFTER_LOAD: Duration = Duration::from_secs(10);
 
 /// The progress towards a settled cluster, from which the deadlines of the settle phase follow.
 pub(super) struct SettleProgress {
-    /// The time until which the settle phase waits for what is pending, or for other clusters.
-    pub(super) extended_deadline: Instant,
+    /// The last time at which this cluster had settled, and waited for others.
+    pub(super) settled_at: Instant,
     /// The longest time that a group's application takes to process one poll.
     pub(super) max_processing_time: Duration,
-    /// The longest `delivery.timeout.ms` of any producer.
+    /// The longest `delivery.timeout.ms` of any producer that the phase waits for.
     max_delivery_timeout: Duration,
     /// Whether a producer has records in flight during the final recovery phase.
     pub(super) is_delivering: bool,
@@ -25,10 +26,10 @@ pub(super) struct SettleProgress {
     is_loading: bool,
     /// The last time that such work was in progress.
     loaded_at: Option<Instant>,
-    /// The last time at which a broker was requesting controlled shutdown.
+    /// The last time at which a broker was requesting controlled shutdown, or a process restarted after a shutdown.
     pub(super) last_shutdown_at: Instant,
-    /// The last time near the end of the settle phase at which only blocked clients had not finished.
-    pub(super) healthy_at: Option<Instant>,
+    /// The end of the committed metadata when the phase began.
+    pub(super) metadata_end: Offset,
 }
 
 impl SettleProgress {
@@ -38,16 +39,19 @@ impl SettleProgress {
         let delivery_timeouts =
             plan.producers.iter().map(|producer| producer.config.typed().delivery_timeout);
         SettleProgress {
-            extended_deadline: Instant::ZERO,
+            settled_at: Instant::ZERO,
             max_processing_time: Duration::from_micros(processing_us.unwrap_or(0)),
-            max_delivery_timeout: delivery_timeouts.max().unwrap_or(Duration::ZERO),
+            max_delivery_timeout: delivery_timeouts
+                .filter(|timeout| Plan::awaits(*timeout))
+                .max()
+                .unwrap_or_default(),
             is_delivering: false,
             progress_count: 0,
             progressed_at: Instant::ZERO,
             is_loading: false,
             loaded_at: None,
             last_shutdown_at: Instant::ZERO,
-            healthy_at: None,
+            metadata_end: 0,
         }
     }
 
@@ -74,10 +78,5 @@ impl SettleProgress {
     pub(super) fn client_time(&self) -> Duration {
         let delivery = if self.is_delivering { self.max_delivery_timeout } else { Duration::ZERO };
         self.max_processing_time + delivery
-    }
-
-    /// Returns whether only blocked clients had not finished at some time in the last second.
-    pub(super) fn was_just_healthy(&self, now: Instant) -> bool {
-        self.healthy_at.is_some_and(|at| now - at <= Duration::from_secs(1))
     }
 }

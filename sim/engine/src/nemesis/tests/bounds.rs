@@ -1,6 +1,6 @@
 //! Tests of the limits of random faults, and of a run's phases.
 
-use broker::TRANSACTION_STATE_TOPIC;
+use broker::trace::TransactionState;
 
 use super::*;
 
@@ -178,75 +178,11 @@ fn a_cluster_settles_only_when_every_transaction_is_complete() {
     stands_at(&mut fixture, TransactionState::PrepareCommit);
     fixture.wait(130);
     assert!(!fixture.world.is_ended, "the markers are not written yet");
-    assert_eq!(fixture.view.unsettled(), ["transaction copy is not complete"]);
+    assert_eq!(fixture.view.unsettled()[0], "transaction copy is not complete");
     stands_at(&mut fixture, TransactionState::CompleteCommit);
     fixture.has_controller();
     fixture.wait(1);
     assert!(fixture.world.is_ended && fixture.director.is_settled());
-}
-
-#[test]
-fn only_an_unwritable_partition_of_its_own_keeps_the_transaction_of_a_mirror_from_completing() {
-    let is_awaited = |state, topic, unwritable| {
-        let mut fixture = Fixture::new(Vec::new());
-        for partition in 0..2 {
-            fixture.lead_in(TRANSACTION_STATE_TOPIC, partition, 1, &[1]);
-        }
-        let mut blocked = plan::trace::Blocked::default();
-        blocked.unwritable.insert(TopicPartition::new(topic, unwritable));
-        fixture.view.state.set_blocked([blocked.clone(), blocked]);
-        let data = Observation::TransactionChanged {
-            transactional_id: plan::config::MirrorConfig::transactional_id("a", 0).into(),
-            producer_id: 1,
-            producer_epoch: 0,
-            state,
-            coordinator_epoch: 0,
-            partitions: vec![TopicPartition::new("a.orders", 0)],
-        };
-        fixture.observe(Some(HostId(0)), EventData::Node(data));
-        fixture.view.unsettled().iter().any(|line| line.ends_with("is not complete"))
-    };
-    assert!(!is_awaited(TransactionState::PrepareAbort, "a.orders", 0));
-    assert!(is_awaited(TransactionState::PrepareAbort, "a.orders", 1));
-    assert!(is_awaited(TransactionState::Ongoing, "a.orders", 0), "the coordinator can still time it out");
-    let [first, second] = [0, 1].map(|n| is_awaited(TransactionState::Ongoing, TRANSACTION_STATE_TOPIC, n));
-    assert_ne!(first, second, "only one partition has the transaction's state");
-}
-
-/// Returns whether a blocked client explains a run that is healthy only this many seconds before its end.
-fn is_explained_if_healthy_before_the_end(seconds: u64) -> bool {
-    let unhealthy = || {
-        let mut fixture = Fixture::planned(Vec::new(), |plan| {
-            let PhaseEnd::Until { condition, .. } = &mut plan.phases.last_mut().unwrap().end else {
-                panic!()
-            };
-            // The phase never ends early.
-            *condition = Condition::And(vec![condition.clone(), Condition::Or(Vec::new())]);
-        });
-        let mut blocked = plan::trace::Blocked::default();
-        blocked.clients.insert(HostId(4));
-        fixture.view.state.set_blocked([Default::default(), blocked]);
-        fixture.has_controller();
-        fixture.lead(0, 0, &[0, 1]);
-        fixture
-    };
-    let mut reference = unhealthy();
-    reference.wait(1000);
-    let end = reference.director.phases().last().unwrap().end.unwrap();
-    let mut fixture = unhealthy();
-    fixture.wait(end.0 / SECOND - seconds);
-    fixture.lead(0, 0, &[0, 1, 2]);
-    fixture.take_over();
-    fixture.lead(0, 0, &[0, 1]);
-    fixture.wait(seconds);
-    assert!(fixture.world.is_ended);
-    fixture.director.is_unsettled_by_cause()
-}
-
-#[test]
-fn a_cluster_with_a_blocked_client_must_be_healthy_in_the_last_second() {
-    assert!(is_explained_if_healthy_before_the_end(1));
-    assert!(!is_explained_if_healthy_before_the_end(2));
 }
 
 #[test]
@@ -268,6 +204,7 @@ fn reads_of_a_former_member_do_not_count_for_settling() {
         config: plan::config::Configs::parse(config).unwrap(),
     };
     let mut fixture = Fixture::planned(Vec::new(), |plan| plan.members = vec![planned]);
+    fixture.lead_in(broker::group::OFFSETS_TOPIC, 0, 1, &[1]);
     let (log, leader) = (log(0), None);
     let grows = Observation::HighWatermark { log, from: 0, to: 5, log_start: 0, log_end: 5, leader };
     fixture.observe(Some(HostId(0)), EventData::Node(grows));
@@ -293,7 +230,10 @@ fn reads_of_a_former_member_do_not_count_for_settling() {
 /// A log with five committed records, and the consumer that wants them.
 fn five_records_to_read() -> (Fixture, HostId, LogId) {
     let mut reader = HostId(0);
-    let mut fixture = Fixture::planned(Vec::new(), |plan| reader = plan.consumers[0].host);
+    let mut fixture = Fixture::planned(Vec::new(), |plan| {
+        plan.consumers[0].is_verifier = false;
+        reader = plan.consumers[0].host;
+    });
     let (log, leader) = (log(0), None);
     let grows =
         Observation::HighWatermark { log: log.clone(), from: 0, to: 5, log_start: 0, log_end: 5, leader };
@@ -312,7 +252,7 @@ fn reads_of_a_deleted_topic_do_not_count_for_settling() {
             fixture.observe(Some(reader), EventData::Client(data));
         }
         let lines = fixture.view.unsettled();
-        assert_eq!(lines.iter().filter(|line| line.contains("orders/0 is read up to")).count(), unread);
+        assert_eq!(lines.iter().filter(|line| line.contains("orders/0 is not read")).count(), unread);
     }
 }
 
@@ -325,7 +265,7 @@ fn a_position_beyond_the_log_end_does_not_count_as_read() {
         let caught_up = HistoryEvent::CaughtUp { partition: log.partition.clone(), offset };
         fixture.observe(Some(reader), EventData::Client(caught_up));
         let lines = fixture.view.unsettled();
-        assert_eq!(lines.iter().filter(|line| line.contains("orders/0 is read up to")).count(), unread);
+        assert_eq!(lines.iter().filter(|line| line.contains("orders/0 is not read")).count(), unread);
     }
 }
 

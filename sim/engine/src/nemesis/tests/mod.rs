@@ -16,7 +16,7 @@ mod triggers;
 
 use broker::ids::{LogId, NodeId, TopicId, TopicPartition};
 use broker::time::Instant;
-use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TransactionState};
+use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, QuorumRole};
 use plan::fixture::scenario;
 use plan::history::{Acks, HistoryEvent, Value as RecordValue};
 use plan::seed::Seed;

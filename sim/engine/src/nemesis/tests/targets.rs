@@ -53,7 +53,7 @@ fn set_and_random_targets_resolve_to_the_right_hosts() {
         hosts_of(Target::Intersection(boxed(Target::Rack("a".into())), boxed(Target::Broker(1)))),
         hosts(&[1])
     );
-    assert_eq!(hosts_of(Target::Clients), hosts(&[4, 5, 6]));
+    assert_eq!(hosts_of(Target::Clients), hosts(&[4, 5]), "the verifier is not among them");
     assert_eq!(hosts_of(Target::ActiveController), hosts(&[]));
     let drawn = hosts_of(Target::Random { count: 2, of: boxed(Target::Brokers) });
     assert_eq!(drawn.len(), 2);

@@ -61,8 +61,8 @@ pub(super) struct Flow {
     pub(super) window: u32,
     /// The latest scheduled arrival; later segments cannot arrive before it.
     pub(super) last_arrival: u64,
-    /// The next TCP retransmission timeout, in microseconds.
-    pub(super) rto_us: u64,
+    /// The next TCP retransmission timeout, in microseconds, if a segment has been lost since the last delivery.
+    pub(super) rto_us: Option<u64>,
     /// Whether a retransmission is scheduled.
     pub(super) will_retry: bool,
     /// The time since which no segment has been delivered.
@@ -98,8 +98,8 @@ pub(super) struct Connection {
     pub(super) pending_requests: PendingRequests,
     /// The two directions: from the opener, then from the acceptor.
     pub(super) flows: [Flow; 2],
-    /// The next SYN retransmission timeout, in microseconds.
-    pub(super) syn_rto_us: u64,
+    /// The number of SYN segments that were sent to open it.
+    pub(super) syns_sent: u32,
     pub(super) idle: Idle,
 }
 

@@ -6,7 +6,7 @@ use plan::HostId;
 use plan::trace::EventData;
 
 use super::connection::{EndState, Segment};
-use super::sim_net::{NetContext, RTO_MIN_US, SimNet};
+use super::sim_net::{NetContext, SimNet};
 use crate::world::control::EffectId;
 use crate::world::event_queue::{Event, NetEvent};
 
@@ -96,7 +96,7 @@ impl SimNet {
         let flow = &mut connection.flows[from];
         flow.in_flight -= 1;
         flow.blocked_since = None;
-        flow.rto_us = RTO_MIN_US;
+        flow.rto_us = None;
         let segment = flow.fifo.pop_front();
         let id = connection.ends[1 - from].id;
         match segment {
@@ -187,15 +187,20 @@ impl SimNet {
 
     fn retry_later(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) {
         let handle = self.handle(slot);
+        let (source, target, _) = self.connections[slot as usize].route(from);
         let flow = &mut self.connections[slot as usize].flows[from];
         flow.blocked_since.get_or_insert(ctx.now);
         if flow.will_retry {
             return;
         }
         flow.will_retry = true;
+        let rto_us = flow.rto_us.unwrap_or_else(|| {
+            let mut rng = self.links.seed.stream(&format!("net/rto/{source}-{target}/{}", ctx.now));
+            self.timing.first_rto.sample(&mut rng).as_micros() as u64
+        });
         ctx.event_queue
-            .schedule(ctx.now + flow.rto_us, Event::Net(handle, NetEvent::Retransmit { from: from as u8 }));
-        flow.rto_us = (flow.rto_us * 2).min(self.timing.rto_max_us);
+            .schedule(ctx.now + rto_us, Event::Net(handle, NetEvent::Retransmit { from: from as u8 }));
+        flow.rto_us = Some((rto_us * 2).min(self.timing.rto_max_us));
     }
 
     pub(super) fn retransmit(&mut self, ctx: &mut NetContext<'_>, slot: u32, from: usize) {

@@ -1,4 +1,4 @@
-//! Connection setup: a round trip, a refusal, or no response until `socket.connection.setup.timeout.ms`.
+//! Connection setup: a round trip, a refusal, or no response until the process or its kernel gives up.
 
 use std::sync::Arc;
 
@@ -6,12 +6,14 @@ use broker::io::{Address, ConnectionId, Input, Listener, Peer};
 use plan::trace::HostState;
 
 use super::connection::{Connection, End, EndState, Flow, Phase, Segment, class_of};
-use super::sim_net::{NetContext, RTO_MIN_US, SimNet};
+use super::sim_net::{NetContext, SimNet};
 use crate::world::control::TrafficClass;
 use crate::world::event_queue::{Event, NetEvent};
 
-/// `socket.connection.setup.timeout.ms` of Kafka's clients.
-const CONNECT_TIMEOUT_US: u64 = 10_000_000;
+/// The time after which Linux gives up (`tcp_syn_retries`). Kafka's nodes and clients have shorter timeouts.
+const CONNECT_TIMEOUT_US: u64 = 131_000_000;
+/// The retransmissions of a SYN after which its timeout starts to double. Source: Linux's `tcp_syn_linear_timeouts`.
+const LINEAR_SYN_TIMEOUTS: u32 = 4;
 
 impl SimNet {
     /// Starts opening a connection for a machine.
@@ -46,8 +48,6 @@ impl SimNet {
             None => (self.names.get(&to.host).copied(), Listener::from_port(to.port)),
         };
         let class = listener.map_or(TrafficClass::Client, class_of);
-        let flow = || Flow { rto_us: RTO_MIN_US, ..Flow::default() };
-        let syn_rto_us = self.timing.syn_rto_us;
         let handle = self.allocate(|generation| Connection {
             generation,
             phase: Phase::Connecting,
@@ -59,8 +59,8 @@ impl SimNet {
                 End { host: target.unwrap_or(host), id: ConnectionId::incoming(0), state: EndState::Closed },
             ],
             pending_requests: Default::default(),
-            flows: [flow(), flow()],
-            syn_rto_us,
+            flows: [Flow::default(), Flow::default()],
+            syns_sent: 0,
             idle: Default::default(),
         });
         self.remember_port(host, id, handle.slot);
@@ -76,8 +76,9 @@ impl SimNet {
     pub(super) fn send_syn(&mut self, ctx: &mut NetContext<'_>, slot: u32) {
         let handle = self.handle(slot);
         let connection = &mut self.connections[slot as usize];
-        let rto_us = connection.syn_rto_us;
-        connection.syn_rto_us = (rto_us * 2).min(self.timing.rto_max_us);
+        let doublings = connection.syns_sent.saturating_sub(LINEAR_SYN_TIMEOUTS);
+        let rto_us = (self.timing.syn_rto_us << doublings).min(self.timing.rto_max_us);
+        connection.syns_sent += 1;
         ctx.event_queue.schedule(ctx.now + rto_us, Event::Net(handle, NetEvent::SynRetry));
         let (from, to, class) = connection.route(0);
         if let Some(latency) = self.links.transmit(from, to, class) {

@@ -36,7 +36,7 @@ struct Link {
 
 /// All links and their active faults.
 pub(crate) struct Links {
-    seed: Seed,
+    pub(super) seed: Seed,
     hosts: usize,
     links: Vec<Link>,
     partitions: VecMap<EffectId, NetworkPartition>,

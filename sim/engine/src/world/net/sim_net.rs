@@ -17,9 +17,6 @@ use crate::world::event_queue::{ConnectionHandle, EventQueue, NetEvent};
 use crate::world::host_slot::HostSlot;
 use crate::world::{IdleSpec, Timing, TrafficClass};
 
-/// The first retransmission timeout. Source: Linux TCP_RTO_MIN.
-pub(super) const RTO_MIN_US: u64 = 200_000;
-
 /// The parts of the world that the network needs to process an event.
 pub(crate) struct NetContext<'a> {
     pub(crate) now: u64,

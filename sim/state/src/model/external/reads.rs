@@ -196,9 +196,7 @@ impl ExternalReads {
                 ClientReads { host, passed: RangeSet::default(), delivered: RangeSet::default() }
             });
         reads.passed.insert_range(fetched.offsets.start, fetched.offsets.end);
-        for range in &fetched.delivered {
-            reads.delivered.insert_range(range.start, range.end);
-        }
+        reads.delivered.extend(fetched.delivered.iter().cloned());
         for group in self.groups_of(client, log) {
             group.on_fetched(fetched);
         }
@@ -254,9 +252,7 @@ impl ExternalReads {
         let (mut passed, mut is_read_committed) = (RangeSet::default(), false);
         for (client, level) in group.readers.iter().flat_map(|client| [(client, false), (client, true)]) {
             let Some(reads) = self.clients.get(&(log, client.clone(), level)) else { continue };
-            for range in reads.passed.ranges() {
-                passed.insert_range(range.start, range.end);
-            }
+            passed.extend(reads.passed.ranges());
             is_read_committed |= level;
         }
         (passed, is_read_committed)

@@ -132,7 +132,7 @@ impl Append {
 
     /// Returns whether the batch is in the log of the present leader, or was until it was deleted or compacted.
     fn has_lasted(&self, log: &LogModel, model: &Model) -> bool {
-        let leader = model.final_leader(log).and_then(|node| log.replica(model.host_of(node)?));
+        let leader = model.final_leader(log).and_then(|node| model.replica_on(log, node));
         match leader {
             Some(leader) if !log.is_deleted => {
                 self.is_in(&leader.chain)
@@ -246,9 +246,7 @@ impl ExternalWrites {
 
     fn mark_unprotected(&mut self, batch: &SentBatch) {
         let known = self.producers.entry(batch.producer.number).or_default();
-        for run in &batch.records {
-            known.unprotected.insert_range(run.start, run.end);
-        }
+        known.unprotected.extend(batch.records.iter().cloned());
     }
 
     fn forget(&mut self, batch: &Arc<SentBatch>) {
@@ -337,9 +335,7 @@ impl ExternalWrites {
                 if from < split {
                     overtaken.push((from, split));
                 }
-                if split < to {
-                    overtaken.extend(unprotected.overlaps(split, to));
-                }
+                overtaken.extend(unprotected.overlaps(split, to));
             }
             *own_end = run.end.max(*own_end);
             overtaken

@@ -30,8 +30,6 @@ pub struct Record {
     pub first_read: Option<usize>,
     /// The index of the newest pass that has read it, if it was read more than once.
     pub read_again_by: Option<usize>,
-    /// How often the flow has read it.
-    pub reads: usize,
     /// When the flow last read it, sent it again or got an acknowledgement for it.
     pub last_handled_at: Instant,
     /// When the target first acknowledged a copy that it has kept.
@@ -307,7 +305,6 @@ fn add_reads(records: &mut Records, history: &FlowPartition) {
             log: read.log,
             ..Record::default()
         });
-        record.reads += 1;
         let retry = history.retries.iter().rfind(|(batch, _)| batch.contains(&read.offset));
         record.last_handled_at =
             record.last_handled_at.max(read.at).max(retry.map_or(read.at, |(_, at)| *at));

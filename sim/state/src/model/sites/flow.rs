@@ -6,13 +6,12 @@ use std::sync::Arc;
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
-use broker::trace::TransactionState;
-use plan::history::{CopiedRecord, MirrorEvent, PositionReason, Value};
+use plan::history::{CopiedRecord, MirrorEvent, PositionReason, TaskError, Value};
 use plan::trace::TraceEvent;
 use plan::{HostId, MirrorConfig, PlannedMirror};
 
 use super::LogKey;
-use super::interruptions::{Interruption, Interruptions, Recovery};
+use super::interruptions::Interruptions;
 use crate::ContributingEvent;
 
 /// One uninterrupted pass of a source task over a partition.
@@ -27,10 +26,8 @@ pub struct Pass {
     pub reset_to: Option<Offset>,
     /// When the task or its node stopped.
     pub stopped_at: Option<Instant>,
-    /// Whether the coordinator has aborted a transaction of the task after `transaction.timeout.ms`.
-    pub is_timed_out: bool,
     /// The error with which the task has failed.
-    pub failure: Option<(String, ContributingEvent)>,
+    pub failure: Option<(TaskError, ContributingEvent)>,
 }
 
 impl Pass {
@@ -82,7 +79,7 @@ pub struct FlowPartition {
     /// The source offsets of the batches that were sent again, each with its time.
     pub retries: Vec<(RangeInclusive<Offset>, Instant)>,
     /// The source offsets of the batches that have failed, each with its error and event.
-    pub failed_batches: Vec<(RangeInclusive<Offset>, String, ContributingEvent)>,
+    pub failed_batches: Vec<(RangeInclusive<Offset>, TaskError, ContributingEvent)>,
     pub copies: Vec<AckedCopy>,
     /// The offsets that were stored as copied, each with its time.
     pub stored: Vec<(Offset, Instant)>,
@@ -105,7 +102,7 @@ impl FlowPartition {
     }
 
     /// Returns the error and the event with which the partition's task has failed, unless another task has taken over.
-    pub fn failure(&self) -> Option<&(String, ContributingEvent)> {
+    pub fn failure(&self) -> Option<&(TaskError, ContributingEvent)> {
         if self.passes.iter().any(|pass| pass.is_running()) {
             return None;
         }
@@ -135,14 +132,10 @@ pub struct Flow {
     pub partitions: VecMap<TopicPartition, FlowPartition>,
     /// The events about the configs of topics that were sent to the target.
     pub requests: Vec<TraceEvent>,
-    /// The times at which offset syncs have failed.
-    pub failed_syncs: Vec<Instant>,
-    /// The periods in which it need not make progress.
+    /// When its time bounds apply.
     pub interruptions: Interruptions,
     /// The state of each source partition when its site was lost.
     pub at_loss: VecMap<TopicPartition, StateAtLoss>,
-    /// When the open transaction of each source task began.
-    pub(super) transactions: VecMap<u32, Instant>,
 }
 
 impl Flow {
@@ -159,32 +152,12 @@ impl Flow {
         })
     }
 
-    /// Returns whether an interruption has made an offset sync fail in this period.
-    pub fn has_lost_sync(&self, period: RangeInclusive<Instant>) -> bool {
-        self.failed_syncs.iter().any(|at| period.contains(at) && self.interruptions.precede(*at))
-    }
-
     pub(super) fn partition(&mut self, partition: &TopicPartition) -> &mut FlowPartition {
         self.partitions.get_or_insert_with(partition, FlowPartition::default)
     }
 
-    /// Processes a new state of a source task's transaction.
-    pub(super) fn on_transaction(&mut self, task: u32, state: TransactionState, at: Instant) {
-        let began = *self.transactions.entry(task).or_insert(at);
-        if state != TransactionState::Ongoing {
-            self.transactions.remove(&task);
-        }
-        if state == TransactionState::PrepareAbort && at - began >= self.config().producer.transaction_timeout
-        {
-            let passes = self.partitions.values_mut().flat_map(|partition| &mut partition.passes);
-            for pass in passes.filter(|pass| pass.is_running() && pass.task == task) {
-                pass.is_timed_out = true;
-            }
-        }
-    }
-
     /// Ends the passes of a node, or of one of its tasks.
-    pub(super) fn stop(&mut self, event: &TraceEvent, task: Option<u32>, error: Option<&String>) {
+    pub(super) fn stop(&mut self, event: &TraceEvent, task: Option<u32>, error: Option<&TaskError>) {
         let passes = self.partitions.values_mut().flat_map(|partition| &mut partition.passes);
         for pass in passes.filter(|pass| {
             pass.is_running() && pass.host == event.host && task.is_none_or(|task| task == pass.task)
@@ -215,7 +188,6 @@ impl Flow {
         }
         match data {
             MirrorEvent::TaskStarted { task, partitions } => {
-                self.interruptions.end(&Interruption::FailedTask(*task), event.at);
                 for (partition, stored) in partitions {
                     let from = stored.map_or("without a stored position".to_owned(), |last| {
                         format!("after offset {last}")
@@ -233,7 +205,6 @@ impl Flow {
                         stored,
                         reset_to: None,
                         stopped_at: None,
-                        is_timed_out: false,
                         failure: None,
                     });
                 }
@@ -241,7 +212,7 @@ impl Flow {
             MirrorEvent::TaskStopped { task, error } => {
                 self.stop(event, Some(*task), error.as_ref());
                 if error.is_some() {
-                    self.interruptions.begin(Interruption::FailedTask(*task), Recovery::Prompt, event.at);
+                    self.interruptions.interrupt(event.at);
                 }
             }
             MirrorEvent::Positioned {
@@ -270,7 +241,6 @@ impl Flow {
             MirrorEvent::SyncSent { partition, upstream, downstream } => {
                 self.partition(partition).syncs.push(pair(upstream, downstream))
             }
-            MirrorEvent::SyncFailed => self.failed_syncs.push(event.at),
             MirrorEvent::Checkpointed { group, partition, upstream, downstream } => self
                 .partition(partition)
                 .checkpoints

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{Offset, TopicPartition};
-use broker::time::{Duration, Instant};
+use broker::time::Instant;
 use plan::history::Value;
 use plan::{GroupProtocol, Plan};
 use scenarios::model::Target;
@@ -40,8 +39,6 @@ pub struct GroupCommit {
     pub log: LogKey,
     /// Whether it came neither from a member nor from an operator.
     pub is_by_mirror: bool,
-    /// Whether its client has received the response, so that a change of the coordinator cannot undo it.
-    pub is_acknowledged: bool,
     pub at: Instant,
 }
 
@@ -224,18 +221,10 @@ impl SiteModel {
         self.commits.get(&(cluster, group.clone(), partition.clone())).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns whether a group may have had a member on the target of a flow at any time of a period.
-    pub fn has_members_on_target(&self, flow: &Flow, group: &str, period: Range<Instant>) -> bool {
-        let plan = &self.plans[flow.planned.to];
-        let sessions = plan.consumer_configs().map(|(_, config)| config.session_timeout);
-        let session = sessions.fold(plan.first_broker_config().group_consumer_session_timeout, Duration::max);
-        let members = plan.static_members(&Target::Members(group.to_owned()));
-        let mut runs = members.iter().filter_map(|host| self.client_runs.get(host)).flatten();
-        // The session of a member that stops while it joins begins when that of another has ended.
-        runs.any(|run| {
-            run.start <= period.end
-                && flow.interruptions.deadline(run.end, session * 2).is_none_or(|left| period.start <= left)
-        })
+    /// Returns whether a member of a group had started on the target of a flow by this time.
+    pub fn has_run_on_target(&self, flow: &Flow, group: &str, time: Instant) -> bool {
+        let members = self.plans[flow.planned.to].static_members(&Target::Members(group.to_owned()));
+        members.iter().any(|host| self.client_starts.get(host).is_some_and(|start| *start <= time))
     }
 
     /// Returns why a flow has not committed an offset of a group for a source partition by this time.

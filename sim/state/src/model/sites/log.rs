@@ -62,11 +62,6 @@ impl OffsetTimeline {
     pub fn passed_at(&self, offset: Offset) -> Option<Instant> {
         Some(self.0.get(self.0.partition_point(|(value, _)| *value <= offset))?.1)
     }
-
-    /// Returns when it first grew after this time.
-    pub fn next_after(&self, time: Instant) -> Option<Instant> {
-        Some(self.0.get(self.0.partition_point(|(_, at)| *at <= time))?.1)
-    }
 }
 
 /// When the records of a log were acknowledged, committed, lost and deleted.
@@ -79,8 +74,6 @@ pub struct LogHistory {
     pub losses: Vec<Instant>,
     /// The growth of the high watermark.
     pub committed: OffsetTimeline,
-    /// The growth of the last stable offset.
-    pub stable: OffsetTimeline,
     /// The growth of the log start offset.
     starts: OffsetTimeline,
     /// The offsets that each leader has appended, by epoch and start time. In ZooKeeper mode, a restarted leader can begin
@@ -121,14 +114,6 @@ impl LogHistory {
         }
         self.starts.advance(log.start, event.at);
         self.committed.advance(log.committed.end(), event.at);
-        if let Some(leader) =
-            log.takeover.newest_leader.and_then(|host| log.replica(host)).filter(|leader| !leader.is_closed)
-        {
-            self.stable.advance(
-                leader.high_watermark.min(leader.first_unstable_offset.unwrap_or(Offset::MAX)),
-                event.at,
-            );
-        }
     }
 
     /// Sets the final records, which give the offsets of those that were sent with `acks=0`.

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `log.rs` | when the records of a log were committed, lost and deleted |
 //! | `flow.rs` | the history of one MirrorMaker flow |
-//! | `interruptions.rs` | when a flow need not make progress |
+//! | `interruptions.rs` | when the time bounds of a flow apply |
 //! | `groups.rs` | the groups that a failover can move |
 //! | `producers.rs` | the producers that a failover can move |
 //! | `observe.rs` | updates the model with each event |
@@ -21,7 +21,7 @@ mod observe;
 mod producers;
 mod progress;
 
-use std::ops::{Range, RangeInclusive};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use broker::collections::{VecMap, VecSet};
@@ -29,7 +29,6 @@ use broker::config::TopicConfig;
 use broker::ids::{Offset, ProducerId, TopicPartition};
 use broker::time::Instant;
 use broker::trace::TransactionState;
-use plan::config::MirrorTopic;
 use plan::trace::HostState;
 use plan::{HostId, Plan, ShorterRetention, Sites};
 use scenarios::model::{AlterTarget, ConfigMap, Failover, Operation};
@@ -94,8 +93,8 @@ pub struct SiteModel {
     pub commits: VecMap<(usize, Arc<str>, TopicPartition), Vec<GroupCommit>>,
     /// The offsets to which an operator has reset a group.
     requested_offsets: VecSet<(Arc<str>, TopicPartition, Offset)>,
-    /// The periods in which each client has run.
-    client_runs: VecMap<HostId, Vec<Range<Instant>>>,
+    /// When each client first started.
+    client_starts: VecMap<HostId, Instant>,
     /// By cluster and topic, the overrides that the topic was created with, and those that it has now.
     pub configs: VecMap<(usize, String), TopicConfigs>,
     /// The plan of each cluster.
@@ -104,8 +103,6 @@ pub struct SiteModel {
     pub failovers: Vec<SiteFailover>,
     /// The cluster to which the groups have last moved.
     pub groups_at: Option<usize>,
-    /// When each client first received an injected error.
-    injected_errors: VecMap<HostId, Instant>,
 
     /// The time and the number of each event at which an anomaly or a cause can begin.
     events: Vec<(Instant, u64)>,
@@ -151,10 +148,8 @@ impl SiteModel {
             topics: VecMap::new(),
             partitions: VecMap::new(),
             requests: Vec::new(),
-            failed_syncs: Vec::new(),
             interruptions: Interruptions::new(mirror, &plans, &configs[0]),
             at_loss: VecMap::new(),
-            transactions: VecMap::new(),
         });
         let mut model = SiteModel {
             sites: sites.clone(),
@@ -209,7 +204,7 @@ impl SiteModel {
             }
         }
         let at = self.lost.entry(cluster).or_insert(fault).at;
-        self.track_availability(at);
+        self.interrupt_flows(at);
         for (&(own, producer), state) in &self.transactions {
             if (own, *state) == (cluster, TransactionState::PrepareCommit) {
                 for (_, log) in self.histories.iter_mut().filter(|(key, _)| key.cluster == cluster) {
@@ -362,17 +357,6 @@ impl SiteModel {
         self.events[..self.events.partition_point(|(at, _)| *at <= time)]
             .last()
             .map_or(0, |(_, event)| *event)
-    }
-
-    /// Returns whether a client had received an injected error by this time.
-    pub fn has_injected_error(&self, client: Option<HostId>, time: Instant) -> bool {
-        client.and_then(|host| self.injected_errors.get(&host)).is_some_and(|at| *at <= time)
-    }
-
-    /// Returns the log of one of a flow's own topics, if it exists.
-    pub fn log_of_topic(&self, flow: &Flow, topic: &MirrorTopic) -> Option<SiteLog<'_>> {
-        let cluster = if topic.is_on_source { flow.planned.from } else { flow.planned.to };
-        Some(self.log(self.log_of(cluster, &TopicPartition::new(topic.name.as_str(), 0))?))
     }
 
     /// Returns the logs that a partition has had, oldest first.

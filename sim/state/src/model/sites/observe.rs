@@ -7,9 +7,9 @@ use broker::ids::{LogId, Offset, TopicPartition};
 use broker::share::ShareEvent;
 use broker::time::Instant;
 use broker::trace::{MetadataEvent, Observation};
+use plan::HostId;
 use plan::history::{Acks, HistoryEvent, MirrorEvent, PositionReason, ShareMemberEvent};
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};
-use plan::{HostId, MirrorConfig};
 
 use super::flow::{AckedCopy, Read};
 use super::groups::{Delivery, GroupCommit, Jump};
@@ -33,7 +33,7 @@ impl SiteModel {
             (EventData::World(data), Some(host)) => self.on_process_event(host, event, data),
             (_, None) => {}
         }
-        self.track_interruptions(cluster, event, &step);
+        self.track_interruptions(cluster, event);
     }
 
     fn on_node_event(
@@ -59,13 +59,7 @@ impl SiteModel {
                 if commits.last().is_none_or(|last| (last.offset, last.log) != (Some(*offset), log)) {
                     let is_by_mirror = member.is_empty()
                         && !self.requested_offsets.contains(&(group.clone(), partition.clone(), *offset));
-                    commits.push(GroupCommit {
-                        offset: Some(*offset),
-                        log,
-                        is_by_mirror,
-                        is_acknowledged: false,
-                        at: event.at,
-                    });
+                    commits.push(GroupCommit { offset: Some(*offset), log, is_by_mirror, at: event.at });
                 }
                 if cluster == 0
                     && self.groups_at.is_none()
@@ -83,14 +77,8 @@ impl SiteModel {
             Observation::Share(share) if cluster == self.groups_at.unwrap_or(0) => {
                 _ = self.on_share_event(cluster, event, share)
             }
-            Observation::TransactionChanged { transactional_id, producer_id, state, .. } => {
+            Observation::TransactionChanged { producer_id, state, .. } => {
                 self.transactions.insert((cluster, *producer_id), *state);
-                let Some((source, task)) = MirrorConfig::task_of(transactional_id) else { return };
-                for flow in &mut self.flows {
-                    if flow.planned.to == cluster && self.sites.all[flow.planned.from].name == source {
-                        flow.on_transaction(task, *state, event.at);
-                    }
-                }
             }
             _ => {}
         }
@@ -105,12 +93,8 @@ impl SiteModel {
         if self.groups_at.is_none() || start == 0 {
             self.groups.get_mut(id)?.passed.insert(log, model.shares().partitions.get(&key)?.max_start);
         } else if !self.groups.get(id)?.first_positions.contains_key(&log) {
-            let jump = self.jump(
-                cluster,
-                (partition, start),
-                event,
-                &format!("share.auto.offset.reset moves group {id}"),
-            )?;
+            let newest = self.log_of(cluster, partition)?;
+            let jump = self.jump(newest, start, event, &format!("share.auto.offset.reset moves group {id}"));
             let group = self.groups.get_mut(id)?;
             group.first_positions.insert(log, (start, event.at));
             group.resets.push(jump);
@@ -123,14 +107,8 @@ impl SiteModel {
 
     fn on_process_event(&mut self, host: HostId, event: &TraceEvent, data: &WorldEvent) {
         match data {
-            WorldEvent::ErrorInjected { .. } => _ = self.injected_errors.entry(host).or_insert(event.at),
-            WorldEvent::Started { .. } => {
-                self.client_runs.entry(host).or_default().push(event.at..Instant::NEVER)
-            }
+            WorldEvent::Started { .. } => _ = self.client_starts.entry(host).or_insert(event.at),
             WorldEvent::Stopped { kind } if *kind != StopKind::End => {
-                if let Some(run) = self.client_runs.entry(host).or_default().last_mut() {
-                    run.end = run.end.min(event.at);
-                }
                 for flow in &mut self.flows {
                     flow.stop(event, None, None);
                 }
@@ -267,24 +245,12 @@ impl SiteModel {
                 });
                 self.histories.entry(log).or_default().acks.extend(acks);
             }
-            HistoryEvent::OffsetsCommitted { group, offsets } => {
-                for (partition, offset) in offsets {
-                    let commits = self.commits.get_mut(&(cluster, group.clone(), partition.clone()));
-                    if let Some(last) = commits.and_then(|commits| commits.last_mut()) {
-                        last.is_acknowledged |= last.offset == Some(*offset);
-                    }
-                }
-            }
             HistoryEvent::ResetRequested { group, offsets, .. } => {
                 for (partition, offset) in offsets {
                     self.requested_offsets.insert((group.clone(), partition.clone(), *offset));
-                    let jump = self.jump(
-                        cluster,
-                        (partition, *offset),
-                        event,
-                        &format!("an operator resets group {group}"),
-                    );
-                    if let Some((jump, group)) = jump.zip(self.groups.get_mut(group)) {
+                    let Some(log) = self.log_of(cluster, partition) else { continue };
+                    let jump = self.jump(log, *offset, event, &format!("an operator resets group {group}"));
+                    if let Some(group) = self.groups.get_mut(group) {
                         group.reset_by_request(jump);
                     }
                 }
@@ -355,12 +321,7 @@ impl SiteModel {
                 reason: PositionReason::Start | PositionReason::Reset,
                 ..
             } => {
-                let jump = self.jump(
-                    cluster,
-                    (partition, *offset),
-                    event,
-                    &format!("auto.offset.reset moves group {id}"),
-                )?;
+                let jump = self.jump(log, *offset, event, &format!("auto.offset.reset moves group {id}"));
                 match self.groups_at {
                     Some(_) => self.groups.get_mut(id)?.resets.push(jump),
                     None => _ = self.groups.get_mut(id)?.passed.insert(log, *offset),
@@ -370,12 +331,7 @@ impl SiteModel {
                 if self.groups_at.is_some()
                     && self.is_offset_in_deleted_topic(cluster, id, partition, *offset) =>
             {
-                let jump = self.jump(
-                    cluster,
-                    (partition, *offset),
-                    event,
-                    &format!("an old commit moves group {id}"),
-                )?;
+                let jump = self.jump(log, *offset, event, &format!("an old commit moves group {id}"));
                 self.groups.get_mut(id)?.stale_positions.push(jump);
             }
             _ => {}
@@ -383,17 +339,9 @@ impl SiteModel {
         Some(())
     }
 
-    fn jump(
-        &self,
-        cluster: usize,
-        (partition, offset): (&TopicPartition, Offset),
-        event: &TraceEvent,
-        what: &str,
-    ) -> Option<Jump> {
-        let event = ContributingEvent::event(
-            event,
-            format!("{what} to offset {offset} of {partition} on {}", self.name(cluster)),
-        );
-        Some(Jump { log: self.log_of(cluster, partition)?, offset, event })
+    fn jump(&self, log: LogKey, offset: Offset, event: &TraceEvent, what: &str) -> Jump {
+        let partition = &self.log(log).model.id.partition;
+        let description = format!("{what} to offset {offset} of {partition} on {}", self.name(log.cluster));
+        Jump { log, offset, event: ContributingEvent::event(event, description) }
     }
 }

@@ -211,7 +211,8 @@ pub fn topic(stream: &mut TcpStream, name: &TopicName) -> MetadataResponse {
 
 pub fn produce(topic: &TopicName, value: &[u8], acks: i16) -> ProduceRequest {
     let mut batch = BatchBuilder::new();
-    batch.push(0, Some(b"k"), Some(value), &[]);
+    // Without a timestamp, because retention would delete a record of 1970 at any moment.
+    batch.push(-1, Some(b"k"), Some(value), &[]);
     let data = PartitionProduceData::default().with_records(Some(batch.build()));
     let data = TopicProduceData::default().with_name(topic.clone()).with_partition_data(vec![data]);
     ProduceRequest::default().with_acks(acks).with_timeout_ms(30_000).with_topic_data(vec![data])

@@ -31,7 +31,7 @@ fn a_connection_takes_a_round_trip_and_the_port_names_the_listener() {
 }
 
 #[test]
-fn a_refused_connection_takes_a_round_trip_and_a_timeout_ten_seconds() {
+fn a_refused_connection_takes_a_round_trip_and_a_timeout_131_seconds() {
     let closed = |mut spec: kafkasim::world::WorldSpec, recorder| {
         spec.hosts[0].starts = false;
         run(spec, recorder).0.times(1, "ConnectionClosed")
@@ -58,14 +58,17 @@ fn a_refused_connection_takes_a_round_trip_and_a_timeout_ten_seconds() {
         });
         run(world(1, vec![echo(0), late]), Recorder::default().at(MS, act)).0.times(1, "ConnectionClosed")
     };
-    assert!(near(&silent(|control| assert!(control.crash(HostId(0), CrashMode::Power))), 11 * S), "no power");
-    assert!(near(&silent(|control| assert!(control.pause(HostId(0)))), 11 * S), "paused");
+    assert!(
+        near(&silent(|control| assert!(control.crash(HostId(0), CrashMode::Power))), 132 * S),
+        "no power"
+    );
+    assert!(near(&silent(|control| assert!(control.pause(HostId(0)))), 132 * S), "paused");
     assert!(
         near(
             &silent(|control| {
                 control.partition(one_way(0, 1));
             }),
-            11 * S
+            132 * S
         ),
         "responses blocked"
     );

@@ -165,6 +165,7 @@ impl Observer for Recorder {
 
 pub fn host(id: u32, behaviour: impl Fn(&mut Turn<'_>, Option<Input>) + Send + Sync + 'static) -> HostSpec {
     HostSpec {
+        timing: kafkasim::world::HostTiming::Regular,
         id: HostId(id),
         name: format!("h{id}"),
         address: format!("h{id}").into(),

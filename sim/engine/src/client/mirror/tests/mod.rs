@@ -60,11 +60,13 @@ fn flow(name: &str, source: usize, config: &MirrorConfig) -> MirrorLoad {
         transaction_version: 2,
     });
     MirrorLoad {
+        timing: Default::default(),
         name: name.to_owned(),
         source,
         target,
         config: config.clone(),
         joins_late: false,
+        node_order: Default::default(),
         defects: Default::default(),
     }
 }
@@ -266,7 +268,7 @@ impl Sites {
 
     fn failures(&self) -> Vec<&str> {
         Vec::from_iter(self.events().filter_map(|event| match event {
-            MirrorEvent::TaskStopped { error, .. } => error.as_deref(),
+            MirrorEvent::TaskStopped { error, .. } => Some(error.as_ref()?.text.as_str()),
             _ => None,
         }))
     }

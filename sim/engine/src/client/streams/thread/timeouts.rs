@@ -56,7 +56,8 @@ impl StreamThread {
         if self.application.config.is_exactly_once {
             return self.collector.producer.time_out(out);
         }
-        (self.stage, self.commit_at) = (Stage::Working, self.now + self.application.config.commit_interval);
+        self.stage = Stage::Working;
+        self.schedule_commit(self.now);
         let is_revoking = self.next_assignment().is_some_and(|(given, _)| self.tasks.loses_any(&given));
         if is_revoking || self.shutdown_reason.is_some() {
             self.revive_tasks(shared, out);

@@ -1,0 +1,71 @@
+//! The label of records whose processing always fails, and of those that wait behind them.
+
+use std::sync::Arc;
+
+use broker::collections::VecMap;
+use broker::ids::Offset;
+use plan::history::HistoryEvent;
+use plan::trace::EventData;
+use state::{EndOfRun, Model};
+
+use crate::anomaly::Subject;
+use crate::causes::scopes::group_reads;
+use crate::causes::stalls::StallCause;
+use crate::causes::{Context, Detector, Observed, Taint, Taints};
+use scenarios::model::OnFailure;
+
+/// By group and log, the record that the group has not got past.
+#[derive(Debug, Default)]
+pub struct PoisonRecords(VecMap<(Arc<str>, usize), (Offset, Taint)>);
+
+impl Detector for PoisonRecords {
+    fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, _: &Context, taints: &mut Taints) {
+        let (EventData::Client(data), Some(host)) = (&event.data, event.host) else { return };
+        let key =
+            |partition| model.config().group_of(host).map(Arc::<str>::from).zip(model.log_of(partition));
+        match data {
+            HistoryEvent::ProcessingFailed { partition, offset, reaction } => {
+                let Some((group, log)) = key(partition) else { return };
+                let what = format!("{} fails to process offset {offset} of {partition}", model.name(host));
+                let cause = StallCause::PoisonRecord {
+                    group: group.clone(),
+                    partition: partition.clone(),
+                    offset: *offset,
+                    reaction: *reaction,
+                };
+                let taint = Taint::at_event(cause, group_reads(&group, log).at(*offset), event, what);
+                let behind = match reaction {
+                    OnFailure::Skip => {
+                        taints.add(taint);
+                        return;
+                    }
+                    OnFailure::Retry => group_reads(&group, log).over(*offset..Offset::MAX),
+                    // The partition moves from member to member, and ends each of them.
+                    OnFailure::Crash => Subject::Group(group.clone()).whole(),
+                };
+                self.0.entry((group, log)).or_insert_with(|| (*offset, taint.derive(behind)));
+            }
+            HistoryEvent::Positioned { partition, offset: next, .. }
+            | HistoryEvent::Processed { partition, offsets: (_, next) }
+                if !self.0.is_empty() =>
+            {
+                let Some(key) = key(partition) else { return };
+                // A reset, an automatic commit or a member of another version has taken the group past the record.
+                if let Some((offset, taint)) = self.0.get(&key).filter(|(offset, _)| next > offset) {
+                    taints.add(Taint {
+                        opened: event.event,
+                        ..taint.derive(group_reads(&key.0, key.1).at(*offset))
+                    });
+                    self.0.remove(&key);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn finish(&self, _: &EndOfRun, _: &Context, _: &Model, taints: &mut Taints) {
+        for (_, taint) in self.0.values() {
+            taints.add(taint.clone().stalling());
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! The `mirror-tasks` check: what a source task reads, writes and stores.
+
+use std::collections::BTreeMap;
+
+use plan::history::{Acks, CopiedRecord};
+use state::sites::{FlowPartition, RecordDigest, SiteModel};
+
+use super::{Mirrored, SiteCheck, violation};
+use crate::Findings;
+use crate::anomaly::Anomaly;
+
+/// A flow copies only the topics that it selects, and changes no record. It stores a position after the target has
+/// acknowledged the records up to it.
+#[derive(Debug, Default)]
+pub struct SourceTasks;
+
+impl SiteCheck for SourceTasks {
+    fn check(sites: &SiteModel, findings: &mut Findings) {
+        for own in Mirrored::all(sites) {
+            findings.count_comparison(own.history.copies.len() as u64);
+            let all = [own.unknown_copy(), own.misplaced_copy(), own.changed_copy(), own.early_position()];
+            findings.anomalies.extend(all.into_iter().flatten());
+        }
+        for flow in &sites.flows {
+            for (partition, history) in &flow.partitions {
+                if let Some(pass) = history.passes.first()
+                    && flow.copy_of(partition).is_none()
+                {
+                    let what = format!("copies {partition}, which it must exclude");
+                    findings.anomaly(violation(sites, flow, pass.began.at, what));
+                }
+            }
+        }
+    }
+}
+
+impl Mirrored<'_> {
+    fn unknown_copy(self) -> Option<Anomaly> {
+        // Under its original name, a copy may have other writers.
+        if self.flow.config().is_identity_policy {
+            return None;
+        }
+        let offset = *self.copied.unknown_copies.first()?;
+        let at = self.sites.log(self.copied.target?).history.committed.passed_at(offset).unwrap_or_default();
+        Some(self.violation(
+            at,
+            format!("never read the record at offset {offset} of the copy of {}", self.copied.partition),
+        ))
+    }
+
+    /// Returns the first copy that is not where the flow takes it to be, although no leader has lost that offset.
+    fn misplaced_copy(self) -> Option<Anomaly> {
+        let copy = self.history.copies.iter().find(|copy| {
+            let (log, offset) = (self.sites.log(copy.log), copy.record.downstream);
+            !log.has_kept(offset, copy.record.value)
+                && log.reused_at(offset).is_none()
+                && !self.flow.interruptions.affect(copy.at)
+        })?;
+        let (CopiedRecord { upstream, downstream, .. }, partition) = (copy.record, &self.copied.partition);
+        Some(self.violation(
+            copy.at,
+            format!(
+                "copied offset {upstream} of {partition} to offset {downstream}, but that has another record"
+            ),
+        ))
+    }
+
+    /// Returns the first copy that differs from its original in the final logs.
+    fn changed_copy(self) -> Option<Anomaly> {
+        let Mirrored { sites, flow, copied, .. } = self;
+        let target = sites.log(copied.target?);
+        let is_restamped = sites
+            .past_topic_configs(flow.planned.to, &target.id.partition.topic)
+            .iter()
+            .any(|config| config.log_append_time);
+        copied.records.iter().find_map(|record| {
+            let (log, offset) = (sites.log(record.log), record.offset);
+            let original = log.digest_at(offset)?;
+            if log.value_at(offset) != Some(record.value()) {
+                return None;
+            }
+            // A record that its producer has written twice can have two timestamps.
+            let keeps_timestamp =
+                !is_restamped && record.other_offsets.is_empty() && !log.is_rewritten(offset);
+            record.copies.iter().filter_map(|copy| target.digest_at(*copy)).find_map(|copy| {
+                let part = match (0..RecordDigest::PARTS.len())
+                    .find(|part| copy.hashes[*part] != original.hashes[*part])
+                {
+                    Some(part) => RecordDigest::PARTS[part],
+                    None if keeps_timestamp && copy.timestamp != original.timestamp => "timestamp",
+                    None => return None,
+                };
+                let what = format!(
+                    "changed the {part} of offset {offset} of {} in its copy at offset {}",
+                    copied.partition, copy.offset
+                );
+                Some(self.violation(record.last_handled_at, what))
+            })
+        })
+    }
+
+    /// Returns the first position that was stored before the target had acknowledged every record up to it.
+    fn early_position(self) -> Option<Anomaly> {
+        let FlowPartition { copies, stored, failed_batches, .. } = self.history;
+        if self.flow.config().producer.acks == Acks::None
+            || !self.sites.plans[self.copied.cluster].external_hosts.is_empty()
+        {
+            return None;
+        }
+        let mut acked = BTreeMap::new();
+        for copy in copies {
+            acked.entry(copy.record.upstream).or_insert(copy.at);
+        }
+        let is_kept = |offset| {
+            self.sites
+                .logs_of(self.copied.cluster, &self.copied.partition)
+                .all(|log| log.value_at(offset).is_some())
+        };
+        stored.iter().find_map(|&(position, at)| {
+            let failed = failed_batches.iter().map(|(batch, ..)| *batch.start()).filter(|first| *first < position && is_kept(*first));
+            let open = failed.chain([position]).find(|offset| acked.get(offset).is_none_or(|acked| *acked > at))?;
+            let partition = &self.copied.partition;
+            Some(self.violation(at, format!("stored position {position} of {partition}, but the target had not acknowledged offset {open}")))
+        })
+    }
+}

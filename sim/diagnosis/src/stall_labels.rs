@@ -1,0 +1,49 @@
+//! Labels the work that is left at the end of a run with the reason of its wait, where no cause has done so.
+
+use checks::causes::stalls::StallCause;
+use checks::causes::unknown::{Stalled, Unknown};
+use checks::{Cause, CheckResults, Measurements, PermittedLoss};
+use reports::model::{Anomaly, CauseKind, WaitReason};
+use state::Model;
+
+/// Replaces the cause `unknown` of each stall whose wait reason was measured. A fault that has been healed is no label.
+pub(crate) fn label(CheckResults { findings, measurements, .. }: &mut CheckResults, model: &Model) {
+    for finding in findings.iter_mut().filter(|finding| finding.causes.contains(&CauseKind::Unknown)) {
+        for loss in &mut finding.permitted {
+            if let Some((wait, reason)) = wait_of(loss, measurements)
+                && (wait != WaitReason::Fault || model.has_active_fault())
+            {
+                loss.cause = StallCause::Wait(wait, reason.clone()).into();
+                loss.reason = reason;
+                finding.causes.insert(CauseKind::Blocked);
+            }
+        }
+        if finding.permitted.iter().all(|loss| loss.cause.kind() != CauseKind::Unknown) {
+            finding.causes.remove(&CauseKind::Unknown);
+        }
+    }
+}
+
+fn wait_of(loss: &PermittedLoss, measured: &Measurements) -> Option<(WaitReason, String)> {
+    let Cause::Unknown(Unknown { stalled: Some(stalled), .. }) = &loss.cause else { return None };
+    let partition = loss.partition.to_string();
+    match stalled {
+        Stalled::Group(id) => {
+            let of_share_group = measured.share_groups.get(id).map(|group| &group.stalls);
+            let stalls = of_share_group.or(measured.groups.get(id).map(|group| &group.stalls))?;
+            let open = stalls.iter().filter(|stall| !stall.is_resolved && stall.wait.is_some());
+            let stall = open.max_by_key(|stall| (stall.partition == partition, stall.duration_us()))?;
+            stall.wait.zip(stall.reason.clone())
+        }
+        Stalled::Client if loss.anomaly == Anomaly::Unread => {
+            let reads = measured.availability.get(&partition)?;
+            reads.unreadable_wait.zip(reads.unreadable_reason.clone())
+        }
+        Stalled::Client => {
+            let topic = format!("{}/", loss.partition.topic);
+            let own = measured.availability.iter().filter(|(partition, _)| partition.starts_with(&topic));
+            let window = own.flat_map(|(_, own)| &own.windows).max_by_key(|window| window.to_us)?;
+            Some((window.cause?, window.reason.clone()))
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Determines why a partition accepted no write: from the state of the partition, and else from that of its producers.
+
+use broker::ids::TopicPartition;
+use broker::time::{Duration, Instant};
+use broker::wire::ApiKey;
+use checks::Measurements;
+use checks::causes::outages::{Outages, idle_connection};
+use checks::causes::write_wait::{Detail, WriteWait};
+use checks::measure::corrections::stopped_high_watermark;
+use plan::history::Acks;
+use reports::model::{Availability, NoticeKind, WaitReason, Window};
+use state::{Model, ProducerSpec};
+
+use super::reason::{NOTABLE, Reason, Times, summarize};
+use super::unanswered::Unanswered;
+
+/// Finds the reasons for the outages of a run that has ended.
+pub(crate) struct WriteReasons<'a> {
+    pub outages: &'a Outages,
+    pub unanswered: &'a Unanswered,
+    pub model: &'a Model,
+}
+
+impl WriteReasons<'_> {
+    /// Adds the reason to each outage. Removes the notice of a lost quorum if an outage names it, or has no replica that
+    /// a quorum could elect.
+    pub fn add_to(&self, Measurements { availability, notices, .. }: &mut Measurements) {
+        for (index, log) in self.model.all_logs() {
+            if self.model.log_of(&log.id.partition) != Some(index) {
+                continue;
+            }
+            let Some(partition) = availability.get_mut(&log.id.partition.to_string()) else { continue };
+            for window in &mut partition.windows {
+                let Some(reason) = self.reason(&log.id.partition, window) else { continue };
+                if matches!(reason.kind, WaitReason::NoQuorum | WaitReason::NoEligibleReplica) {
+                    notices.retain(|notice| notice.kind != NoticeKind::QuorumLost);
+                }
+                window.cause = Some(reason.kind);
+                window.reason = reason.text;
+            }
+            self.explain_read_outage(index, partition);
+        }
+    }
+
+    /// Returns why a partition accepted no write during an outage.
+    fn reason(&self, partition: &TopicPartition, window: &Window) -> Option<Reason> {
+        let model = self.model;
+        let period @ (from, to) = (Instant(window.from_us), Instant(window.to_us));
+        let is_affected = |producer: &&ProducerSpec| {
+            producer.topic == *partition.topic
+                && window.producer.as_ref().is_none_or(|name| *name == model.name(producer.host))
+        };
+        let producers: Vec<_> = model.config().producers.iter().filter(is_affected).collect();
+        let needs_isr = producers.is_empty() || producers.iter().any(|producer| producer.acks == Acks::All);
+        // The topic may have been re-created since.
+        let logs = model.all_logs().filter(|(_, log)| log.id.partition == *partition).map(|(index, _)| index);
+        let mut times = Times::new();
+        for (wait, time) in self.outages.durations(logs, period, needs_isr) {
+            // The other reasons would have stopped every producer.
+            let can_affect_one =
+                matches!(wait.reason(), WaitReason::LeaderUnreachable | WaitReason::ProducerIsolated);
+            if window.producer.is_none() || can_affect_one {
+                times.insert(wait.into(), time);
+            }
+        }
+        let rest = (to - from).saturating_sub(times.values().sum());
+        if let Some(reason) = producers.iter().find_map(|producer| self.of_producer(producer, period, rest)) {
+            times.insert(reason, rest);
+        }
+        summarize(&times, period, model)
+    }
+
+    /// Returns what a producer waited for during `rest`, the part of an outage that the partition does not account for.
+    fn of_producer(
+        &self,
+        producer: &ProducerSpec,
+        period @ (from, to): (Instant, Instant),
+        rest: Duration,
+    ) -> Option<Reason> {
+        let model = self.model;
+        if let Some(list) = self.outages.bootstrap_waits.longer_than(rest / 2, producer.host, period) {
+            return Some(WriteWait::from(list).into());
+        }
+        // After a failed send, the outage lasts until the next record, however late that is.
+        let waited = rest.min(producer.limits.delivery_timeout);
+        if let Some(wait) = idle_connection(producer.host, period, waited / 2, model) {
+            return Some(wait.into());
+        }
+        if model.client(producer.host).throttled_until > Some(from) && rest * 4 > (to - from) * 3 {
+            return Some(WaitReason::Throttled.into());
+        }
+        let state = producer.transactional_id.as_ref().and_then(|id| model.transaction_log(id));
+        let unavailable: Duration = self.outages.durations(state, period, true).values().sum();
+        if rest >= NOTABLE && unavailable > rest / 2 {
+            return Some(Reason::new(WaitReason::NoCoordinator, "transaction coordinator unavailable"));
+        }
+        let last = (Instant(to.0 - rest.as_micros() as u64), to);
+        let of_consumers = [ApiKey::Fetch, ApiKey::JoinGroup, ApiKey::Heartbeat];
+        self.unanswered.reason(producer.host, last, rest / 2, &of_consumers, model)
+    }
+
+    /// Adds the reason to a read outage during which the high watermark could not advance.
+    fn explain_read_outage(&self, log: usize, partition: &mut Availability) {
+        let Some(wait) = stopped_high_watermark(log, partition, self.outages) else { return };
+        let text = match wait {
+            WriteWait(reason, Detail::Isr { wanted, in_sync }) => {
+                format!("{}={wanted} ({in_sync} in sync)", reason.label())
+            }
+            _ => wait.to_string(),
+        };
+        partition.unreadable_reason = Some(format!("the high watermark did not advance: {text}"));
+        partition.unreadable_wait = Some(wait.reason());
+    }
+}
