@@ -5,15 +5,19 @@
 use std::cmp::Reverse;
 use std::sync::atomic::AtomicBool;
 
+use plan::Plan;
 use reports::effects::{longest_outage_us, rank, worst_harm};
 use reports::model::{ItemKind, MAX_SEEDS, Report, ResultKind, SeedResult, SuiteItem, Verdict};
 
 use crate::report::RerunEvent;
+use crate::run::planned_length;
 use crate::run::suite::parallel_map;
 use crate::suite::{self, SuiteHeader};
 
 /// The most seeds in a round, for each one that has run. An early seed can be much shorter than the others.
 const GROWTH: u64 = 3;
+/// A number of records that takes less than a tenth of the budget, at about 40 events for each.
+const FEW_RECORDS: u64 = 10_000;
 
 /// The run of one seed.
 #[derive(Debug, Clone)]
@@ -40,17 +44,17 @@ impl FurtherSeeds<'_> {
     /// The budget of `run` and `ui`: about half a CPU-minute.
     pub const EVENT_BUDGET: u64 = 6_000_000;
 
-    /// Calls `run_seed` for the seeds after `first` that fit the budget. Returns all runs in the order of their seeds.
+    /// Calls `run_seed` for the seeds after those of `runs` that fit the budget. Returns all runs in the order of their
+    /// seeds.
     ///
     /// # Errors
     ///
     /// Returns the error of the lowest seed that has one.
     pub fn run<E: Send>(
         &self,
-        first: SeedRun,
+        mut runs: Vec<SeedRun>,
         run_seed: impl Fn(u64) -> Result<SeedRun, E> + Sync,
     ) -> Result<Vec<SeedRun>, E> {
-        let mut runs = vec![first];
         loop {
             let events: Vec<u64> = runs.iter().map(|run| run.report.fingerprint.events).collect();
             let count = round_size(&events, self.event_budget);
@@ -70,6 +74,14 @@ impl FurtherSeeds<'_> {
             }
         }
     }
+}
+
+/// Returns the number of seeds to begin with. A plan with few records begins with two, so that a second core is not
+/// idle while the first seed shows how long a run is.
+pub fn first_round_size(plan: &Plan) -> usize {
+    let length = planned_length(plan);
+    let records = plan.producers.iter().map(|producer| producer.records_in(length));
+    if records.fold(0, u64::saturating_add) <= FEW_RECORDS { 2 } else { 1 }
 }
 
 /// Returns the number of seeds to run next, given the events of each one so far.

@@ -72,7 +72,7 @@ impl Batching {
 
 impl PlannedProducer {
     /// Returns the most records that the producer sends in this time.
-    fn records_in(&self, time: Duration) -> u64 {
+    pub fn records_in(&self, time: Duration) -> u64 {
         (time.as_micros() as u64).div_ceil(self.interval_us.max(1))
     }
 

@@ -21,8 +21,9 @@ use crate::metrics::{Metrics, open_metrics};
 use crate::remedies::Candidate;
 use crate::report::{Reruns, ScenarioSource, tool};
 use crate::run::RunOptions;
+use crate::run::suite::parallel_map;
 use crate::suite::{SuiteHeader, keys_digest};
-use crate::worst_seed::{FurtherSeeds, SeedRun, worst_report};
+use crate::worst_seed::{FurtherSeeds, SeedRun, first_round_size, worst_report};
 
 const HELP: &str = "\
 Without a seed, it runs up to ten seeds, fewer if they are long, and shows the worst run. The exit code is that of \
@@ -114,11 +115,10 @@ pub fn run(args: &RunArgs, screen: &Screen) -> Result<Exit, Failure> {
     if let Some(range) = args.seeds {
         return run_range(&batch, &origin, range, args, screen);
     }
-    let first = run_alone(&batch, &origin, seed)?;
     let shown = if choice.has_seed(&origin) || args.until.is_some() {
-        first
+        run_alone(&batch, &origin, seed)?
     } else {
-        worst_run(&batch, &origin, first, args.jobs.count())?
+        worst_run(&batch, &origin, seed, args.jobs.count())?
     };
     show(shown, &batch, &origin, args, screen)
 }
@@ -178,11 +178,11 @@ fn run_alone(batch: &Batch<'_>, origin: &Arc<ScenarioSource>, seed: u64) -> Resu
     Ok(ShownRun::of(result.expect("a single run always completes")))
 }
 
-/// Runs the seeds after the first, and returns the worst run of all.
+/// Runs the seeds from `first_seed` on that fit the budget, and returns the worst run.
 fn worst_run(
     batch: &Batch<'_>,
     origin: &Arc<ScenarioSource>,
-    first: ShownRun,
+    first_seed: u64,
     workers: usize,
 ) -> Result<ShownRun, Failure> {
     // A trace takes much memory, so these runs record only what their verdicts need.
@@ -194,6 +194,19 @@ fn worst_run(
     };
     let untraced = Batch { options, workers, naming: None, ..*batch };
     let results = Mutex::new(BTreeMap::new());
+    let run_seed = |seed| {
+        let result = if seed == first_seed {
+            run_alone(batch, origin, seed)?
+        } else {
+            ShownRun::of(untraced.run_item(&Item::new(origin, seed)?, true)?)
+        };
+        let run = result.run.clone();
+        results.lock().expect("the lock is not poisoned").insert(seed, result);
+        Ok::<_, Failure>(run)
+    };
+    let count = first_round_size(&Item::new(origin, first_seed)?.plan);
+    let first = parallel_map(count, workers, batch.interrupted, |index| run_seed(first_seed + index as u64));
+    let first = first.into_iter().flatten().collect::<Result<_, _>>()?;
     let status = Status::start();
     let further = FurtherSeeds {
         event_budget: FurtherSeeds::EVENT_BUDGET,
@@ -201,19 +214,15 @@ fn worst_run(
         on_progress: &|event| status.show_rerun(event, "further seeds"),
         cancelled: batch.interrupted,
     };
-    let runs = further.run(first.run.clone(), |seed| {
-        let result = ShownRun::of(untraced.run_item(&Item::new(origin, seed)?, true)?);
-        let run = result.run.clone();
-        results.lock().expect("the lock is not poisoned").insert(seed, result);
-        Ok::<_, Failure>(run)
-    })?;
+    let runs = further.run(first, run_seed)?;
     drop(status);
     let report = worst_report(&runs);
-    let needs_recording = first.recording.is_some() || first.metrics.is_some();
-    let mut shown = match results.into_inner().expect("the lock is not poisoned").remove(&report.seed.0) {
-        None => first,
-        Some(_) if needs_recording => run_alone(batch, origin, report.seed.0)?,
-        Some(result) => result,
+    let mut results = results.into_inner().expect("the lock is not poisoned");
+    let needs_recording = results[&first_seed].recording.is_some() || results[&first_seed].metrics.is_some();
+    let mut shown = if needs_recording && report.seed.0 != first_seed {
+        run_alone(batch, origin, report.seed.0)?
+    } else {
+        results.remove(&report.seed.0).expect("the worst seed has run")
     };
     shown.others = runs.into_iter().map(|run| run.report).filter(|other| other.seed != report.seed).collect();
     shown.run.report = report;

@@ -144,7 +144,7 @@ fn other_seeds(
     };
     let event_budget = FurtherSeeds::EVENT_BUDGET;
     let further = FurtherSeeds { event_budget, workers: workers(), on_progress: &drop, cancelled };
-    let runs = further.run(first, run_seed)?;
+    let runs = further.run(vec![first], run_seed)?;
     send(Event::WorstSeed { run: Headline::new(&worst_report(&runs)) });
     Ok(runs.into_iter().skip(1).map(|run| run.report).collect())
 }

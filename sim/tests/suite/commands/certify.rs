@@ -166,6 +166,7 @@ fn a_fault_that_exceeds_a_limit_fails_and_its_file_repeats_that() {
 fn a_crash_with_acks_1_loses_records_and_violates_no_check() {
     let text = "format = 1
         name = 'acks-one'
+        timing = 'regular'
         topic = [{ name = 'orders', replication_factor = 3, config.min.insync.replicas = 2 }]
         producer = [{ topic = 'orders', rate = '100/s', records = 300, config = { acks = 1, enable.idempotence = false } }]";
     let ended = kafkasim(directory(&[("a.toml", text)]).path(), &["certify", "a.toml", "--only", "1 crash"]);

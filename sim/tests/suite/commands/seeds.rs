@@ -179,7 +179,7 @@ fn the_summary_says_if_only_one_seed_fitted_the_budget() {
     let (_, first, _) = simulated(&pause(), 1);
     let event_budget = first.fingerprint.events * 3 / 2;
     let further = FurtherSeeds { event_budget, workers: 2, on_progress: &drop, cancelled: &false.into() };
-    let runs = further.run(seed_run(first), Err).unwrap();
+    let runs = further.run(vec![seed_run(first)], Err).unwrap();
     assert_has(
         &summary(&worst_report(&runs)),
         &["PASS no records lost on this seed", "only one seed fitted"],

@@ -53,6 +53,10 @@ fn missing_outages(run: &RunOutcome) -> Vec<String> {
 /// Describes each reported stall during which a member finished a new record. Transactions finish theirs at a commit.
 fn false_stalls(run: &RunOutcome) -> Vec<String> {
     let mut found = Vec::new();
+    // A member learns of its eviction when it polls, which is at the instant at which it has finished its records.
+    let lost =
+        history(run).filter(|(.., data)| matches!(data, HistoryEvent::GroupRevoked { is_lost: true, .. }));
+    let evictions: BTreeSet<_> = lost.map(|(at, name, _)| (at, name)).collect();
     for (id, group) in
         run.check_results.measurements.groups.iter().filter(|(_, group)| !group.is_transactional)
     {
@@ -66,10 +70,11 @@ fn false_stalls(run: &RunOutcome) -> Vec<String> {
             // What an evicted member finishes is no progress of the group.
             let (mut highest, mut evicted) = (0, BTreeSet::new());
             let progress = history(run).find(|(at, name, data)| {
-                match data {
-                    HistoryEvent::GroupRevoked { is_lost: true, .. } => _ = evicted.insert(*name),
-                    HistoryEvent::GroupAssigned { .. } => _ = evicted.remove(name),
-                    _ => {}
+                if evictions.contains(&(*at, *name)) {
+                    evicted.insert(*name);
+                }
+                if matches!(data, HistoryEvent::GroupAssigned { .. }) {
+                    evicted.remove(name);
                 }
                 let (partition, end) = match data {
                     _ if evicted.contains(name) => return false,
