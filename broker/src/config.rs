@@ -22,6 +22,7 @@ use crate::collections::VecMap;
 use crate::defects::DefectSet;
 use crate::ids::NodeId;
 use crate::io::{Address, Listener};
+use crate::log::Codec;
 use crate::metadata::{Endpoint, listener_name};
 use crate::release::{Coordination, Release};
 use crate::time::Duration;
@@ -217,6 +218,10 @@ settings! {
         heartbeat_interval: Duration = ms("broker.heartbeat.interval.ms", "2000", "ms", POSITIVE),
         /// Time without a heartbeat after which the controller fences a broker.
         session_timeout: Duration = ms("broker.session.timeout.ms", "9000", "ms", POSITIVE, CONTROLLERS),
+        /// Time after its start at which a broker exits if it has not registered with the controller.
+        registration_timeout: Duration = ms("initial.broker.registration.timeout.ms", "60000", "ms", INT),
+        /// Number of request handlers. One is blocked for as long as its append waits for a slow disk.
+        io_threads: i32 = positive("num.io.threads", "8", "count", POSITIVE),
         /// Time without contact after which ZooKeeper expires a broker's session.
         zookeeper_session_timeout: Duration = ms("zookeeper.session.timeout.ms", "18000", "ms", POSITIVE),
         /// Number of attempts at a controlled shutdown in ZooKeeper mode.
@@ -311,6 +316,10 @@ settings! {
         retention_hours: i64 = limit("log.retention.hours", "168", "hours", ConfigKind::Int { min: -1, max: i32::MAX }),
         /// Size of a partition above which old segments are deleted.
         retention_bytes: i64 = size_limit("log.retention.bytes", "-1", "bytes", LONG_OR_NONE),
+        /// How long a deleted segment stays on the disk.
+        file_delete_delay: Duration = ms("log.segment.delete.delay.ms", "60000", "ms", LONG),
+        /// The codec with which batches are stored; producer keeps that of each batch.
+        codec: Option<Codec> = stored_codec("compression.type", "producer", "none", STORED_CODECS),
         /// How often retention is applied.
         retention_check_interval: Duration = ms("log.retention.check.interval.ms", "300000", "ms", LONG_POSITIVE),
         /// Age at which a segment is rolled; overrides log.roll.hours.
@@ -524,6 +533,10 @@ settings! {
         retention_ms: i64 = limit("retention.ms", "604800000", "ms", LONG_OR_NONE),
         /// Size of a partition above which old segments are deleted.
         retention_bytes: i64 = size_limit("retention.bytes", "-1", "bytes", LONG_OR_NONE),
+        /// How long a deleted segment stays on the disk.
+        file_delete_delay: Duration = ms("file.delete.delay.ms", "60000", "ms", LONG),
+        /// The codec with which batches are stored; producer keeps that of each batch.
+        codec: Option<Codec> = stored_codec("compression.type", "producer", "none", STORED_CODECS),
         /// Age at which a segment is rolled.
         segment_ms: i64 = at_least_1("segment.ms", "604800000", "ms", LONG_POSITIVE),
         /// Minimum dirty (uncompacted) fraction of a log before it is compacted.
@@ -642,6 +655,22 @@ fn text(_name: &str, value: &str) -> Result<String, ConfigError> {
     Ok(value.trim().to_owned())
 }
 
+const STORED_CODECS: ConfigKind =
+    ConfigKind::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]);
+
+/// Parses `compression.type`. Returns `None` for `producer`.
+fn stored_codec(name: &str, value: &str) -> Result<Option<Codec>, ConfigError> {
+    match value.trim() {
+        "producer" => Ok(None),
+        "uncompressed" => Ok(Some(Codec::None)),
+        "gzip" => Ok(Some(Codec::Gzip)),
+        "snappy" => Ok(Some(Codec::Snappy)),
+        "lz4" => Ok(Some(Codec::Lz4)),
+        "zstd" => Ok(Some(Codec::Zstd)),
+        _ => fail(name, value, "uncompressed, zstd, lz4, snappy, gzip or producer"),
+    }
+}
+
 fn timestamp_type(name: &str, value: &str) -> Result<bool, ConfigError> {
     match value.trim() {
         "CreateTime" => Ok(false),
@@ -680,6 +709,8 @@ impl TopicConfig {
             cleanup_policy: broker.cleanup_policy,
             retention_ms: broker.effective_retention_ms(),
             retention_bytes: broker.retention_bytes,
+            file_delete_delay: broker.file_delete_delay,
+            codec: broker.codec,
             segment_ms: broker.effective_roll_ms(),
             min_dirty_ppm: broker.min_dirty_ppm,
             min_compaction_lag_ms: broker.min_compaction_lag_ms,

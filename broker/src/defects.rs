@@ -319,13 +319,28 @@ impl Serialize for Defect {
     }
 }
 
+/// A defect of Kafka 4.4.0 that is simulated unless a scenario corrects it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReleasedDefect {
+    /// A defect of tiered storage.
+    Tiering(TieringDefect),
+    /// A partition without a leader gets no transaction marker (KAFKA-20734).
+    MarkerSkipped,
+}
+
+impl From<TieringDefect> for ReleasedDefect {
+    fn from(defect: TieringDefect) -> Self {
+        ReleasedDefect::Tiering(defect)
+    }
+}
+
 /// The known bugs that are deliberately enabled in a run, to test that the checks detect them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct DefectSet {
     enabled: Vec<Defect>,
     #[serde(skip)]
-    corrected: Vec<TieringDefect>,
+    corrected: Vec<ReleasedDefect>,
 }
 
 impl DefectSet {
@@ -343,13 +358,13 @@ impl DefectSet {
     }
 
     /// Returns this set for a run in which these defects of Kafka 4.4.0 are corrected.
-    pub fn correcting(self, corrected: impl IntoIterator<Item = TieringDefect>) -> Self {
+    pub fn correcting(self, corrected: impl IntoIterator<Item = ReleasedDefect>) -> Self {
         DefectSet { corrected: corrected.into_iter().collect(), ..self }
     }
 
     /// Returns whether a defect of Kafka 4.4.0 is corrected.
-    pub fn corrects(&self, defect: TieringDefect) -> bool {
-        self.corrected.contains(&defect)
+    pub fn corrects(&self, defect: impl Into<ReleasedDefect>) -> bool {
+        self.corrected.contains(&defect.into())
     }
 
     /// Returns whether `defect` is enabled.

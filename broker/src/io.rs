@@ -181,6 +181,8 @@ pub enum ExitReason {
     ShutdownDuringStartup,
     /// The broker was asked to stop, and could not close the logs of a failed directory. The shutdown is not clean.
     ShutdownWithFailedLogDir,
+    /// The broker has not registered with a controller within `initial.broker.registration.timeout.ms`.
+    RegistrationTimeout,
     /// A client of Kafka or ZooKeeper has reported this error; with an optional explanation.
     Client { error: ClientError, detail: Option<&'static str> },
     /// The application exits when an offset commit fails, as one has with this error.
@@ -222,6 +224,9 @@ impl ExitReason {
         match self {
             ExitReason::Fatal { error, .. } | ExitReason::Failed { error, .. } => Some(error.clone()),
             ExitReason::InvalidTopics { message, .. } => Some(message.clone()),
+            ExitReason::RegistrationTimeout => {
+                Some("not registered within initial.broker.registration.timeout.ms".to_owned())
+            }
             _ => self.client_error().map(|error| error.to_string()),
         }
     }

@@ -105,6 +105,6 @@ pub use node::{BootError, CONTROLLED_SHUTDOWN_TIMEOUT, Node, SHUTTING_DOWN, auto
 pub use raft::MAX_FETCH_WAIT;
 pub use records::InVersion;
 pub use replica::session::FetchSessionHandler;
-pub use replica::{CLEAN_SHUTDOWN, PartitionKey, WRITEBACK_INTERVAL};
+pub use replica::{CLEAN_SHUTDOWN, MAX_DIRTY_TIME, PartitionKey};
 pub use rpc::Outbox;
 pub use transaction::TRANSACTION_STATE_TOPIC;

@@ -117,6 +117,8 @@ pub enum Outgoing {
     CreateShareTopic { name: std::sync::Arc<str> },
     /// Request the creation of the remote log metadata topic.
     CreateRemoteMetadataTopic,
+    /// Remove a file after a delay, if it still exists then.
+    RemoveFile { path: String, delay: Duration },
     /// Emit an event to observers.
     Event(Observation),
     /// Perform an action of the ZooKeeper client, which has its own connections.

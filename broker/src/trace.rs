@@ -573,6 +573,13 @@ pub enum Observation {
     SessionExpired { group: Arc<str> },
     /// The coordinator starts to abort a transaction because it has passed `transaction.timeout.ms`.
     TransactionTimedOut { transactional_id: Arc<str> },
+    /// The coordinator writes no marker to a partition of a transaction, because it has no leader (KAFKA-20734).
+    MarkerSkipped {
+        transactional_id: Arc<str>,
+        producer_id: ProducerId,
+        partition: TopicPartition,
+        is_commit: bool,
+    },
     /// A broker compared a Produce request or a Fetch response of this size with a client's quota, and
     /// throttles the client for this time, which may be zero. Reported only while quotas are set.
     QuotaChecked { client_id: String, quota: &'static str, bytes: u64, throttle_time: Duration },

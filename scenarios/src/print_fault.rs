@@ -117,15 +117,24 @@ fn action(action: &FaultAction) -> String {
                 .with("gap", duration(*gap))
                 .with("down", duration(*down))
         }
-        FaultAction::RollingRestart { target, mode, gap, down, replace_with, surge, await_ready, .. } => {
-            on(target)
-                .with("mode", keyword(mode))
-                .with("gap", duration(*gap))
-                .with("down", duration(*down))
-                .text("replace_with", replace_with)
-                .optional("surge", surge.then(|| "true".to_owned()))
-                .optional("await_ready", await_ready.then(|| "true".to_owned()))
-        }
+        FaultAction::RollingRestart {
+            target,
+            mode,
+            gap,
+            down,
+            replace_with,
+            surge,
+            await_ready,
+            await_min_isr,
+            ..
+        } => on(target)
+            .with("mode", keyword(mode))
+            .with("gap", duration(*gap))
+            .with("down", duration(*down))
+            .text("replace_with", replace_with)
+            .optional("surge", surge.then(|| "true".to_owned()))
+            .optional("await_ready", await_ready.then(|| "true".to_owned()))
+            .optional("await_min_isr", await_min_isr.then(|| "true".to_owned())),
         FaultAction::Partition { shape, one_way, links, bind: _ } => partition_shape(shape)
             .optional("one_way", one_way.map(keyword))
             .optional("links", (*links != Links::All).then(|| keyword(links))),

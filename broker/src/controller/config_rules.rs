@@ -74,8 +74,8 @@ fn check_values(
             Err(ApiError::new(code, format!("Cannot update these configs dynamically: [{name}]")))
         }
         // Differs from Kafka: security configs cannot be altered while a broker runs. Kafka can change a
-        // listener's keystores and SASL settings.
-        (ResourceType::Broker, _) if is_security_config(name) => {
+        // listener's keystores and SASL settings. Those of Kerberos, which no listener offers, are stored.
+        (ResourceType::Broker, _) if is_security_config(name) && !name.starts_with("sasl.kerberos.") => {
             Err(ApiError::new(code, format!("Security configs are read only at the start: [{name}]")))
         }
         (ResourceType::Group, "errors.deadletterqueue.topic.name") if value.trim().starts_with("__") => {

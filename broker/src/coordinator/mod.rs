@@ -7,7 +7,7 @@
 //! coordinator change (OFF-2).
 //!
 //! ```text
-//!   request ──▶ decide on the written state ──▶ append (acks=all) ──▶ replay into `written`
+//!   request ──▶ decide on the written state ──▶ append to the log ──▶ replay into `written`
 //!                                                                            │ the high watermark passes them
 //!   response ◀──────────────────────── waiting operations ◀── replay into `committed` ◀── read operations
 //! ```

@@ -58,12 +58,11 @@ pub trait Shard: Clone {
 /// A coordinator's access to the logs of its internal topic. The broker's replicas implement it, and tests
 /// use an in-memory list.
 pub trait CoordinatorLog {
-    /// Appends a batch with acks=all and returns the offset after it. The batch is not yet committed on
-    /// return.
+    /// Appends a batch and returns the offset after it. The batch is not yet committed on return.
     ///
     /// # Errors
     ///
-    /// Fails if this broker does not lead the partition, the ISR is too small, or the batch is too large.
+    /// Fails if this broker does not lead the partition, the batch is too large, or the write needs a larger ISR.
     fn append(&mut self, partition: i32, batch: Bytes, out: &mut Outbox) -> Result<Offset, ErrorCode>;
 
     /// Reads whole batches starting at offset `from`. Returns no bytes at the log end.

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use super::batch::{
     Batch, BatchError, BatchHeader, batches, into_mut, stamp_append_time, stamp_header, stamp_max_timestamp,
 };
+use super::compression::Codec;
 use super::error::AppendError;
 use super::partition_log::{AppendInfo, PartitionLog};
 use super::producers::SequenceCheck;
@@ -82,6 +83,17 @@ impl PartitionLog {
             self.expire_producers(now, out);
         }
         let mut headers = self.validate_for_leader(&records, origin, now)?;
+        let received_crc = headers[0].crc;
+        let records = match self.settings.codec {
+            Some(codec) if origin == AppendOrigin::Client => {
+                self.convert(&records, &mut headers[0], codec)?
+            }
+            _ => records,
+        };
+        let segment_bytes = self.settings.segment_bytes;
+        if records.len() > segment_bytes.max(0) as usize {
+            return Err(AppendError::LargerThanSegment { size: records.len(), max: segment_bytes });
+        }
         let record_count: i32 = headers.iter().map(|header| header.record_count).sum();
         let log_append_time =
             if self.settings.log_append_time { self.settings.wall_clock_ms(now) } else { -1 };
@@ -103,7 +115,6 @@ impl PartitionLog {
         let known = self.latest_epoch().unwrap_or(NO_EPOCH);
         crate::invariant!(epoch >= known, "{}: leader epoch {epoch} is below the log's {known}", self.id);
         let base_offset = self.log_end_offset();
-        let received_crc = headers[0].crc;
         let stamped = self.stamp_all(records, &mut headers, epoch, log_append_time)?;
         if headers[0].crc != received_crc && origin == AppendOrigin::Client {
             out.emit(Observation::BatchRestamped { received_crc, crc: headers[0].crc });
@@ -177,11 +188,19 @@ impl PartitionLog {
             _ if is_metadata => {}
             _ => return Err(AppendError::InvalidRecord("more than one batch")),
         }
-        let segment_bytes = self.settings.segment_bytes;
-        if records.len() > segment_bytes.max(0) as usize {
-            return Err(AppendError::LargerThanSegment { size: records.len(), max: segment_bytes });
-        }
         Ok(headers)
+    }
+
+    /// Returns a valid batch in the topic's codec, and updates its header. `max.message.bytes` limits both forms of the
+    /// batch (`UnifiedLog.append`).
+    fn convert(&self, records: &Bytes, header: &mut BatchHeader, codec: Codec) -> Result<Bytes, AppendError> {
+        let batch = Batch::parse(records)?.with_codec(codec)?;
+        let max = self.settings.max_message_bytes;
+        if batch.bytes.len() > max.max(0) as usize {
+            return Err(AppendError::TooLarge { size: batch.bytes.len(), max });
+        }
+        *header = BatchHeader { max_timestamp: header.max_timestamp, ..batch.header };
+        Ok(batch.bytes)
     }
 
     /// Returns the validation rules for records appended at `now`. With `LogAppendTime`, any timestamp is
@@ -370,6 +389,12 @@ impl PartitionLog {
         self.segments.push(segment);
         self.roll_next = false;
         Ok(())
+    }
+
+    /// Returns the epoch of a producer that has an open transaction in this log.
+    pub fn open_transaction_epoch(&self, producer_id: ProducerId) -> Option<ProducerEpoch> {
+        let state = self.producers.get(producer_id)?;
+        self.transactions.is_open(producer_id).then_some(state.epoch)
     }
 
     /// Returns whether the first batch is transactional and has an older epoch than the log knows for its

@@ -1,10 +1,11 @@
-//! Compression codecs for record batches. Only leader-side validation, timestamp lookup and the cleaner
-//! decompress batches.
+//! Compression codecs for record batches.
 
 use std::borrow::Cow;
 use std::io::{Read, Write};
 
-use super::batch::{Batch, BatchError, BatchHeader};
+use bytes::Bytes;
+
+use super::batch::{Batch, BatchError, BatchHeader, COMPRESSION_MASK, HEADER_BYTES, batches};
 use super::record::Records;
 
 /// Codec id of zstd, the highest valid id.
@@ -18,6 +19,57 @@ const SNAPPY_MAX_RATIO: usize = 32;
 const XERIAL: &[u8] = b"\x82SNAPPY\0";
 const XERIAL_VERSIONS: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];
 const XERIAL_BLOCK: usize = 32 << 10;
+
+/// A compression codec, with its id in a batch's attributes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Codec {
+    /// No compression.
+    None = 0,
+    /// gzip.
+    Gzip = 1,
+    /// Snappy.
+    Snappy = 2,
+    /// LZ4 (KIP-57).
+    Lz4 = 3,
+    /// Zstandard (KIP-110).
+    Zstd = 4,
+}
+
+impl Batch {
+    /// Returns the batch with the same records in another codec, and with a new CRC.
+    ///
+    /// # Errors
+    ///
+    /// `Compressed` if the records cannot be decompressed.
+    pub fn with_codec(self, codec: Codec) -> Result<Batch, BatchError> {
+        let id = codec as i16;
+        if self.header.compression() == id {
+            return Ok(self);
+        }
+        let plain = DecompressedBatch::of(&self)?.body;
+        let body = match codec {
+            Codec::None => plain,
+            _ => compressed(id, &plain).ok_or(BatchError::Compressed(id))?.into(),
+        };
+        let header =
+            BatchHeader { attributes: self.header.attributes & !COMPRESSION_MASK | id, ..self.header };
+        Batch::parse(&header.sealed([&[0; HEADER_BYTES], &*body].concat()))
+    }
+
+    /// Returns the batch without compression, so that [`Batch::records`] can read it.
+    ///
+    /// # Errors
+    ///
+    /// `Compressed` if the records cannot be decompressed.
+    pub fn decompress(self) -> Result<Batch, BatchError> {
+        self.with_codec(Codec::None)
+    }
+}
+
+/// Splits `records` into batches without compression. It ends before the first batch that is incomplete or malformed.
+pub fn readable_batches(records: Bytes) -> impl Iterator<Item = Batch> {
+    batches(records).map_while(|batch| batch.and_then(Batch::decompress).ok())
+}
 
 /// A batch with its records decompressed, if they were compressed.
 pub(super) struct DecompressedBatch<'a> {

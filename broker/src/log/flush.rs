@@ -155,6 +155,11 @@ impl PartitionLog {
         if self.awaits_flush() { self.sync.recovery_point } else { self.log_end_offset() }
     }
 
+    /// Returns whether a power failure could lose a write or a directory entry of this log.
+    pub fn is_dirty(&self) -> bool {
+        self.sync.directory.is_some() || self.segments.iter().any(|segment| segment.dirty.is_some())
+    }
+
     /// Starts making the whole log durable. Returns `None` if it already is. A repeated call with no change
     /// in between starts no sync and returns the same token.
     ///

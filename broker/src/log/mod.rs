@@ -73,6 +73,7 @@ pub use checkpoint::{
 };
 pub use cleaner::{CleaningStatus, CompactionSettings, DirtyRange};
 pub(crate) use compression::ZSTD;
+pub use compression::{Codec, readable_batches};
 pub use error::{AppendError, LogError, RecordValidationError};
 pub use future::{FutureLog, MoveStatus, has_leftover, remove_leftover};
 pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochCache};

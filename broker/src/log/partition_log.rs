@@ -1,6 +1,7 @@
 //! [`PartitionLog`] and its state: offsets, leader epochs and the high watermark.
 
 use super::cleaner::{CleaningPass, CompactionSettings};
+use super::compression::Codec;
 use super::error::LogError;
 use super::flush::SyncState;
 use super::leader_epochs::{EpochEnd, LeaderEpochCache};
@@ -41,6 +42,10 @@ pub struct LogSettings {
     pub timestamp_after_max_ms: i64,
     /// `segment.ms`: the span of timestamps that one segment may hold.
     pub segment_ms: i64,
+    /// `file.delete.delay.ms`: how long a deleted segment stays on the disk.
+    pub file_delete_delay: Duration,
+    /// `compression.type`: the codec with which a client's batches are stored, or `None` for their own.
+    pub codec: Option<Codec>,
     /// `cleanup.policy`: whether old records are deleted, compacted or both.
     pub cleanup_policy: CleanupPolicy,
     /// `retention.ms`: a segment is deleted once its newest record is older than this. -1 means no limit.
@@ -87,6 +92,8 @@ impl Default for LogSettings {
             timestamp_before_max_ms: i64::MAX,
             timestamp_after_max_ms: i64::MAX,
             segment_ms: i64::MAX,
+            file_delete_delay: Duration::ZERO,
+            codec: None,
             cleanup_policy: CleanupPolicy::default(),
             retention_ms: -1,
             retention_bytes: -1,

@@ -18,9 +18,6 @@ impl PartitionLog {
     /// rolled. Does nothing unless `cleanup.policy` includes `delete`. Source:
     /// `UnifiedLog.deleteOldSegments`, RET-1.
     ///
-    /// Differs from Kafka (affects results): a segment is deleted as soon as the new log start offset is
-    /// durable, not after `file.delete.delay.ms`, so disk space is freed earlier.
-    ///
     /// # Errors
     ///
     /// Any disk error.
@@ -176,7 +173,7 @@ mod tests {
         let mut log = log(LogSettings { retention_ms: 1, ..Default::default() }, [9; 3]);
         assert_eq!(retained(&mut log, 3), 3);
         log.flush();
-        log.log.delete_obsolete_segments(&mut log.disk).unwrap();
+        log.log.delete_obsolete_segments(&mut log.disk, &mut log.out).unwrap();
         assert_eq!((log.log.segments.len(), log.log.log_end_offset()), (1, 3));
         assert_eq!(retained(&mut log, 3), 3, "an empty segment stays");
     }

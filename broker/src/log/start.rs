@@ -17,13 +17,14 @@
 //! Differs from Kafka (affects results): the segments below a log start offset are deleted at its checkpoint,
 //! if that comes before the next retention check.
 
+use super::cleaner::DELETED;
 use super::error::LogError;
 use super::partition_log::PartitionLog;
 use super::segment::{Segment, SegmentName};
 use super::snapshot::RemotePrefix;
 use crate::ids::Offset;
 use crate::io::{Disk, DiskError, SyncToken};
-use crate::rpc::Outbox;
+use crate::rpc::{Outbox, Outgoing};
 use crate::trace::Observation;
 
 /// The name of the file in each partition's directory that stores the log start offset.
@@ -213,7 +214,8 @@ impl PartitionLog {
     }
 
     /// Deletes the segments entirely below the log start offset, once that offset is durable. Cheap if there
-    /// are none.
+    /// are none. A segment is renamed at once, and frees its space after `file.delete.delay.ms`
+    /// (`LocalLog.deleteSegmentFiles`).
     ///
     /// The segment named in `log-start-offset` is kept even if the log has rolled exactly at its start
     /// offset, because recovery needs it to identify the first segment.
@@ -221,7 +223,11 @@ impl PartitionLog {
     /// # Errors
     ///
     /// Any disk error.
-    pub fn delete_obsolete_segments(&mut self, disk: &mut dyn Disk) -> Result<(), DiskError> {
+    pub fn delete_obsolete_segments(
+        &mut self,
+        disk: &mut dyn Disk,
+        out: &mut Outbox,
+    ) -> Result<(), DiskError> {
         if self
             .replaced
             .as_ref()
@@ -235,8 +241,14 @@ impl PartitionLog {
         let is_named =
             |segment: &Segment| self.start.recorded.is_some_and(|start| start.refers_to(&segment.name));
         let dead = self.segments.iter().position(is_named).unwrap_or(0);
-        for segment in self.segments.drain(..dead) {
-            disk.remove(&segment.path)?;
+        let delay = self.settings.file_delete_delay;
+        for mut segment in self.segments.drain(..dead) {
+            if delay.is_zero() {
+                disk.remove(&segment.path)?;
+            } else {
+                segment.rename(&self.dir, DELETED, disk)?;
+                out.list.push(Outgoing::RemoveFile { path: segment.path, delay });
+            }
             self.sync.note_directory_change();
         }
         Ok(())
@@ -295,14 +307,14 @@ mod tests {
         for token in log.disk.complete_all() {
             log.log.on_synced(token, &Ok(()), &mut log.out);
         }
-        log.log.delete_obsolete_segments(&mut log.disk).unwrap();
+        log.log.delete_obsolete_segments(&mut log.disk, &mut log.out).unwrap();
     }
 
     #[test]
     fn segments_are_deleted_only_after_the_log_start_is_durable() {
         let mut log = log();
         advance(&mut log, 3);
-        log.log.delete_obsolete_segments(&mut log.disk).unwrap();
+        log.log.delete_obsolete_segments(&mut log.disk, &mut log.out).unwrap();
         assert_eq!((log.log.log_start_offset(), segments(&log)), (3, 6));
         finish_syncs(&mut log);
         assert_eq!((log.log.log_start_offset(), log.log.log_end_offset(), segments(&log)), (3, 6, 3));
@@ -339,7 +351,7 @@ mod tests {
                 log.log.on_synced(token, &Ok(()), &mut log.out);
             }
             if removed {
-                log.log.delete_obsolete_segments(&mut log.disk).unwrap();
+                log.log.delete_obsolete_segments(&mut log.disk, &mut log.out).unwrap();
             }
             log.events();
             log.reopen(RecoveryHints::default()).unwrap();

@@ -7,7 +7,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use super::batch::{Batch, BatchHeader};
 use super::batch_builder::BatchBuilder;
-use crate::collections::{VecMap, sort_by_key};
+use crate::collections::VecMap;
 use crate::ids::*;
 use crate::time::Instant;
 
@@ -139,13 +139,12 @@ impl Transactions {
         self.open.values().chain(self.unreplicated.values()).min().copied()
     }
 
-    /// The aborted transactions with records in `from..until`, in order of their first offsets.
+    /// The aborted transactions with records in `from..until`, in the order of their markers, as in
+    /// Kafka's transaction index. A consumer has to sort them.
     pub fn aborted(&self, from: Offset, until: Offset) -> Vec<AbortedTransaction> {
         let first = self.aborted.partition_point(|aborted| aborted.last_offset < from);
         let overlaps = |aborted: &&AbortedTransaction| aborted.first_offset < until;
-        let mut found: Vec<_> = self.aborted[first..].iter().filter(overlaps).copied().collect();
-        sort_by_key(&mut found, |aborted| aborted.first_offset);
-        found
+        self.aborted[first..].iter().filter(overlaps).copied().collect()
     }
 
     /// Drops the aborted transactions with these marker offsets (ascending), whose records the cleaner has

@@ -18,8 +18,7 @@ use super::record::{Record, Records};
 /// Differs from Kafka: trailing bytes after a produced batch are rejected, since the client meant to write
 /// more. Kafka silently drops them.
 ///
-/// Differs from Kafka (affects results): batches are stored with the producer's compression. A topic's
-/// `compression.type` has no effect, and internal topics do not set it.
+/// Differs from Kafka: internal topics are created without `compression.type`. Their batches are never compressed.
 const MAX_RECORD_ERRORS: usize = 1_000;
 
 /// A topic's validation rules for each record.

@@ -18,6 +18,8 @@ pub struct CommittedBatch {
     pub last_offset: Offset,
     /// The epoch of the quorum leader that appended the batch.
     pub epoch: LeaderEpoch,
+    /// When the quorum leader appended the batch, in milliseconds since the Unix epoch.
+    pub timestamp_ms: i64,
     /// The data records with their offsets: the encoded metadata records. Empty for a control batch.
     pub records: Vec<(Offset, Bytes)>,
 }

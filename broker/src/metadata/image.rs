@@ -384,10 +384,11 @@ mod tests {
     fn a_batch_is_applied_up_to_its_end_even_without_records() {
         let (mut image, mut delta) = fold(vec![]);
         let records = (3..).zip(orders().iter().map(MetadataRecord::encode)).collect();
-        let batch = CommittedBatch { base_offset: 3, last_offset: 6, epoch: 2, records };
+        let batch = CommittedBatch { timestamp_ms: 0, base_offset: 3, last_offset: 6, epoch: 2, records };
         assert_eq!(image.apply_batch(&batch, &mut delta), Ok(()));
         assert_eq!((image.applied_offset, image.applied_epoch), (6, 2));
-        let control = CommittedBatch { base_offset: 7, last_offset: 7, epoch: 3, records: vec![] };
+        let control =
+            CommittedBatch { timestamp_ms: 0, base_offset: 7, last_offset: 7, epoch: 3, records: vec![] };
         assert_eq!(image.apply_batch(&control, &mut delta), Ok(()));
         assert_eq!((image.applied_offset, image.applied_epoch), (7, 3));
         assert_eq!(delta.changed_partitions.len(), 2);
@@ -397,7 +398,7 @@ mod tests {
     fn a_record_that_cannot_be_read_stops_the_batch_before_it() {
         let (mut image, mut delta) = fold(vec![]);
         let records = vec![(0, orders()[0].encode()), (1, bytes::Bytes::from_static(&[1, 99, 0]))];
-        let batch = CommittedBatch { base_offset: 0, last_offset: 1, epoch: 1, records };
+        let batch = CommittedBatch { timestamp_ms: 0, base_offset: 0, last_offset: 1, epoch: 1, records };
         assert_eq!(image.apply_batch(&batch, &mut delta), Err(RecordError::UnknownRecord(99)));
         assert_eq!(image.applied_offset, 0);
     }

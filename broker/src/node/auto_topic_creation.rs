@@ -36,10 +36,6 @@ impl AutoTopicCreator {
 
     /// Creates the missing topics of a Metadata request, if both the request and `auto.create.topics.enable`
     /// allow it.
-    ///
-    /// Differs from Kafka (affects results): an automatically created topic gets the `num.partitions` and
-    /// `default.replication.factor` of the broker that asks for it. Where that broker's file does not set
-    /// them, Kafka 4.4 uses the controller's values.
     pub fn create_missing(
         &mut self,
         request: &MetadataRequest,
@@ -149,6 +145,12 @@ fn value(name: &str, value: impl ToString) -> CreatableTopicConfig {
     CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(&value.to_string())))
 }
 
+/// Returns the value of a default for new topics, or -1 if the controller's applies.
+fn own_default(name: &str, value: i32, config: &BrokerConfig) -> i32 {
+    let is_deferred = config.release.behaviour().defers_topic_defaults && !config.given.contains_key(name);
+    if is_deferred { -1 } else { value }
+}
+
 /// Returns the topic that a broker with this config creates when it first needs it.
 pub fn auto_created_topic(name: &TopicName, config: &BrokerConfig) -> CreatableTopic {
     let compacted =
@@ -177,7 +179,12 @@ pub fn auto_created_topic(name: &TopicName, config: &BrokerConfig) -> CreatableT
             let configs = metadata_topic_configs(config).map(|(name, own)| value(name, own));
             (config.remote_topic_partitions, config.remote_topic_replication_factor, configs.into())
         }
-        _ => (config.num_partitions, config.default_replication_factor, Vec::new()),
+        _ => {
+            let partitions = own_default("num.partitions", config.num_partitions, config);
+            let replicas =
+                own_default("default.replication.factor", config.default_replication_factor, config);
+            (partitions, replicas, Vec::new())
+        }
     };
     CreatableTopic::default()
         .with_name(name.clone())

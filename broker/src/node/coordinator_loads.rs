@@ -1,15 +1,13 @@
 //! The time that a new coordinator takes to load its partition (`CoordinatorLoaderImpl`,
-//! `TransactionStateManager`). Each coordinator loads one partition at a time.
-//!
-//! Differs from Kafka (affects results): a new leader epoch on the same broker never makes a coordinator load
-//! its partition again.
+//! `TransactionStateManager`). Each coordinator loads one partition at a time. Only the transaction coordinator
+//! loads a partition again when its leader epoch rises (`TransactionCoordinator.onElection`).
 //!
 //! Differs from Kafka: ListGroups and ListTransactions leave out a loading partition without an error.
 
-use crate::collections::{VecMap, VecSet};
+use crate::collections::VecMap;
 use crate::config::DataVolumes;
 use crate::group::OFFSETS_TOPIC;
-use crate::ids::TopicPartition;
+use crate::ids::{LeaderEpoch, TopicPartition};
 use crate::replica::CoordinatorUpdate;
 use crate::rpc::Outbox;
 use crate::time::Instant;
@@ -22,8 +20,8 @@ type Key = (&'static str, i32);
 /// The partitions of internal topics that a broker is loading.
 pub(super) struct CoordinatorLoads {
     data: Option<DataVolumes>,
-    /// The partitions that the broker leads, loaded or not.
-    led: VecSet<Key>,
+    /// The partitions that the broker leads, loaded or not, with their leader epochs.
+    led: VecMap<Key, LeaderEpoch>,
     /// When each load ends, and the latest state of its partition.
     loading: VecMap<Key, (Instant, CoordinatorUpdate)>,
 }
@@ -34,23 +32,31 @@ fn load((topic, partition): Key) -> Load {
 
 impl CoordinatorLoads {
     pub fn new(data: Option<DataVolumes>) -> CoordinatorLoads {
-        CoordinatorLoads { data, led: VecSet::new(), loading: VecMap::new() }
+        CoordinatorLoads { data, led: VecMap::new(), loading: VecMap::new() }
     }
 
     /// Starts or abandons a load as the change of a partition requires. Returns whether it is loading.
     pub fn update(&mut self, update: CoordinatorUpdate, now: Instant, out: &mut Outbox) -> bool {
         let key = (update.topic, update.partition);
-        if update.leadership.is_none() {
+        let Some((epoch, _)) = update.leadership else {
             self.led.remove(&key);
-            if self.loading.remove(&key).is_some() {
-                out.emit(Observation::LoadEnded { load: load(key), is_finished: false });
-            }
-        } else if self.led.insert(key) {
+            self.abandon(key, out);
+            return false;
+        };
+        let before = self.led.insert(key, epoch);
+        if before.is_none() || update.topic == TRANSACTION_STATE_TOPIC && before != Some(epoch) {
+            self.abandon(key, out);
             self.start(update, now, out);
         }
         let Some((_, latest)) = self.loading.get_mut(&key) else { return false };
         *latest = update;
         true
+    }
+
+    fn abandon(&mut self, key: Key, out: &mut Outbox) {
+        if self.loading.remove(&key).is_some() {
+            out.emit(Observation::LoadEnded { load: load(key), is_finished: false });
+        }
     }
 
     fn start(&mut self, update: CoordinatorUpdate, now: Instant, out: &mut Outbox) {

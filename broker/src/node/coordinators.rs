@@ -67,7 +67,9 @@ impl BrokerRole {
                     match update.topic {
                         OFFSETS_TOPIC => self.groups.mark_loading(partition),
                         SHARE_STATE_TOPIC => self.share_coordinator.mark_loading(partition),
-                        _ => self.transactions.mark_loading(partition),
+                        _ => self.with_transactions(now, disk, out, |all, scope| {
+                            all.begin_loading(partition, scope)
+                        }),
                     }
                 } else if update.topic == OFFSETS_TOPIC {
                     self.with_groups(now, disk, out, |groups, scope| {

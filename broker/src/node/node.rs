@@ -22,7 +22,7 @@ use crate::release::Coordination;
 use crate::rpc::{Caller, Outbox, Outgoing};
 use crate::security::Session;
 use crate::tiered::REMOTE_METADATA_TOPIC;
-use crate::time::{Duration, Instant, earliest};
+use crate::time::{Duration, Instant, TimerQueue, earliest};
 use crate::trace::Observation;
 use crate::wire::messages::TopicName;
 
@@ -46,6 +46,8 @@ pub struct Node {
     pub(super) broker: Option<BrokerRole>,
     pub(super) outbox: Outbox,
     pub(super) slow_appends: SlowAppends,
+    /// The paths of the deleted segments that are still on the disk.
+    deleted_files: TimerQueue<String>,
     /// The source of SCRAM nonces.
     pub(super) nonces: ChaCha8Rng,
     pub(super) produce_errors: ProduceErrors,
@@ -90,6 +92,7 @@ impl Node {
             broker,
             outbox,
             slow_appends: SlowAppends::default(),
+            deleted_files: TimerQueue::default(),
             nonces,
             produce_errors: ProduceErrors::default(),
             is_halted: false,
@@ -182,7 +185,7 @@ impl Node {
         let broker = self.broker.as_ref().and_then(BrokerRole::next_deadline);
         let own = earliest(self.control.next_deadline(), self.channels.next_deadline());
         let own = earliest(own, earliest(self.server.next_deadline(), self.slow_appends.due_at));
-        earliest(own, broker)
+        earliest(own, earliest(broker, self.deleted_files.next_deadline()))
     }
 
     /// Lists the timers that only run in steady state. See [`IdleTimers`].
@@ -228,9 +231,8 @@ impl Node {
     pub(super) fn dispatch_next(&mut self, next: NextRequest, now: Instant, disk: &mut dyn Disk) {
         if let NextRequest::Request { to, request } = next
             && let Some(request) = self.screen(to, request, now)
-            && let Some(request) = self.admit_request(to, request, now, disk)
         {
-            self.dispatch(to, request, now, disk);
+            self.submit(to, request, now, disk);
         }
     }
 
@@ -249,6 +251,10 @@ impl Node {
         let late = self.channels.expire(now, out);
         self.finish_calls(late, now, disk);
         self.unmute_throttled(now, disk, out);
+        while let Some(path) = self.deleted_files.pop_due(now) {
+            // The log may have been deleted or moved meanwhile.
+            let _ = disk.remove(&path);
+        }
         self.with_control(now, disk, |control, cx| control.handle_timer(cx));
     }
 
@@ -369,6 +375,7 @@ impl Node {
                     broker.topics.create(&[name], broker.controller, &self.config.broker, &mut self.outbox);
                 }
             }
+            Outgoing::RemoveFile { path, delay } => self.deleted_files.schedule(path, now + delay),
             Outgoing::LogDirFailed { log_dir, reason } => {
                 if let Some(broker) = &mut self.broker {
                     broker.with_replica(now, disk, &mut self.outbox, |replica, scope| {

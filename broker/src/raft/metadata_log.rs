@@ -342,7 +342,7 @@ impl MetadataLog {
             return Ok(SyncOutcome::Unrelated);
         }
         result.clone()?;
-        self.log.delete_obsolete_segments(disk)?;
+        self.log.delete_obsolete_segments(disk, out)?;
         Ok(SyncOutcome::Log)
     }
 
@@ -391,6 +391,7 @@ impl MetadataLog {
                     base_offset: batch.header.base_offset,
                     last_offset: batch.header.last_offset(),
                     epoch: batch.header.leader_epoch,
+                    timestamp_ms: batch.header.max_timestamp,
                     records,
                 });
             }

@@ -7,8 +7,7 @@
 //! Differs from Kafka (affects results): a voter change that would have to wait fails immediately with
 //! REQUEST_TIMED_OUT, and the operator retries.
 //!
-//! Differs from Kafka: a new voter is not queried for its versions, and an AddRaftVoter without a directory
-//! id uses that of the fetching observer.
+//! Differs from Kafka: a new voter is not queried for its versions.
 //!
 //! Differs from Kafka: the response to AddRaftVoter always waits until the change is committed, even if
 //! `ack_when_committed` is false.
@@ -90,12 +89,13 @@ impl VoterChange {
     ) -> VoterChange {
         let checked = check_request(request.cluster_id.as_ref(), request.voter_id, leader_status, state);
         let set = checked.and_then(|(id, leader)| {
+            let directory_id = required(request.voter_directory_id)?;
             let listener = request.listeners.first().ok_or(ErrorCode::InvalidRequest)?;
             check_can_change(leader, state)?;
             if state.membership.voters().contains(&id) {
                 return Err(ErrorCode::DuplicateVoter);
             }
-            let directory_id = caught_up_directory_id(id, request.voter_directory_id, leader, now)?;
+            check_caught_up(id, directory_id, leader, now)?;
             let mut set = state.membership.sets().latest().clone();
             let address = Some(Address::new(listener.host.as_str(), listener.port));
             set.insert(id, Voter { directory_id, address });
@@ -113,10 +113,10 @@ impl VoterChange {
     ) -> VoterChange {
         let checked = check_request(request.cluster_id.as_ref(), request.voter_id, leader_status, state);
         let set = checked.and_then(|(id, leader)| {
+            let directory_id = required(request.voter_directory_id)?;
             check_can_change(leader, state)?;
             let mut set = state.membership.sets().latest().clone();
-            let is_voter =
-                set.get(&id).is_some_and(|voter| voter.matches_directory(request.voter_directory_id));
+            let is_voter = set.get(&id).is_some_and(|voter| voter.matches_directory(directory_id));
             if !is_voter {
                 return Err(ErrorCode::VoterNotFound);
             }
@@ -195,22 +195,23 @@ fn check_can_change(leader: LeaderStatus, state: &RaftState) -> Result<(), Error
     }
 }
 
-/// Returns the directory id of the observer if it is, or recently was, caught up. Commits must not have to
-/// wait for a new voter to catch up.
-fn caught_up_directory_id(
+/// Returns the directory id of a request to add or remove a voter, which must have one.
+fn required(directory_id: Uuid) -> Result<Uuid, ErrorCode> {
+    if directory_id.is_nil() { Err(ErrorCode::InvalidRequest) } else { Ok(directory_id) }
+}
+
+/// Checks that the observer is, or recently was, caught up. Commits must not have to wait for a new voter to catch up.
+fn check_caught_up(
     id: NodeId,
-    requested_directory: Uuid,
+    directory_id: Uuid,
     leader: LeaderStatus,
     now: Instant,
-) -> Result<Uuid, ErrorCode> {
-    let observer = leader
-        .progress
-        .of(id)
-        .filter(|o| requested_directory.is_nil() || o.directory_id == requested_directory);
-    observer
-        .filter(|o| o.caught_up_at.is_some_and(|at| now.saturating_since(at) < CAUGHT_UP_WITHIN))
-        .map(|observer| observer.directory_id)
-        .ok_or(ErrorCode::RequestTimedOut)
+) -> Result<(), ErrorCode> {
+    let observer = leader.progress.of(id).filter(|observer| observer.directory_id == directory_id);
+    match observer.and_then(|observer| observer.caught_up_at) {
+        Some(at) if now.saturating_since(at) < CAUGHT_UP_WITHIN => Ok(()),
+        _ => Err(ErrorCode::RequestTimedOut),
+    }
 }
 
 /// Gives the voters without a directory id the one that the leader knows. Returns whether any got one.
@@ -326,12 +327,16 @@ mod tests {
         AddRaftVoterRequest::default()
             .with_cluster_id(None)
             .with_voter_id(voter)
+            .with_voter_directory_id(Uuid::from_u128(voter as u128))
             .with_listeners(vec![listener])
             .with_timeout_ms(1_000)
     }
 
     fn remove(voter: i32) -> RemoveRaftVoterRequest {
-        RemoveRaftVoterRequest::default().with_cluster_id(None).with_voter_id(voter)
+        RemoveRaftVoterRequest::default()
+            .with_cluster_id(None)
+            .with_voter_id(voter)
+            .with_voter_directory_id(Uuid::from_u128(voter as u128))
     }
 
     fn code(response: Option<Response>) -> Option<i16> {
@@ -387,6 +392,9 @@ mod tests {
             refused(ErrorCode::InvalidRequest)
         );
         assert_eq!(code(harness.send_and_sync(remove(9))), refused(ErrorCode::VoterNotFound));
+        // Measured on Kafka 4.4.0.
+        let without_directory = remove(3).with_voter_directory_id(Uuid::nil());
+        assert_eq!(code(harness.send_and_sync(without_directory)), refused(ErrorCode::InvalidRequest));
         let other_disk = add(4).with_voter_directory_id(Uuid::from_u128(99));
         assert_eq!(code(harness.send_and_sync(other_disk)), refused(ErrorCode::RequestTimedOut));
         assert_eq!((harness.raft.log_end_offset(), voters(&harness)), (end, vec![1, 2, 3]));

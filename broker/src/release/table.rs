@@ -32,6 +32,15 @@ pub struct Behaviour {
     pub counts_unclean_elections: bool,
     /// Whether they have the metrics of heartbeats and controlled shutdowns (KIP-1131), and of elections from the ELR.
     pub has_broker_state_metrics: bool,
+    /// Whether the group and share coordinators append with acks=1, and then wait for the high watermark
+    /// (`CoordinatorPartitionWriter`). Otherwise they use acks=all.
+    pub has_coordinator_runtime: bool,
+    /// Whether an automatically created topic gets the controller's `num.partitions` and `default.replication.factor`,
+    /// unless the broker's own file sets them (`DefaultAutoTopicCreationManager`).
+    pub defers_topic_defaults: bool,
+    /// Whether the transaction coordinator takes a partition without a leader for a deleted one, and completes a
+    /// transaction without its marker there (KAFKA-20734).
+    pub skips_markers: bool,
     /// Whether brokers can run in ZooKeeper mode in the simulator.
     pub has_zookeeper_mode: bool,
 }
@@ -65,6 +74,9 @@ const V3_7: Behaviour = Behaviour {
     upgrades_static_quorum: false,
     counts_unclean_elections: false,
     has_broker_state_metrics: false,
+    has_coordinator_runtime: false,
+    defers_topic_defaults: false,
+    skips_markers: false,
     has_zookeeper_mode: false,
 };
 const V3_8: Behaviour = Behaviour { reassignment_awaits_all_replicas: true, ..V3_7 };
@@ -74,11 +86,17 @@ const V4_0: Behaviour = Behaviour {
     has_pre_vote: true,
     session_outlasts_fencing: true,
     has_periodic_elections: true,
+    has_coordinator_runtime: true,
     has_zookeeper_mode: false,
     ..V3_9
 };
 const V4_1: Behaviour = Behaviour { upgrades_static_quorum: true, has_broker_state_metrics: true, ..V4_0 };
-const V4_3: Behaviour = Behaviour { reassignment_awaits_all_replicas: false, ..V4_1 };
+const V4_3: Behaviour = Behaviour {
+    reassignment_awaits_all_replicas: false,
+    defers_topic_defaults: true,
+    skips_markers: true,
+    ..V4_1
+};
 
 /// The releases, oldest first.
 pub(super) const ROWS: &[Row] = &[

@@ -28,8 +28,6 @@ pub(super) struct FlushManager {
     checkpointed_sum: Offset,
     /// The [`sum`] of the recovery points at their last checkpoint.
     recovery_point_sum: Offset,
-    /// The [`sum`] of the log end offsets at the last flush of all logs.
-    flushed_sum: Offset,
 }
 
 /// Returns the sum of an offset over all logs. Offsets only grow in steady state, so an equal sum means that none
@@ -63,7 +61,6 @@ impl Default for FlushManager {
             is_marker_written: false,
             checkpointed_sum: -1,
             recovery_point_sum: -1,
-            flushed_sum: -1,
         }
     }
 }
@@ -112,7 +109,7 @@ impl FlushManager {
         let Some(log) = partitions.log_mut(&key) else { return false };
         let was_awaited = log.awaits_flush();
         log.on_synced(token, result, scope.out);
-        if let Err(error) = log.delete_obsolete_segments(scope.disk) {
+        if let Err(error) = log.delete_obsolete_segments(scope.disk, scope.out) {
             scope.out.fail_log_dir(
                 log.log_dir(),
                 format!("failed to remove old segments of {}", log.id()),
@@ -136,7 +133,6 @@ impl FlushManager {
     /// Flushes every log. The recovery point checkpoint is written when all flushes have completed.
     pub fn flush_all(&mut self, partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) {
         self.ends.clear();
-        self.flushed_sum = sum(partitions, PartitionLog::log_end_offset);
         for (key, log) in partitions.logs_mut() {
             if log.flush(disk).is_some() {
                 self.ends.insert(*key, log.log_end_offset());
@@ -190,11 +186,6 @@ impl FlushManager {
     /// Returns whether no high watermark has advanced since the last checkpoint.
     pub fn has_written_high_watermarks(&self, partitions: &Partitions) -> bool {
         self.checkpointed_sum == sum(partitions, PartitionLog::high_watermark)
-    }
-
-    /// Returns whether no log has grown since the last flush of all logs.
-    pub fn has_flushed_all(&self, partitions: &Partitions) -> bool {
-        self.flushed_sum == sum(partitions, PartitionLog::log_end_offset)
     }
 
     /// Writes the cleaner offset checkpoint if it has changed.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use self::timers::{Timer, periodic_tasks};
 use crate::collections::VecSet;
-use crate::config::NodeConfig;
+use crate::config::{BrokerConfig, NodeConfig};
 use crate::defects::Defect;
 use crate::ids::{BrokerEpoch, NodeId, Offset, ProducerEpoch, ProducerId, TopicId};
 use crate::io::{ConnectionId, Disk, DiskError, SyncToken};
@@ -33,6 +33,7 @@ use crate::replica::read::WatchedOffset;
 use crate::replica::reads::FetchManager;
 use crate::replica::remote::{DelayedLookups, RemoteLogManager};
 use crate::replica::verification::{Verification, VerificationGuard, VerificationResults};
+use crate::replica::writeback::Writeback;
 use crate::replica::{PartitionKey, Scope, markers, offsets, produce, verification};
 use crate::rpc::{CallResult, Caller, Outbox, ReplyTo};
 use crate::tiered::RemoteLog;
@@ -49,12 +50,6 @@ use crate::wire::messages::{
 
 /// Maximum bytes that a coordinator reads at once: the default of `offsets.load.buffer.size`.
 const LOAD_BYTES: usize = 5 << 20;
-
-/// The time between two writebacks of the page cache, which Kafka leaves to the operating system.
-///
-/// Differs from Kafka (affects results): the operating system's writeback is a flush of all logs once a
-/// minute. Linux writes data back after about 30 s, so a power loss can lose more here.
-pub const WRITEBACK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The partitions of one broker and the components that operate on them. It dispatches each input to a
 /// component, then notifies the others of the resulting changes (`process_events`).
@@ -77,6 +72,7 @@ pub struct ReplicaManager {
     changed: Option<VecSet<PartitionKey>>,
     timers: TimerQueue<Timer>,
     flushing: FlushManager,
+    writeback: Writeback,
     cleaner: LogCleaner,
     moves: LogDirMoves,
     assignments: AssignmentsManager,
@@ -119,6 +115,7 @@ impl ReplicaManager {
             changed: None,
             timers,
             flushing: FlushManager::default(),
+            writeback: Writeback::default(),
             cleaner: LogCleaner::default(),
             moves,
             assignments: AssignmentsManager::new(config.coordination()),
@@ -136,6 +133,11 @@ impl ReplicaManager {
     /// Returns a partition hosted on this broker.
     pub fn partition(&self, topic: &TopicId, partition: i32) -> Option<&Partition> {
         self.partitions.get(&(*topic, partition))
+    }
+
+    /// Returns the broker's config, with its dynamic values.
+    pub fn config(&self) -> &BrokerConfig {
+        self.partitions.config()
     }
 
     /// Returns all open logs, including those that were found at boot and are not hosted yet.
@@ -395,8 +397,10 @@ impl ReplicaManager {
         batch: Bytes,
         scope: &mut Scope<'_>,
     ) -> Result<Offset, ErrorCode> {
-        let appended = produce::append(&mut self.partitions, key, batch, AppendOrigin::Coordinator, scope)
-            .map_err(|refusal| refusal.error);
+        let topic = scope.image.topic(&key.0).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        let origin = AppendOrigin::coordinator_of(&topic.name, self.partitions.config().release);
+        let appended =
+            produce::append(&mut self.partitions, key, batch, origin, scope).map_err(|refusal| refusal.error);
         self.process_events(scope);
         appended.map(|info| info.last_offset + 1)
     }

@@ -1,21 +1,18 @@
 //! WriteTxnMarkers: the transaction coordinator ends a transaction in the partitions that this broker leads
 //! (TXN-5, TXN-6).
-//!
-//! Differs from Kafka (affects results): the `transaction_version` of a marker is ignored, so a marker in the
-//! producer's current epoch is always accepted.
 
 use crate::log::Marker;
-use crate::replica::Scope;
 use crate::replica::delayed_produce::{AwaitedOffset, DelayedProduce, PendingPartition, PendingResponse};
 use crate::replica::partitions::Partitions;
 use crate::replica::produce::{AppendOrigin, append};
+use crate::replica::{PartitionKey, Scope};
 use crate::rpc::ReplyTo;
-use crate::wire::ErrorCode;
 use crate::wire::messages::write_txn_markers_request::WritableTxnMarker;
 use crate::wire::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
 use crate::wire::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
+use crate::wire::{ADDED_FIELDS, ApiKey, ErrorCode};
 
 /// Appends the transaction markers. Returns the delayed response, which waits for their replication.
 pub(super) fn write_txn_markers(
@@ -41,6 +38,22 @@ pub(super) fn write_txn_markers(
     }
 }
 
+/// Returns whether a marker is a late duplicate, which must not end the transaction that is open now. At
+/// `transaction.version` 2, a marker has a higher epoch than the records that it ends (KIP-1228).
+fn is_of_earlier_transaction(
+    marker: &WritableTxnMarker,
+    key: &PartitionKey,
+    partitions: &Partitions,
+) -> bool {
+    let version = marker.unknown_tagged_fields.get(&ADDED_FIELDS).and_then(|fields| fields.first());
+    let is_checked = partitions.config().release.max_version(ApiKey::WriteTxnMarkers) >= Some(2);
+    if !is_checked || version < Some(&2) || marker.producer_epoch == i16::MAX {
+        return false;
+    }
+    let Some(partition) = partitions.get(key).filter(|partition| partition.is_leader()) else { return false };
+    partition.log.open_transaction_epoch(marker.producer_id.0) == Some(marker.producer_epoch)
+}
+
 fn write_marker(
     partitions: &mut Partitions,
     marker: &WritableTxnMarker,
@@ -53,12 +66,15 @@ fn write_marker(
     let mut topics = Vec::with_capacity(marker.topics.len());
     for topic in &marker.topics {
         let topic_id = scope.image.topic_id(topic.name.0.as_str()).ok_or(ErrorCode::UnknownTopicOrPartition);
+        let origin = AppendOrigin::coordinator_of(topic.name.0.as_str(), partitions.config().release);
         let mut results = Vec::with_capacity(topic.partition_indexes.len());
         for partition in &topic.partition_indexes {
             let batch = record.to_batch(marker.producer_id.0, marker.producer_epoch, scope.now);
             let appended = topic_id.and_then(|id| {
-                append(partitions, (id, *partition), batch, AppendOrigin::Coordinator, scope)
-                    .map_err(|refusal| refusal.error)
+                if is_of_earlier_transaction(marker, &(id, *partition), partitions) {
+                    return Err(ErrorCode::InvalidProducerEpoch);
+                }
+                append(partitions, (id, *partition), batch, origin, scope).map_err(|refusal| refusal.error)
             });
             let mut result = WritableTxnMarkerPartitionResult::default().with_partition_index(*partition);
             match appended {

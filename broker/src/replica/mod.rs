@@ -80,13 +80,15 @@ mod replica_selector;
 pub mod session;
 mod throttle;
 mod verification;
+mod writeback;
 
 pub use checkpoints::CLEAN_SHUTDOWN;
 pub use internal::CoordinatorUpdate;
 pub use log_dirs::LogDirIds;
-pub use manager::{ReplicaManager, WRITEBACK_INTERVAL};
+pub use manager::ReplicaManager;
 pub use partition::Partition;
 pub use verification::{Verification, VerificationResults};
+pub use writeback::MAX_DIRTY_TIME;
 
 use crate::ids::TopicId;
 use crate::io::Disk;

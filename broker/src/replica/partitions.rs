@@ -516,6 +516,8 @@ fn log_settings(
         timestamp_before_max_ms: topic.timestamp_before_max_ms,
         timestamp_after_max_ms: topic.timestamp_after_max_ms,
         segment_ms: topic.segment_ms,
+        file_delete_delay: topic.file_delete_delay,
+        codec: topic.codec,
         cleanup_policy: topic.cleanup_policy,
         retention_ms: topic.retention_ms,
         retention_bytes: topic.retention_bytes,

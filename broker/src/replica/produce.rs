@@ -8,9 +8,11 @@
 
 use bytes::Bytes;
 
+use crate::group::OFFSETS_TOPIC;
 use crate::ids::{NO_EPOCH, Offset, TopicId};
 use crate::log::{AppendError, AppendInfo, BatchHeader, RecordValidationError, ZSTD};
 use crate::metadata::MetadataImage;
+use crate::release::Release;
 use crate::replica::delayed_produce::{AwaitedOffset, DelayedProduce, PendingPartition, PendingResponse};
 use crate::replica::internal::InternalTopics;
 use crate::replica::leader_hint::leader_hint;
@@ -18,6 +20,7 @@ use crate::replica::partitions::{PartitionEvent, Partitions};
 use crate::replica::verification::{VerificationResults, check_verification};
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::{Outgoing, ReplyTo};
+use crate::share::SHARE_STATE_TOPIC;
 use crate::time::Duration;
 use crate::trace::{Observation, ProduceRejection};
 use crate::wire::messages::produce_response::{
@@ -31,16 +34,22 @@ use crate::wire::{ErrorCode, StrBytes};
 pub(super) enum AppendOrigin {
     /// A client with its `acks`.
     Client { acks: i16 },
-    /// A coordinator, which always uses acks=all.
-    Coordinator,
+    /// A coordinator, with its own records or a transaction marker.
+    Coordinator { acks: i16 },
 }
 
 impl AppendOrigin {
+    /// Returns the origin of a coordinator's write to a topic. With acks=1 it is appended although the ISR is too
+    /// small, and takes effect when the high watermark passes it.
+    pub fn coordinator_of(topic: &str, release: Release) -> AppendOrigin {
+        let is_runtime_topic = [OFFSETS_TOPIC, SHARE_STATE_TOPIC].contains(&topic);
+        let acks = if is_runtime_topic && release.behaviour().has_coordinator_runtime { 1 } else { -1 };
+        AppendOrigin::Coordinator { acks }
+    }
+
     fn acks(self) -> i16 {
-        match self {
-            AppendOrigin::Client { acks } => acks,
-            AppendOrigin::Coordinator => -1,
-        }
+        let (AppendOrigin::Client { acks } | AppendOrigin::Coordinator { acks }) = self;
+        acks
     }
 }
 
@@ -268,7 +277,7 @@ pub(super) fn append(
         AppendOrigin::Client { .. } => {
             partition.log.append_as_leader(records, epoch, scope.now, scope.disk, scope.out)
         }
-        AppendOrigin::Coordinator => {
+        AppendOrigin::Coordinator { .. } => {
             partition.log.append_as_coordinator(records, epoch, scope.now, scope.disk, scope.out)
         }
     };

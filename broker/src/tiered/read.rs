@@ -109,7 +109,7 @@ impl<'a> RemoteLog<'a> {
                 own.contains(&transaction.last_offset) && transaction.first_offset < offsets.end
             }));
         }
-        sort_by_key(&mut found, |transaction| transaction.first_offset);
+        sort_by_key(&mut found, |transaction| transaction.last_offset);
         found.dedup();
         Ok(found)
     }

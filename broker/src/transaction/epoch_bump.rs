@@ -58,7 +58,14 @@ impl TransactionMetadata {
         let start_ms = if self.state == Ongoing { self.start_ms } else { now_ms };
         let bumped = ProducerIdAndEpoch { epoch: producer.epoch.saturating_add(1), ..producer };
         let prepared = self.transition_to(decision, now_ms);
-        Ok(Some(TransactionMetadata { producer: bumped, previous: producer, next_id, start_ms, ..prepared }))
+        Ok(Some(TransactionMetadata {
+            producer: bumped,
+            previous: producer,
+            next_id,
+            ends_with_bump: true,
+            start_ms,
+            ..prepared
+        }))
     }
 }
 
@@ -184,8 +191,21 @@ mod tests {
 
     #[test]
     fn a_commit_after_a_timeout_abort_fails_with_invalid_txn_state() {
-        let aborted = open(3).prepare_fence(8).prepare_complete(9);
+        let aborted = open(3).prepare_fence(2, 8).prepare_complete(9);
         assert_eq!(end(&aborted, 3, true), Err(ErrorCode::InvalidTxnState));
+    }
+
+    /// Measured on Kafka 4.4.0 at both levels.
+    #[test]
+    fn a_producer_gets_the_epoch_of_the_coordinators_abort_only_at_level_2() {
+        let init = |level, expected| {
+            let aborted = open(0).prepare_fence(level, 8).prepare_complete(9);
+            aborted.prepare_init(expected, 60_000, level, 10, || Ok(ID + 1))
+        };
+        assert_eq!(init(2, Some(at(0))).unwrap().producer, at(1));
+        assert_eq!(init(1, Some(at(0))), Err(ErrorCode::ProducerFenced));
+        let replaced = init(2, None).unwrap();
+        assert_eq!(replaced.prepare_init(Some(at(0)), 1, 2, 11, || Ok(ID)), Err(ErrorCode::ProducerFenced));
     }
 
     #[test]

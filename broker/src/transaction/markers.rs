@@ -6,18 +6,23 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use super::metadata::{ProducerIdAndEpoch, TransactionMetadata};
 use super::state::TransactionState;
 use crate::collections::{VecMap, VecSet};
+use crate::config::NodeConfig;
+use crate::defects::ReleasedDefect;
 use crate::ids::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use crate::io::Listener;
 use crate::metadata::{MetadataImage, PartitionRegistration};
 use crate::rpc::{Call, CallResult, Caller, Outbox};
 use crate::time::{Duration, Instant};
+use crate::trace::Observation;
 use crate::wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use crate::wire::messages::write_txn_markers_response::WritableTxnMarkerResult;
 use crate::wire::messages::{TopicName, WriteTxnMarkersRequest};
-use crate::wire::{ErrorCode, NO_ERROR, Response, StrBytes};
+use crate::wire::{ADDED_FIELDS, ErrorCode, NO_ERROR, Response, StrBytes};
 
 /// The backoff after a failed WriteTxnMarkers request or a failed append.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
@@ -30,6 +35,8 @@ struct PreparedTransaction {
     coordinator_epoch: LeaderEpoch,
     producer: ProducerIdAndEpoch,
     is_commit: bool,
+    /// Whether the marker has a higher epoch than the transaction's records.
+    ends_with_bump: bool,
     /// The partitions that have not acknowledged the marker, each with the broker to which a request is in
     /// flight, if any.
     unacknowledged: VecMap<TopicPartition, Option<NodeId>>,
@@ -50,6 +57,8 @@ enum Channel {
 #[derive(Debug)]
 pub(super) struct MarkerChannelManager {
     request_timeout: Duration,
+    /// Whether the coordinator has KAFKA-20734.
+    skips_markers: bool,
     prepared: VecMap<Arc<str>, PreparedTransaction>,
     channels: VecMap<NodeId, Channel>,
     last_call: u64,
@@ -69,12 +78,13 @@ fn registration<'a>(
 
 impl MarkerChannelManager {
     /// Creates the state with no pending markers.
-    pub(super) fn new(request_timeout: Duration) -> Self {
-        let (prepared, channels) = (VecMap::new(), VecMap::new());
+    pub(super) fn new(config: &NodeConfig) -> Self {
+        let has_defect = config.broker.release.behaviour().skips_markers;
         MarkerChannelManager {
-            request_timeout,
-            prepared,
-            channels,
+            request_timeout: config.broker.request_timeout,
+            skips_markers: has_defect && !config.defects.corrects(ReleasedDefect::MarkerSkipped),
+            prepared: VecMap::new(),
+            channels: VecMap::new(),
             last_call: 0,
             is_dirty: false,
             metadata_offset: 0,
@@ -94,6 +104,7 @@ impl MarkerChannelManager {
             coordinator_epoch,
             producer: transaction.producer,
             is_commit: transaction.state == TransactionState::PrepareCommit,
+            ends_with_bump: transaction.ends_with_bump,
             unacknowledged: transaction
                 .partitions
                 .iter()
@@ -127,6 +138,29 @@ impl MarkerChannelManager {
         let retries =
             self.prepared.values().map(|prepared| prepared.retry_at).filter(|at| *at > Instant::ZERO);
         if self.prepared.is_empty() { None } else { channels.chain(retries).min() }
+    }
+
+    /// Drops the markers that are to be sent to a partition without a leader, as Kafka 4.3 and 4.4 do (KAFKA-20734).
+    /// The producer's next marker in that partition then decides about the records of both transactions.
+    pub(super) fn skip_offline_partitions(&mut self, image: &MetadataImage, out: &mut Outbox) {
+        if !self.skips_markers {
+            return;
+        }
+        for (id, prepared) in &mut self.prepared {
+            prepared.unacknowledged.retain(|partition, in_flight_to| {
+                let is_offline = registration(image, partition).is_some_and(|state| state.leader.is_none());
+                if in_flight_to.is_some() || !is_offline {
+                    return true;
+                }
+                out.emit(Observation::MarkerSkipped {
+                    transactional_id: id.clone(),
+                    producer_id: prepared.producer.id,
+                    partition: partition.clone(),
+                    is_commit: prepared.is_commit,
+                });
+                false
+            });
+        }
     }
 
     /// Returns the transactions whose partitions have all acknowledged the marker or been deleted, each with
@@ -241,7 +275,9 @@ impl PreparedTransaction {
                 ),
             }
         }
+        let transaction_version = self.ends_with_bump.then(|| (ADDED_FIELDS, Bytes::from_static(&[2])));
         WritableTxnMarker::default()
+            .with_unknown_tagged_fields(transaction_version.into_iter().collect())
             .with_producer_id(self.producer.id.into())
             .with_producer_epoch(self.producer.epoch)
             .with_transaction_result(self.is_commit)

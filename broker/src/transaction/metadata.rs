@@ -33,12 +33,15 @@ const NEVER_MS: i64 = -1;
 pub struct TransactionMetadata {
     /// The current producer id and epoch. Any other producer with this transactional id is fenced.
     pub producer: ProducerIdAndEpoch,
-    /// The producer id and epoch before the last InitProducerId, if that request named them. Used to
+    /// The producer id and epoch before the last bump, if their producer may continue. Used to
     /// recognise a retry (KIP-360). It is not persisted, so a later coordinator does not know it, as in Kafka
     /// at `transaction.version` 0.
     pub previous: ProducerIdAndEpoch,
     /// The new producer id to use once this transaction completes, if the epoch is exhausted. Not persisted.
     pub next_id: Option<ProducerId>,
+    /// Whether the transaction was ended at `transaction.version` 2, so that its markers have a new epoch. Not
+    /// persisted.
+    pub ends_with_bump: bool,
     /// The producer's `transaction.timeout.ms`. A transaction that is open for longer is aborted.
     pub timeout_ms: i32,
     /// The state of the latest transaction.
@@ -58,6 +61,7 @@ impl TransactionMetadata {
             producer: ProducerIdAndEpoch { id: producer_id, epoch: 0 },
             previous: NO_PRODUCER,
             next_id: None,
+            ends_with_bump: false,
             timeout_ms,
             state: Empty,
             partitions: VecSet::new(),
@@ -73,7 +77,7 @@ impl TransactionMetadata {
             "illegal transaction state transition from {:?} to {state:?}",
             self.state
         );
-        TransactionMetadata { state, last_update_ms: now_ms, ..self.clone() }
+        TransactionMetadata { state, last_update_ms: now_ms, ends_with_bump: false, ..self.clone() }
     }
 
     /// Returns the metadata after an InitProducerId. `expected` is the producer's current id and epoch if it
@@ -89,6 +93,7 @@ impl TransactionMetadata {
         &self,
         expected: Option<ProducerIdAndEpoch>,
         timeout_ms: i32,
+        transaction_version: i16,
         now_ms: i64,
         new_id: impl FnOnce() -> Result<ProducerId, ErrorCode>,
     ) -> Result<Self, ErrorCode> {
@@ -98,7 +103,7 @@ impl TransactionMetadata {
         match self.state {
             PrepareCommit | PrepareAbort | Dead => return Err(ErrorCode::ConcurrentTransactions),
             // The expected epoch is not checked here, as in Kafka.
-            Ongoing => return Ok(self.prepare_fence(now_ms)),
+            Ongoing => return Ok(self.prepare_fence(transaction_version, now_ms)),
             Empty | CompleteCommit | CompleteAbort => {}
         }
         let (producer, previous) = match expected {
@@ -124,12 +129,15 @@ impl TransactionMetadata {
         }
     }
 
-    /// Returns the metadata that aborts the open transaction with a bumped epoch. No producer is ever given
-    /// that epoch, so the transaction's producer is fenced (KAFKA-6119).
-    pub fn prepare_fence(&self, now_ms: i64) -> Self {
+    /// Returns the metadata that aborts the open transaction with a bumped epoch, which fences its producer
+    /// (KAFKA-6119). At the cluster's `transaction_version` 2, that producer gets the new epoch if it asks for one,
+    /// whichever protocol it uses (`TransactionMetadata.prepareAbortOrCommit`).
+    pub fn prepare_fence(&self, transaction_version: i16, now_ms: i64) -> Self {
         let ProducerIdAndEpoch { id, epoch } = self.producer;
         let producer = ProducerIdAndEpoch { id, epoch: epoch.saturating_add(1) };
-        TransactionMetadata { producer, previous: NO_PRODUCER, ..self.transition_to(PrepareAbort, now_ms) }
+        let ends_with_bump = transaction_version >= 2;
+        let previous = if ends_with_bump { self.producer } else { NO_PRODUCER };
+        TransactionMetadata { producer, previous, ends_with_bump, ..self.transition_to(PrepareAbort, now_ms) }
     }
 
     /// Checks that `producer` is the current producer id and epoch.

@@ -33,7 +33,7 @@
 //!
 //! Differs from Kafka (affects results): the transaction log uses Kafka's first record format at every
 //! `transaction.version`, so a new coordinator does not know the next producer id of a producer whose epoch
-//! was exhausted by the transaction being completed.
+//! was exhausted by the transaction being completed. It also sends that transaction's markers without their version.
 
 mod admin;
 mod epoch_bump;

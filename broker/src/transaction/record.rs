@@ -107,6 +107,7 @@ impl StoredTransaction {
             producer: ProducerIdAndEpoch { id: self.producer_id, epoch: self.producer_epoch },
             previous: NO_PRODUCER,
             next_id: None,
+            ends_with_bump: false,
             timeout_ms: self.timeout_ms,
             state: self.state,
             partitions: partitions.collect(),

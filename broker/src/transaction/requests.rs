@@ -114,9 +114,10 @@ impl TransactionCoordinator {
         }
         let (coordinator_partition, known) = self.find(&id, context.image)?;
         let now_ms = context.now.as_unix_ms();
+        let version = context.transaction_version();
         let mut new_id = || (context.new_producer_id)().ok_or(ErrorCode::CoordinatorLoadInProgress);
         let value = match known {
-            Some(known) => known.prepare_init(expected, timeout_ms, now_ms, new_id)?,
+            Some(known) => known.prepare_init(expected, timeout_ms, version, now_ms, new_id)?,
             None => TransactionMetadata::new(new_id()?, timeout_ms, now_ms),
         };
         Ok((coordinator_partition, id, value))

@@ -10,7 +10,7 @@ use crate::config::{BrokerConfig, NodeConfig};
 use crate::coordinator::{CoordinatorLog, CoordinatorRuntime};
 use crate::group::partition_in;
 use crate::ids::{LeaderEpoch, NodeId, Offset, ProducerId};
-use crate::metadata::MetadataImage;
+use crate::metadata::{MetadataImage, TRANSACTION_VERSION};
 use crate::rpc::{CallResult, Outbox, ReplyTo};
 use crate::time::{Duration, Instant, earliest};
 use crate::timing::{Periodic, ProcessTiming};
@@ -32,6 +32,13 @@ pub struct CoordinatorContext<'a> {
     pub now: Instant,
     /// The buffer for outgoing responses, requests and trace events.
     pub out: &'a mut Outbox,
+}
+
+impl CoordinatorContext<'_> {
+    /// Returns the cluster's level of `transaction.version`.
+    pub(super) fn transaction_version(&self) -> i16 {
+        self.image.features.get(TRANSACTION_VERSION).copied().unwrap_or(0)
+    }
 }
 
 /// A client request that waits for its change to be committed. The response is `response` on success; on
@@ -84,7 +91,7 @@ impl TransactionCoordinator {
             config: config.broker.clone(),
             timing: config.timing,
             runtime: CoordinatorRuntime::new(TransactionShard::default(), &config.defects),
-            markers: MarkerChannelManager::new(config.broker.request_timeout),
+            markers: MarkerChannelManager::new(config),
             abort_due: config.timing.next(
                 Periodic::TransactionAbort,
                 config.broker.transaction_abort_interval,
@@ -98,8 +105,9 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Responds with COORDINATOR_LOAD_IN_PROGRESS for a partition until its leadership is next updated.
-    pub fn mark_loading(&mut self, partition: i32) {
+    /// Unloads a partition, and responds with COORDINATOR_LOAD_IN_PROGRESS for it until its leadership is next updated.
+    pub fn begin_loading(&mut self, partition: i32, context: &mut CoordinatorContext<'_>) {
+        self.update_leadership(partition, None, context);
         self.runtime.mark_loading(partition);
     }
 
@@ -298,6 +306,7 @@ impl TransactionCoordinator {
     /// Completes the transactions whose markers are all acknowledged, and sends the outstanding markers.
     pub fn write_markers(&mut self, context: &mut CoordinatorContext<'_>) {
         let now_ms = context.now.as_unix_ms();
+        self.markers.skip_offline_partitions(context.image, context.out);
         for (coordinator_partition, id) in self.markers.acknowledged(context.image, context.now) {
             if let Ok(shard) = self.runtime.shard(coordinator_partition)
                 && let Some(prepared) = shard.written.transactions.get(&id)
@@ -340,7 +349,8 @@ impl TransactionCoordinator {
             for (coordinator_partition, id, value) in self.find_committed(|value| value.is_timed_out(now_ms))
             {
                 context.out.emit(Observation::TransactionTimedOut { transactional_id: id.clone() });
-                self.write(coordinator_partition, id, Some(value.prepare_fence(now_ms)), None, context);
+                let fenced = value.prepare_fence(context.transaction_version(), now_ms);
+                self.write(coordinator_partition, id, Some(fenced), None, context);
             }
         }
         if self.expiration_due <= context.now {
@@ -360,7 +370,7 @@ impl TransactionCoordinator {
         for (coordinator_partition, id, value) in
             open.into_iter().filter(|(_, id, _)| **id == *transactional_id)
         {
-            let fenced = value.prepare_fence(context.now.as_unix_ms());
+            let fenced = value.prepare_fence(context.transaction_version(), context.now.as_unix_ms());
             self.write(coordinator_partition, id, Some(fenced), None, context);
         }
     }

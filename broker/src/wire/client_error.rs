@@ -32,6 +32,14 @@ pub enum ClientError {
     CommitFailed,
     /// A Java consumer cannot commit, because it is rejoining its group.
     Rebalancing,
+    /// A Java consumer has no position in a partition, and `auto.offset.reset` is `none`.
+    NoOffset,
+    /// Its position is outside the log, and `auto.offset.reset` is `none`.
+    OffsetOutOfRange,
+    /// The log was truncated below its position, and `auto.offset.reset` is `none` (KIP-320).
+    LogTruncation,
+    /// A Java consumer cannot read its next batch, such as one with a wrong checksum.
+    CorruptRecord,
     /// A znode that a ZooKeeper client creates exists already.
     NodeExists,
     /// A ZooKeeper client cannot connect.
@@ -99,6 +107,10 @@ impl fmt::Display for ClientError {
             Self::TransactionAbortable => "TransactionAbortableException",
             Self::CommitFailed => "CommitFailedException",
             Self::Rebalancing => "RebalanceInProgressException",
+            Self::NoOffset => "NoOffsetForPartitionException",
+            Self::OffsetOutOfRange => "OffsetOutOfRangeException",
+            Self::LogTruncation => "LogTruncationException",
+            Self::CorruptRecord => "CorruptRecordException",
             Self::NodeExists => "NodeExistsException",
             Self::ZooKeeperTimeout => "ZooKeeperClientTimeoutException",
             Self::AckedByDeletedTopic => "acknowledged by a deleted topic",

@@ -152,8 +152,6 @@ pub enum NoticeKind {
     ThreadReplaced,
     /// A log directory failed, and its broker kept running (KIP-858).
     OfflineLogDirectory,
-    /// A broker could not register for longer than a real one keeps trying.
-    LateRegistration,
     /// No majority of the controllers was running, and no write outage has that cause.
     QuorumLost,
     /// The cluster lost its committed metadata, and with it topics.
@@ -170,7 +168,9 @@ pub enum NoticeKind {
     CompactedUnread,
     /// A disk became full although one `retention.bytes` fits on it, because the limit applies to each partition.
     RetentionPerPartition,
-    /// A Java producer waited for the end of its transaction for longer than `max.block.ms`.
+    /// A topic compresses simulated values, which shrink far more than real ones.
+    CompressedValues,
+    /// A Java producer with checkpoints waited for the end of its transaction for longer than `max.block.ms`.
     BlockedCommit,
     /// The migration driver of the active KRaft controller stopped writing to ZooKeeper (KIP-866).
     MigrationDriverFailed,

@@ -1,11 +1,9 @@
 //! Configs that the language defines itself: those that a scenario sets through other keys, and some without
 //! effect whose values are validated.
 
-use super::Section::{self, Broker, Consumer, Producer, Stream, Topic, Transform};
+use super::Section::{self, Broker, Consumer, Producer, Stream, Transform};
 use super::{ConfigKind, ConfigSpec, Effect};
 
-const STORED_CODECS: ConfigKind =
-    ConfigKind::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]);
 const POSITIVE_INT: ConfigKind = ConfigKind::Int { min: 1, max: i32::MAX as i64 };
 const PROTOCOLS: ConfigKind = ConfigKind::OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]);
 
@@ -54,14 +52,6 @@ pub(super) const LANGUAGE_CONFIGS: &[(Section, ConfigSpec)] = &[
     layout(Broker, "advertised.listeners", "[network]"),
     layout(Broker, "broker.id", "[cluster] brokers"),
     layout(Broker, "broker.rack", "[cluster] racks"),
-    no_effect(
-        Broker,
-        "compression.type",
-        "producer",
-        STORED_CODECS,
-        "none",
-        "Compression of stored batches.",
-    ),
     layout(Broker, "controller.listener.names", "[network]"),
     layout(Broker, "controller.quorum.bootstrap.servers", "[cluster] controllers"),
     layout(Broker, "controller.quorum.voters", "[cluster] controllers"),
@@ -135,7 +125,6 @@ pub(super) const LANGUAGE_CONFIGS: &[(Section, ConfigSpec)] = &[
         "none",
         "Whether ZooKeeper is reached over TLS.",
     ),
-    no_effect(Topic, "compression.type", "producer", STORED_CODECS, "none", "Compression of stored batches."),
     no_effect(
         Producer,
         "compression.type",

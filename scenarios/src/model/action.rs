@@ -38,6 +38,8 @@ pub enum FaultAction {
         surge: bool,
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         await_ready: bool,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        await_min_isr: bool,
         /// `upgrade = { to, target, gap, down }`: the Kafka release with which each node starts again.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         release: Option<String>,
@@ -339,6 +341,9 @@ table! {
         surge = boolean() as Bool, "false", false;
         /// Whether `gap` begins only when a broker is back in all its ISRs, or a member has joined its group.
         await_ready = boolean() as Bool, "false", false;
+        /// Whether a broker stops only when no partition would then fall below `min.insync.replicas`, as with Strimzi.
+        /// A partition that has no more replicas than that does not delay it.
+        await_min_isr = boolean() as Bool, "false", false;
         with release = None;
     }
 }

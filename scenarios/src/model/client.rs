@@ -20,6 +20,8 @@ table! {
         name: String = name() else None as Text, "p (p2, p3, ... for further ones)", String::new();
         /// Number of producers.
         count: Value<u32> = int_draw(0, CLIENTS_MAX) as IntDraw, "1", Value::Fixed(1);
+        /// Whether the producers stay down until a `restart` fault starts them.
+        standby: bool = boolean() as Bool, "false", false;
         /// Topic to write to.
         topic: String = topic_name() as Text;
         /// Records per second of each producer.
@@ -96,6 +98,8 @@ table! {
         name: String = name() else None as Text, "c (c2, c3, ... for further ones)", String::new();
         /// Number of consumers. Each reads every assigned partition.
         count: Value<u32> = int_draw(0, CLIENTS_MAX) as IntDraw, "1", Value::Fixed(1);
+        /// Whether the consumers stay down until a `restart` fault starts them.
+        standby: bool = boolean() as Bool, "false", false;
         /// Topic to read.
         topic: String = topic_name() as Text;
         /// Assigned partitions.
@@ -147,6 +151,8 @@ table! {
         backlog: Option<u32> = small_int(1, 1_000_000) as Int, "no limit";
         /// Probability that processing a record fails. The member then seeks back and retries it.
         failures: Ppm = probability() as Probability, "0", Ppm(0);
+        /// A time in which all processing fails, as when a database is down. A poll then takes 100 ms by default.
+        failure_period: Option<FailurePeriod> = table(&FAILURE_PERIOD) as Table(&FAILURE_PERIOD.spec), "none";
         /// One record whose processing always fails. Without `processing`, a poll then takes 100 ms.
         poison: Option<Poison> = table(&POISON) as Table(&POISON.spec), "none";
         /// One record whose processing takes long.
@@ -175,6 +181,20 @@ table! {
         at: Micros = duration() as Duration, "10s", Micros::from_secs(10);
         /// What a member does each time: seek back to the record, exit without closing, or continue after it.
         on_failure: OnFailure = one_of(REACTIONS) as Word(REACTIONS), "retry", OnFailure::Retry;
+    }
+}
+
+const PERIOD_REACTIONS: &[&str] = &["retry", "crash"];
+
+table! {
+    /// A time in which a group cannot process any record.
+    FAILURE_PERIOD "failure_period" => struct FailurePeriod {
+        /// When it begins.
+        at: Micros = duration() as Duration;
+        /// How long it lasts.
+        length "for": Micros = positive_duration() as Duration;
+        /// What a member does each time: seek back to the record, or exit without closing.
+        on_failure: OnFailure = one_of(PERIOD_REACTIONS) as Word(PERIOD_REACTIONS), "retry", OnFailure::Retry;
     }
 }
 
@@ -234,13 +254,16 @@ impl Group {
         let per_record = self.processing_per_record;
         let no_time =
             if on_commit_failure.continues() { None } else { Some(Distribution::constant(Micros(0))) };
-        let default = default_poll_time(per_record, &self.poison, &self.slow_record).or(no_time);
+        let can_fail = self.poison.is_some() || self.failure_period.is_some();
+        let default = default_poll_time(per_record, can_fail, &self.slow_record).or(no_time);
+        let period = self.failure_period.as_ref();
         self.processing.clone().or(default).map(|time| Processing {
             per_record,
             in_background,
             out_of_order,
             backlog,
             failures,
+            failure_period: period.map(|period| (period.at, period.length, period.on_failure)),
             on_commit_failure,
             ..Processing::taking(time)
         })
@@ -255,6 +278,8 @@ table! {
         name: String = name() else None as Text, "t (t2, t3, ... for further ones)", String::new();
         /// Number of members.
         members: Value<u32> = int_draw(0, CLIENTS_MAX) as IntDraw, "1", Value::Fixed(1);
+        /// Whether the members stay down until a `restart` fault starts them.
+        standby: bool = boolean() as Bool, "false", false;
         /// Topic to read. Each of its records becomes one record of `to`.
         from: String = topic_name() as Text;
         /// Topic to write to, in transactions.
@@ -293,8 +318,11 @@ impl Transform {
     /// Returns how the members process records, if processing takes time.
     pub fn processing(&self) -> Option<Processing> {
         let per_record = self.processing_per_record;
-        let time =
-            self.processing.clone().or(default_poll_time(per_record, &self.poison, &self.slow_record))?;
+        let time = self.processing.clone().or(default_poll_time(
+            per_record,
+            self.poison.is_some(),
+            &self.slow_record,
+        ))?;
         Some(Processing { per_record, ..Processing::taking(time) })
     }
 
@@ -307,12 +335,12 @@ impl Transform {
 /// Returns the time for each poll if `processing` is not given, or `None` if no key needs one.
 fn default_poll_time(
     per_record: Option<Micros>,
-    poison: &Option<Poison>,
+    can_fail: bool,
     slow: &Option<SlowRecord>,
 ) -> Option<Distribution> {
     let time = per_record
         .map(|_| Micros(0))
-        .or(poison.as_ref().map(|_| Micros::from_millis(100)))
+        .or(can_fail.then_some(Micros::from_millis(100)))
         .or(slow.as_ref().map(|_| Micros(0)));
     time.map(Distribution::constant)
 }
@@ -337,6 +365,9 @@ pub struct Processing {
     /// `failures`: the probability that processing a record fails, after which the application seeks back to
     /// it. Default 0.
     pub failures: Ppm,
+    /// The start and the length of the time in which every record fails, with the member's reaction.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure_period: Option<(Micros, Micros, OnFailure)>,
     /// The record whose processing always fails: its producer's number and its index among that producer's
     /// records, with the member's reaction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -362,6 +393,7 @@ impl Processing {
             out_of_order: false,
             backlog: None,
             failures: Ppm(0),
+            failure_period: None,
             poison: None,
             slow_record: None,
             is_slow_once: false,

@@ -15,6 +15,17 @@ pub type ConfigMap = BTreeMap<String, String>;
 /// The maximum number of nodes of one kind, far more than one process can usefully simulate.
 pub(crate) const NODES_MAX: u32 = 1_000;
 
+/// The names of all [`ClusterCorrection`]s.
+const CORRECTIONS: &[&str] = &["marker-skipped"];
+
+/// A defect of a Kafka release that a scenario can correct, named after its cause.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ClusterCorrection {
+    /// A transaction waits until each of its partitions has a leader, and has its marker (KAFKA-20734).
+    MarkerSkipped,
+}
+
 table! {
     /// The number of nodes in each role. Brokers are numbered from `first_broker_id`.
     CLUSTER "[cluster]" => struct Cluster or Default {
@@ -29,6 +40,8 @@ table! {
         first_broker_id: u32 = small_int(0, NODES_MAX) as Int, "0", 0;
         /// The Kafka release of all nodes, such as "3.9". It selects feature levels, defaults and behaviours.
         release: Option<String> = release() as Release, "the newest, or 3.9 with ZooKeeper";
+        /// The defects of the release that are corrected. Kafka has no such setting.
+        corrected: Vec<ClusterCorrection> = some_of(CORRECTIONS) as Words(CORRECTIONS), "none", Vec::new();
         /// Where the metadata is kept: in a KRaft quorum, or in ZooKeeper.
         coordination: Coordination = one_of(COORDINATIONS) as Word(COORDINATIONS), "kraft", Coordination::Kraft;
         /// Number of ZooKeeper servers, with `coordination = "zookeeper"`.

@@ -23,6 +23,7 @@ table! {
         with replace_with = None;
         with surge = false;
         with await_ready = true;
+        with await_min_isr = false;
     }
 }
 

@@ -99,14 +99,16 @@ fn manual_commits(walk: &mut Walk<'_>, group: &Group) {
 
 /// Reports the keys that `out_of_order` needs or excludes.
 fn concurrent_workers(walk: &mut Walk<'_>, group: &Group) {
-    let is_per_record =
-        group.processing_per_record.is_some() || group.poison.is_some() || group.failures.0 > 0;
+    let is_per_record = group.processing_per_record.is_some()
+        || group.poison.is_some()
+        || group.failures.0 > 0
+        || group.failure_period.is_some();
     if group.out_of_order && (!group.in_background || is_per_record) {
         conflict(
             walk,
             group.span,
-            "`out_of_order` requires `in_background = true`, and excludes `processing_per_record`, `poison` \
-             and `failures`",
+            "`out_of_order` requires `in_background = true`, and excludes `processing_per_record`, `poison`, \
+             `failures` and `failure_period`",
             "use `processing` or `slow_record`; max.poll.records=1 gives each record a worker of its own",
         );
     }

@@ -7,8 +7,8 @@ use crate::model::{ClientLibrary, ConfigMap, FaultAction, LibraryRow, Scenario, 
 use crate::syntax::tree::Node;
 
 /// The keys of a `[[group]]` that describe more than a library's plain loop of polling and processing.
-const UNCOVERED_GROUP_KEYS: [&str; 5] =
-    ["static", "in_background", "failures", "poison", "on_commit_failure"];
+const UNCOVERED_GROUP_KEYS: [&str; 6] =
+    ["static", "in_background", "failures", "failure_period", "poison", "on_commit_failure"];
 
 impl Walk<'_> {
     /// Reports that the row does not cover `subject`. `alternative` is empty, or ends with ", or ".

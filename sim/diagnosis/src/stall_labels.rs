@@ -10,7 +10,7 @@ use state::Model;
 pub(crate) fn label(CheckResults { findings, measurements, .. }: &mut CheckResults, model: &Model) {
     for finding in findings.iter_mut().filter(|finding| finding.causes.contains(&CauseKind::Unknown)) {
         for loss in &mut finding.permitted {
-            if let Some((wait, reason)) = wait_of(loss, measurements)
+            if let Some((wait, reason)) = wait_of(loss, measurements, model)
                 && (wait != WaitReason::Fault || model.has_active_fault())
             {
                 loss.cause = StallCause::Wait(wait, reason.clone()).into();
@@ -24,15 +24,21 @@ pub(crate) fn label(CheckResults { findings, measurements, .. }: &mut CheckResul
     }
 }
 
-fn wait_of(loss: &PermittedLoss, measured: &Measurements) -> Option<(WaitReason, String)> {
+fn wait_of(loss: &PermittedLoss, measured: &Measurements, model: &Model) -> Option<(WaitReason, String)> {
     let Cause::Unknown(Unknown { stalled: Some(stalled), .. }) = &loss.cause else { return None };
     let partition = loss.partition.to_string();
     match stalled {
         Stalled::Group(id) => {
             let of_share_group = measured.share_groups.get(id).map(|group| &group.stalls);
-            let stalls = of_share_group.or(measured.groups.get(id).map(|group| &group.stalls))?;
-            let open = stalls.iter().filter(|stall| !stall.is_resolved && stall.wait.is_some());
-            let stall = open.max_by_key(|stall| (stall.partition == partition, stall.duration_us()))?;
+            let stalls = of_share_group.or(measured.groups.get(id).map(|group| &group.stalls));
+            let open =
+                stalls.into_iter().flatten().filter(|stall| !stall.is_resolved && stall.wait.is_some());
+            let Some(stall) = open.max_by_key(|stall| (stall.partition == partition, stall.duration_us()))
+            else {
+                let is_down =
+                    model.config().groups.get(id)?.members.iter().all(|member| model.is_retired(*member));
+                return is_down.then(|| (WaitReason::NotRunning, WaitReason::NotRunning.label().to_owned()));
+            };
             stall.wait.zip(stall.reason.clone())
         }
         Stalled::Client if loss.anomaly == Anomaly::Unread => {

@@ -120,9 +120,9 @@ impl Plan {
         (0..).map_while(|n| self.client(&format!("{name}-{n}"))).collect()
     }
 
-    /// Marks the group members that stay down until a fault starts them. The members of a group's first `[[group]]`
+    /// Marks the clients that stay down until a fault starts them. The members of a group's first `[[group]]`
     /// table run from the start, even if `replace_with` names that table.
-    pub(super) fn add_standby_members(&mut self, scenario: &Scenario) {
+    pub(super) fn add_standby_clients(&mut self, scenario: &Scenario) {
         let groups = scenario.groups.iter().map(|group| (&group.id, group.name(), group.standby));
         let share_groups = scenario.share_groups.iter().map(|group| (&group.id, group.name(), group.standby));
         let tables = Vec::from_iter(groups.chain(share_groups));
@@ -130,6 +130,14 @@ impl Plan {
             let is_later = tables[..index].iter().any(|(other, ..)| *other == id);
             let starts_it = |action: &FaultAction| matches!(action, FaultAction::RollingRestart { replace_with: Some(name), .. } if name == table);
             if is_standby || is_later && scenario.faults.iter().any(|fault| starts_it(&fault.action)) {
+                self.standby.extend(self.clients_of_table(table));
+            }
+        }
+        let producers = scenario.producers.iter().map(|table| (&table.name, table.standby));
+        let consumers = scenario.consumers.iter().map(|table| (&table.name, table.standby));
+        let transforms = scenario.transforms.iter().map(|table| (&table.name, table.standby));
+        for (table, is_standby) in producers.chain(consumers).chain(transforms) {
+            if is_standby {
                 self.standby.extend(self.clients_of_table(table));
             }
         }

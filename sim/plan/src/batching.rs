@@ -3,7 +3,7 @@
 //! Differs from Kafka (affects results): records that were batched under steady load have fewer batch headers. Their logs
 //! are smaller, so log recovery and the replication of a whole log take less time.
 
-use broker::WRITEBACK_INTERVAL;
+use broker::MAX_DIRTY_TIME;
 use broker::time::Duration;
 use scenarios::model::{
     CrashMode, DiskMode, Distribution, FaultAction, Keys, Operation, Processing, RollingMode,
@@ -65,7 +65,7 @@ impl Batching {
         let linger = plan.producers.iter().map(|producer| producer.config.typed().linger).max()?;
         let commit_time = commits.fold(checkpoint, Duration::max).saturating_add(linger + TRANSFER_TIME * 2);
         let loses_data = plan.faults.iter().any(|fault| loses_unsynced_data(&fault.action));
-        let sync_time = if loses_data { WRITEBACK_INTERVAL } else { Duration::ZERO };
+        let sync_time = if loses_data { MAX_DIRTY_TIME } else { Duration::ZERO };
         Some(Batching { interval, commit_time, recovery_time: commit_time.saturating_add(sync_time) })
     }
 }

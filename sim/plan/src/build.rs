@@ -179,7 +179,7 @@ impl Plan {
         plan.check_bootstrap_servers()?;
         plan.check_transactional_producers()?;
         plan.plan_producer_exits();
-        plan.add_standby_members(scenario);
+        plan.add_standby_clients(scenario);
         if needs_operator(scenario) || plan.starts_throttled() {
             plan.add_operator();
         }
@@ -566,6 +566,7 @@ fn defects(scenario: &Scenario) -> Result<Vec<String>, PlanError> {
 fn infrastructure(scenario: &Scenario) -> Infrastructure {
     Infrastructure {
         machine: scenario.cluster.machine,
+        corrected: scenario.cluster.corrected.clone(),
         timing: scenario.timing,
         network: PlannedNetwork {
             latency: scenario.network.latency.clone(),

@@ -26,6 +26,7 @@ pub fn scenario() -> Scenario {
             name: None,
             config: ConfigMap::new(),
             machine: scenarios::model::MachineProfile::Instant,
+            corrected: Vec::new(),
             brokers: Value::Fixed(3),
             first_broker_id: 0,
             release: None,
@@ -54,6 +55,7 @@ pub fn scenario() -> Scenario {
         disk: Disk::default(),
         data: Default::default(),
         producers: vec![Producer {
+            standby: false,
             client: Default::default(),
             name: "p".into(),
             count: Value::Fixed(2),

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use broker::collections::sort;
 use broker::config::{BrokerConfig, TopicConfig};
-use broker::defects::{Defect, DefectSet};
+use broker::defects::{Defect, DefectSet, ReleasedDefect};
 use broker::ids::NodeId;
 use scenarios::model::{
-    Bound, ClientLibrary, CommitPoint, ConfigMap, Data, DiskMode, Distribution, Expect, FaultAction, Field,
-    Heal, Keys, Level, MachineProfile, PhaseEnd, PhaseKind, Ppm, Processing, SizeRange, Target,
-    TieredStorage, Timestamps, TimingMode,
+    Bound, ClientLibrary, ClusterCorrection, CommitPoint, ConfigMap, Data, DiskMode, Distribution, Expect,
+    FaultAction, Field, Heal, Keys, Level, MachineProfile, PhaseEnd, PhaseKind, Ppm, Processing, SizeRange,
+    Target, TieredStorage, Timestamps, TimingMode,
 };
 use serde::{Deserialize, Serialize};
 
@@ -143,6 +143,9 @@ pub struct PlanSource {
 pub struct Infrastructure {
     /// The timing profile of the machines, such as boot and shutdown times.
     pub machine: MachineProfile,
+    /// The defects of the release that the nodes do not have.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub corrected: Vec<ClusterCorrection>,
     /// What decides the phases of their timers, and the orders that Kafka leaves open.
     pub timing: TimingMode,
     /// Network latency and loss.
@@ -661,8 +664,11 @@ impl Plan {
 
     /// Returns the injected defects. Unknown names are skipped; [`Plan::build`] rejects them.
     pub fn defect_set(&self) -> DefectSet {
-        DefectSet::of(self.defects.iter().filter_map(|name| Defect::find(name)))
-            .correcting(self.corrected_defects())
+        let mut corrected: Vec<_> = self.corrected_tiering().map(ReleasedDefect::from).collect();
+        corrected.extend(self.infrastructure.corrected.iter().map(|correction| match correction {
+            ClusterCorrection::MarkerSkipped => ReleasedDefect::MarkerSkipped,
+        }));
+        DefectSet::of(self.defects.iter().filter_map(|name| Defect::find(name))).correcting(corrected)
     }
 
     /// Returns how strictly the correctness check with this id is enforced.

@@ -164,6 +164,7 @@ fn members_that_transform_are_numbered_after_the_producers() {
     scenario.topics.push(copies);
     scenario.transforms.push(Transform {
         processing_per_record: None,
+        standby: false,
         poison: None,
         slow_record: None,
         client: Default::default(),

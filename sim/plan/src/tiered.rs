@@ -61,8 +61,8 @@ impl Plan {
         self.first_broker_config().has_tiered_storage
     }
 
-    /// Returns the defects of Kafka 4.4.0 that the scenario corrects.
-    pub fn corrected_defects(&self) -> impl Iterator<Item = TieringDefect> {
+    /// Returns the defects of tiered storage that the scenario corrects.
+    pub(crate) fn corrected_tiering(&self) -> impl Iterator<Item = TieringDefect> {
         self.infrastructure.tiered_storage.corrected.iter().map(|correction| match correction {
             Correction::TieringReenabled => TieringDefect::Reenabled,
             Correction::DivergentRemoteRead => TieringDefect::DivergentRead,

@@ -20,7 +20,6 @@ use scenarios::model::{Bound, ConfigMap, FaultAction, Operation, Ppm};
 use state::{CheckerConfig, ConsumerSpec, EndOfRun, GroupSpec, StreamSpec};
 
 use super::checking::{FinalState, RunChecker};
-use super::factory::transaction_version;
 use super::network_limits;
 use super::producers::producers;
 
@@ -172,8 +171,9 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group.is_static |= member.is_static;
         // A transform has processed a record only once its transaction commits.
         group.processing.takes_time = member.processing.is_some() && member.transform.is_none();
-        group.has_poison_record |=
-            member.processing.as_ref().is_some_and(|work| work.poison.is_some() && work.failures != Ppm::ONE);
+        group.has_poison_record |= member.processing.as_ref().is_some_and(|work| {
+            (work.poison.is_some() || work.failure_period.is_some()) && work.failures != Ppm::ONE
+        });
         group.transform.output_topic = member.transform.as_ref().map(|transform| transform.to.clone());
         if member.processing.as_ref().is_some_and(|work| work.out_of_order) {
             group.processing.out_of_order_members.push(member.host);
@@ -188,7 +188,6 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
             && config.protocol == GroupProtocol::Consumer
             && member.pattern.is_none()
             && assignor.is_some_and(|name| name == "uniform");
-        group.transform.keeps_producer_epoch = transaction_version(plan, member) < 2;
         group.auto_commits = config.enable_auto_commit;
         if !config.auto_offset_store && member.processing.is_some() {
             group.processing.storing_members.push(member.host);

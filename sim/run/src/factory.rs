@@ -257,7 +257,7 @@ fn share_load(plan: &Plan, group: &str, member: &PlannedShareMember, seen: &Slow
 }
 
 /// Returns the `transaction.version` that a member's producer uses. librdkafka does not implement KIP-890.
-pub(super) fn transaction_version(plan: &Plan, member: &PlannedMember) -> i16 {
+fn transaction_version(plan: &Plan, member: &PlannedMember) -> i16 {
     if member.client.is_java() { plan.initial_level("transaction.version") } else { 0 }
 }
 
@@ -391,6 +391,7 @@ fn consume(plan: &Plan, consumer: &PlannedConsumer) -> ConsumeLoad {
         bootstrap: bootstrap(plan, consumer.host),
         config,
         defects: plan.defect_set(),
+        catches_exceptions: consumer.is_verifier,
         topic: Arc::from(consumer.topic.as_str()),
         partitions: partitions.map(|list| list.iter().map(|partition| *partition as i32).collect()),
     }

@@ -115,7 +115,7 @@ fn records(
     // The leader has kept the batches after a corrupt one, so recovery must not truncate there.
     let (hints, out) =
         (RecoveryHints { clean_shutdown: true, ..RecoveryHints::default() }, &mut Outbox::default());
-    let defects = DefectSet::none().correcting([TieringDefect::DivergentRead]);
+    let defects = DefectSet::none().correcting([TieringDefect::DivergentRead.into()]);
     let settings = LogSettings { defects, ..LogSettings::default() };
     let log = PartitionLog::open_at(location, id, settings, hints, Instant::ZERO, disk, out)?;
     let (mut held, mut next) = (FinalLog::default(), log.log_start_offset().max(offsets.start));
@@ -134,7 +134,10 @@ fn records(
         };
         for batch in batches(records).map_while(Result::ok) {
             next = batch.header.next_offset();
-            if !batch.header.is_control() && batch.validate().is_ok() {
+            if !batch.header.is_control()
+                && batch.validate().is_ok()
+                && let Ok(batch) = batch.decompress()
+            {
                 keep(&batch);
                 held.add_batch(&batch);
             }

@@ -87,7 +87,7 @@ const LIBRARIES: &str = "\
 the Java model with other defaults and the parameters below. Their configs have Java's names, and `max.poll.interval.ms` is their rebalance timeout.
 
 A file is refused if it needs more of such a library: a config that is not listed below, transactions, `group.protocol=consumer`, an `error` fault,
-the group keys `static`, `in_background`, `failures`, `poison` and `on_commit_failure`, added partitions for a kafka-go group, or the deletion of a
+the group keys `static`, `in_background`, `failures`, `failure_period`, `poison` and `on_commit_failure`, added partitions for a kafka-go group, or the deletion of a
 topic of franz-go or kafka-python. Streams and share groups have no `client`. `kafkasim test` runs the real library instead.
 
 ## Limits
@@ -472,7 +472,13 @@ fn releases() -> String {
     });
     behaviour("a reassignment waits for all target replicas", |own| own.reassignment_awaits_all_replicas);
     behaviour("a static quorum can be made dynamic", |own| own.upgrades_static_quorum);
+    behaviour("an offset commit is appended below `min.insync.replicas`", |own| own.has_coordinator_runtime);
+    behaviour("automatically created topics have the controller's defaults", |own| own.defers_topic_defaults);
     behaviour("ZooKeeper mode is simulated", |own| own.has_zookeeper_mode);
+    behaviour(
+        "bug KAFKA-20734: a partition without a leader gets no transaction marker; simulated, with the cause `marker-skipped`",
+        |own| own.skips_markers,
+    );
     for bug in KNOWN_BUGS {
         let title = format!("bug {} ({}): {}", code(bug.defect.id()), bug.issue, bug.effect);
         page += &row(&title, &|release| if release.has_bug(bug) { "yes" } else { "no" }.to_owned());

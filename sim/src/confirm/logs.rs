@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use broker::ids::{LogId, Offset, TopicPartition};
 use broker::io::{Address, Listener};
-use broker::log::batches;
+use broker::log::readable_batches;
 use broker::wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use broker::wire::messages::fetch_response::PartitionData;
 use broker::wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -111,7 +111,7 @@ impl LogReader {
             if response.error_code != NO_ERROR {
                 return None;
             }
-            for batch in batches(response.records.unwrap_or_default()).map_while(Result::ok) {
+            for batch in readable_batches(response.records.unwrap_or_default()) {
                 next = batch.header.next_offset();
                 if !batch.header.is_control() {
                     records.add_batch(&batch);

@@ -114,6 +114,9 @@ impl<'a> Table<'a> {
     fn of_error(error: &str) -> Options<'a> {
         match error {
             "UNRELEASED_INSTANCE_ID" | "FENCED_INSTANCE_ID" => any([DYNAMIC_MEMBERS]),
+            "NoOffsetForPartitionException" | "OffsetOutOfRangeException" | "LogTruncationException" => {
+                any([EARLIEST])
+            }
             "GROUP_ID_NOT_FOUND" => any([Brokers("group.consumer.migration.policy", Is("bidirectional"))]),
             _ => Vec::new(),
         }

@@ -200,7 +200,9 @@ fn node(data: &Observation) -> (TraceLevel, String) {
         Observation::LogCopied { log, path } => (Debug, format!("{log} future log in {path} has caught up")),
         Observation::LogMoved { log, path } => (Info, format!("{log} moved to log directory {path}")),
         Observation::FoundCompacted { log, .. } => (Debug, format!("{log} was compacted earlier")),
-        Observation::BatchRestamped { .. } => (Debug, "sets the timestamp of a batch".to_owned()),
+        Observation::BatchRestamped { .. } => {
+            (Debug, "sets the timestamp or the codec of a batch".to_owned())
+        }
         Observation::ProducersExpired { log } => (Debug, format!("{log} producer state expired")),
         Observation::ProducerStates { log, log_end, states } => {
             (Debug, format!("{log} has the state of {} producers at offset {log_end}", states.len()))
@@ -310,6 +312,15 @@ fn node(data: &Observation) -> (TraceLevel, String) {
         }
         Observation::TransactionTimedOut { transactional_id } => {
             (Info, format!("transaction {transactional_id} exceeded transaction.timeout.ms"))
+        }
+        Observation::MarkerSkipped { transactional_id, partition, is_commit, .. } => {
+            let marker = if *is_commit { "commit" } else { "abort" };
+            (
+                Info,
+                format!(
+                    "transaction {transactional_id}: skips the {marker} marker of {partition}, which has no leader"
+                ),
+            )
         }
         Observation::AssignmentStands { group, assignment } => {
             (Info, format!("group {group} keeps its assignment: {}", assignments(assignment)))

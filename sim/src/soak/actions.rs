@@ -144,6 +144,7 @@ impl FaultGenerator<'_> {
             down: Micros::from_secs(1),
             replace_with: replace_with.map(str::to_owned),
             surge: replace_with.is_some() && self.rng.one_in(2),
+            await_min_isr: false,
             await_ready: self.base.has.deployment && self.rng.one_in(3),
             release: None,
         }

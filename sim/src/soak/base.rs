@@ -180,6 +180,9 @@ impl BaseScenario {
         if has.release != Release::LATEST {
             self.add(&format!("release = '{}'", has.release), rng);
         }
+        if has.safety {
+            self.add("corrected = ['marker-skipped']", rng);
+        }
         if has.zookeeper {
             self.add("coordination = 'zookeeper'", rng);
         }
@@ -234,6 +237,9 @@ impl BaseScenario {
             {common}"
         );
         self.add_configs(&configs, rng);
+        if self.has.safety {
+            self.add("initial.broker.registration.timeout.ms = 600000", rng);
+        }
         if self.is_compacted {
             self.add("log.cleaner.backoff.ms = 1000 \n log.cleaner.min.cleanable.ratio = 0.2", rng);
             self.add("log.roll.ms = 3000", rng);

@@ -90,6 +90,9 @@ impl BaseScenario {
     fn transaction_timeout(&mut self, rng: &mut SimRng) {
         let timeout_ms = if self.allows_exits() { 10_000 } else { 120_000 };
         self.add(&format!("config.transaction.timeout.ms = {timeout_ms}"), rng);
+        if !self.allows_exits() {
+            self.add("config.max.block.ms = 600000", rng);
+        }
     }
 
     fn name_clients(&mut self, prefix: &str, count: u32) {

@@ -23,6 +23,7 @@ impl FaultGenerator<'_> {
             replace_with: None,
             surge: false,
             await_ready: true,
+            await_min_isr: false,
             release: Some(release.into()),
         };
         self.add("upgrade", Trigger::at(Micros::from_secs(2)), install(to));

@@ -199,8 +199,6 @@ pub struct ProcessingSpec {
 pub struct TransformSpec {
     /// The output topic, if the members run a transactional consume-transform-produce loop.
     pub output_topic: Option<String>,
-    /// Whether EndTxn leaves the epoch of its members' producers unchanged, as below `transaction.version` 2.
-    pub keeps_producer_epoch: bool,
     /// The members whose processing of the same records can exceed `transaction.timeout.ms` every time.
     pub slow_transactions: Vec<plan::SlowPoll>,
 }

@@ -2,9 +2,6 @@
 //!
 //! Differs from Kafka: a member that was given a member id may add an instance id when it rejoins with it.
 //! Kafka returns UNKNOWN_SERVER_ERROR.
-//!
-//! Differs from Kafka (affects results): a rebalance waits for a member for at least its session timeout,
-//! even if its rebalance timeout is shorter.
 
 use std::sync::Arc;
 
@@ -71,11 +68,14 @@ impl ClassicGroup {
         let instance = request.group_instance_id.as_ref().map(|id| Arc::from(id.as_str()));
         let protocols = request.protocols.iter();
         let protocols = protocols.map(|p| (Arc::from(p.name.as_str()), p.metadata.clone())).collect();
+        // Version 0 has no rebalance timeout (KIP-62).
+        let rebalance_timeout_ms =
+            if to.api_version == 0 { request.session_timeout_ms } else { request.rebalance_timeout_ms };
         let member = Member {
             instance_id: instance.clone(),
             client_id: Arc::from(client_id),
             session_timeout: from_millis(request.session_timeout_ms),
-            rebalance_timeout: from_millis(request.rebalance_timeout_ms.max(request.session_timeout_ms)),
+            rebalance_timeout: from_millis(rebalance_timeout_ms),
             awaiting_join: Some(*to),
             ..Member::new(protocols)
         };

@@ -18,7 +18,7 @@ pub(super) const CLEANED: &str = ".cleaned";
 /// Suffix of a cleaned segment that is complete and durable.
 pub(super) const SWAP: &str = ".swap";
 /// Suffix of a segment that a cleaned segment has replaced.
-pub(super) const DELETED: &str = ".deleted";
+pub(in crate::log) const DELETED: &str = ".deleted";
 
 /// The part of the log that a cleaned segment covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -32,6 +32,6 @@ mod summaries;
 mod tests;
 
 pub use dirty_range::{CompactionSettings, DirtyRange};
-pub(super) use extents::{Extent, Extents, extents_path, finish_swaps, write_extents_of};
+pub(super) use extents::{DELETED, Extent, Extents, extents_path, finish_swaps, write_extents_of};
 pub(super) use pass::CleaningPass;
 pub use pass::CleaningStatus;

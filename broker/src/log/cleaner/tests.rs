@@ -44,7 +44,7 @@ impl Fixture {
         (0..steps).try_fold(CleaningStatus::Syncing, |_, _| {
             for token in self.disk.complete_all() {
                 self.log.on_synced(token, &Ok(()), &mut self.out);
-                self.log.delete_obsolete_segments(&mut self.disk)?;
+                self.log.delete_obsolete_segments(&mut self.disk, &mut self.out)?;
             }
             self.log.clean(NOW, &mut self.disk, &mut self.out)
         })

@@ -7,7 +7,8 @@
 //!                                                      └─────── fenced ───────┘
 //! ```
 //!
-//! A broker registers once per incarnation. If its registration is removed or replaced, it keeps sending
+//! A broker exits if it cannot register within `initial.broker.registration.timeout.ms`. It registers once per
+//! incarnation. If its registration is removed or replaced, it keeps sending
 //! heartbeats, which fail with STALE_BROKER_EPOCH, until it is restarted.
 
 use crate::config::NodeConfig;
@@ -102,6 +103,8 @@ pub struct LifecycleManager {
     in_flight: Option<u64>,
     next_call: u64,
     next_at: Instant,
+    /// The time at which the broker exits, until it has registered.
+    registration_deadline: Option<Instant>,
     /// The time at which the broker stops, with or without the controller's approval.
     shutdown_deadline: Option<Instant>,
     /// Whether the shutdown was approved, after which no more heartbeats are sent.
@@ -145,6 +148,7 @@ impl LifecycleManager {
             in_flight: None,
             next_call: 0,
             next_at: now,
+            registration_deadline: Some(now + config.broker.registration_timeout),
             shutdown_deadline: None,
             is_closing: false,
             log_dirs,
@@ -219,7 +223,8 @@ impl LifecycleManager {
     pub fn next_deadline(&self) -> Option<Instant> {
         let next_request_at = (self.in_flight.is_none() && self.controller.is_some() && !self.is_closing)
             .then_some(self.next_at);
-        earliest(next_request_at, earliest(self.shutdown_deadline, self.log_dir_failure_deadline))
+        let timeouts = [self.registration_deadline, self.shutdown_deadline, self.log_dir_failure_deadline];
+        timeouts.into_iter().fold(next_request_at, earliest)
     }
 
     /// Lists the next heartbeat of a running broker.
@@ -233,6 +238,9 @@ impl LifecycleManager {
         if self.log_dir_failure_deadline.is_some_and(|at| at <= now) {
             return out
                 .halt(ExitReason::fatal("a failed log directory could not be reported to the controller within log.dir.failure.timeout.ms"));
+        }
+        if self.registration_deadline.is_some_and(|at| at <= now) {
+            return out.halt(ExitReason::RegistrationTimeout);
         }
         let Some(controller) = self.controller else { return };
         if self.in_flight.is_some() || self.is_closing || now < self.next_at {
@@ -271,6 +279,7 @@ impl LifecycleManager {
         match result {
             Ok(Response::BrokerRegistration(response)) if response.error_code == NO_ERROR => {
                 self.broker_epoch = response.broker_epoch;
+                self.registration_deadline = None;
                 self.enter(State::Recovery, out);
                 LifecycleEvent::Registered(response.broker_epoch)
             }

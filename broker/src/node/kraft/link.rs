@@ -11,15 +11,17 @@ use crate::metadata::{CommittedBatch, MetadataDelta, MetadataImage, MetadataSnap
 use crate::node::broker_role::BrokerRole;
 use crate::node::channels::CompletedCall;
 use crate::rpc::Outbox;
-use crate::time::{Instant, earliest};
+use crate::time::{Duration, Instant, earliest};
 
 /// The state that a broker has only in KRaft mode.
 pub(super) struct BrokerLink {
     pub node_id: NodeId,
     pub lifecycle: LifecycleManager,
     pub backlog: MetadataBacklog,
-    /// When a metadata record was last applied, or the process started.
-    pub applied_at: Instant,
+    /// When the last metadata record that was applied had been written, or the process started.
+    pub applied_record_time: Instant,
+    /// The timestamp of the last batch that was loaded, in milliseconds since the Unix epoch.
+    loaded_timestamp_ms: Option<i64>,
     /// The changes to the broker's image that have not been published yet, if a batch has been loaded.
     unpublished: Option<MetadataDelta>,
 }
@@ -32,7 +34,8 @@ impl BrokerLink {
             node_id: config.node_id,
             lifecycle: LifecycleManager::new(config, broker.incarnation_id, previous_epoch, log_dirs, now),
             backlog: MetadataBacklog::new(config.delays.metadata, rng),
-            applied_at: now,
+            applied_record_time: now,
+            loaded_timestamp_ms: None,
             unpublished: None,
         }
     }
@@ -44,6 +47,7 @@ impl BrokerLink {
     ///
     /// Fails if a record cannot be decoded, which halts the node.
     pub fn load(&mut self, batch: &CommittedBatch, broker: &mut BrokerRole) -> Result<(), ExitReason> {
+        self.loaded_timestamp_ms = Some(batch.timestamp_ms);
         broker.image.apply_batch(batch, self.unpublished.get_or_insert_default()).map_err(|error| {
             ExitReason::failed(format!("metadata batch at offset {} is unreadable", batch.base_offset), error)
         })
@@ -54,7 +58,10 @@ impl BrokerLink {
     /// batches committed together.
     pub fn publish(&mut self, broker: &mut BrokerRole, now: Instant, disk: &mut dyn Disk, out: &mut Outbox) {
         let Some(delta) = self.unpublished.take() else { return };
-        self.applied_at = now;
+        if let Some(timestamp_ms) = self.loaded_timestamp_ms.take() {
+            let age_ms = u64::try_from(now.as_unix_ms() - timestamp_ms).unwrap_or(0);
+            self.applied_record_time = now.saturating_sub(Duration::from_millis(age_ms));
+        }
         if !delta.is_empty() {
             broker.with_replica(now, disk, out, |replica, scope| replica.apply(&delta, scope));
             self.report_log_dirs(broker, now);

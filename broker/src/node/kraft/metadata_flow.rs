@@ -115,7 +115,10 @@ mod tests {
     #[test]
     fn a_digest_is_due_at_each_multiple_of_the_interval() {
         let of = |partitions, base_offset, last_offset| {
-            is_digest_due(&CommittedBatch { base_offset, last_offset, epoch: 1, records: vec![] }, partitions)
+            is_digest_due(
+                &CommittedBatch { timestamp_ms: 0, base_offset, last_offset, epoch: 1, records: vec![] },
+                partitions,
+            )
         };
         let is = |base_offset, last_offset| of(3, base_offset, last_offset);
         assert!(!is(0, 254) && is(0, 255) && is(255, 255) && is(200, 300));

@@ -253,19 +253,17 @@ impl ControlPlane for KRaftPlane {
         }
         if let Some(link) = &mut self.link {
             link.lifecycle.idle_timers(idle);
-            idle.start_of_age(&mut link.applied_at);
+            idle.start_of_age(&mut link.applied_record_time);
         }
     }
 
-    /// Differs from Kafka (affects results): `last-applied-record-lag-ms` counts from when the broker applied the last record, not from
-    /// that record's timestamp.
     fn scrape(&self, _: Option<&BrokerRole>, now: Instant, scrape: &mut Scrape) {
         if let Some(controller) = &self.controller {
             controller.scrape(now, scrape);
         }
         if let Some(link) = &self.link {
             scrape.add(Metric::BrokerState, link.lifecycle.broker_state() as i64);
-            scrape.add(Metric::LastAppliedRecordLagMs, (now - link.applied_at).as_millis());
+            scrape.add(Metric::LastAppliedRecordLagMs, (now - link.applied_record_time).as_millis());
         }
     }
 

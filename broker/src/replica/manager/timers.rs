@@ -1,11 +1,12 @@
 //! The replica manager's deadlines: periodic tasks, backoffs, and the expiry of delayed requests.
 
-use super::{ReplicaManager, WRITEBACK_INTERVAL};
+use super::ReplicaManager;
 use crate::config::NodeConfig;
 use crate::idle::IdleTimers;
 use crate::ids::NodeId;
 use crate::replica::Scope;
 use crate::replica::flushing::write_log_starts;
+use crate::replica::writeback::WRITEBACK_INTERVAL;
 use crate::time::{Duration, Instant, TimerQueue, earliest};
 use crate::timing::Periodic;
 
@@ -22,7 +23,7 @@ pub(super) enum Timer {
     HighWatermarkCheckpoint,
     /// Write the recovery point checkpoint.
     RecoveryPointCheckpoint,
-    /// Flush all logs, in place of the operating system.
+    /// Flush the logs that have been dirty for long, in place of the operating system.
     Writeback,
     /// Write the log start offsets.
     LogStartCheckpoint,
@@ -84,6 +85,7 @@ impl ReplicaManager {
     /// Lists the fetches that wait in vain, and the periodic tasks that have nothing to do.
     pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
         let (partitions, flushing) = (&self.partitions, &self.flushing);
+        let writeback = &self.writeback;
         let config = partitions.config();
         let (checkpoint, flush) =
             (config.high_watermark_checkpoint_interval, config.flush_offset_checkpoint_interval);
@@ -96,7 +98,7 @@ impl ReplicaManager {
             Timer::RecoveryPointCheckpoint => {
                 idle.task(at, flush, || flushing.has_written_recovery_points(partitions))
             }
-            Timer::Writeback => idle.task(at, WRITEBACK_INTERVAL, || flushing.has_flushed_all(partitions)),
+            Timer::Writeback => idle.task(at, WRITEBACK_INTERVAL, || writeback.is_idle(partitions)),
             Timer::LogStartCheckpoint => idle.task(at, config.start_offset_checkpoint_interval, || {
                 partitions.logs().all(|(_, log)| !log.needs_start_checkpoint())
             }),
@@ -126,7 +128,7 @@ impl ReplicaManager {
                     );
                 }
                 Timer::Writeback => {
-                    self.flushing.flush_all(&mut self.partitions, scope.disk, scope.out);
+                    self.writeback.run(&mut self.partitions, scope.disk);
                     self.repeat(timer, WRITEBACK_INTERVAL, scope.now);
                 }
                 Timer::RecoveryPointCheckpoint => {

@@ -180,11 +180,17 @@ fn quotas() -> Vec<Case> {
 fn voters() -> Vec<Case> {
     use ErrorCode::*;
     let listener = || vec![add_raft_voter_request::Listener::default().with_host(text("h")).with_port(9093)];
+    let directory = kafkasim_broker::ids::Uuid::from_u128(7);
     let add = |voter| {
         let request = AddRaftVoterRequest::default().with_cluster_id(None).with_voter_id(voter);
-        request.with_listeners(listener()).with_timeout_ms(1_000)
+        request.with_voter_directory_id(directory).with_listeners(listener()).with_timeout_ms(1_000)
     };
-    let remove = |voter| RemoveRaftVoterRequest::default().with_cluster_id(None).with_voter_id(voter);
+    let remove = |voter| {
+        RemoveRaftVoterRequest::default()
+            .with_cluster_id(None)
+            .with_voter_id(voter)
+            .with_voter_directory_id(directory)
+    };
     let elsewhere = || Some(text("another-cluster"));
     vec![
         ("adding an existing voter", add(1).into(), 0, DuplicateVoter),

@@ -424,14 +424,19 @@ pub fn sample(fixture: &Fixture, listener: Listener, api_key: ApiKey, version: i
         ApiKey::AddRaftVoter => AddRaftVoterRequest::default()
             .with_cluster_id(None)
             .with_voter_id(77)
+            .with_voter_directory_id(kafkasim_broker::ids::Uuid::from_u128(7))
             .with_listeners(vec![add_raft_voter_request::Listener::default().with_host(text("h"))])
             .into(),
-        ApiKey::RemoveRaftVoter => {
-            RemoveRaftVoterRequest::default().with_cluster_id(None).with_voter_id(77).into()
-        }
-        ApiKey::UpdateRaftVoter => {
-            UpdateRaftVoterRequest::default().with_cluster_id(None).with_voter_id(77).into()
-        }
+        ApiKey::RemoveRaftVoter => RemoveRaftVoterRequest::default()
+            .with_cluster_id(None)
+            .with_voter_id(77)
+            .with_voter_directory_id(kafkasim_broker::ids::Uuid::from_u128(7))
+            .into(),
+        ApiKey::UpdateRaftVoter => UpdateRaftVoterRequest::default()
+            .with_cluster_id(None)
+            .with_voter_id(77)
+            .with_voter_directory_id(kafkasim_broker::ids::Uuid::from_u128(7))
+            .into(),
     }
 }
 

@@ -118,7 +118,7 @@ impl MetadataLog for SharedLog {
             self.lines.push(format!("log {offset} {line}"));
         }
         let last_offset = base_offset + records.len() as i64 - 1;
-        self.batches.push(CommittedBatch { base_offset, last_offset, epoch, records });
+        self.batches.push(CommittedBatch { timestamp_ms: 0, base_offset, last_offset, epoch, records });
         Ok(last_offset)
     }
 }
@@ -217,6 +217,7 @@ impl World {
         self.log.epoch += 1;
         let (base, epoch) = (self.log.end(), self.log.epoch);
         self.log.batches.push(CommittedBatch {
+            timestamp_ms: 0,
             base_offset: base,
             last_offset: base,
             epoch,
@@ -244,7 +245,13 @@ impl World {
         let (base, epoch) = (self.log.end(), self.log.epoch);
         let records =
             (base..base + 5).map(|offset| (offset, MetadataRecord::from(NoOpRecord {}).encode())).collect();
-        self.log.batches.push(CommittedBatch { base_offset: base, last_offset: base + 4, epoch, records });
+        self.log.batches.push(CommittedBatch {
+            timestamp_ms: 0,
+            base_offset: base,
+            last_offset: base + 4,
+            epoch,
+            records,
+        });
         self.active = None;
         self.commit();
     }

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use kafkasim_broker::config::NodeConfig;
 use kafkasim_broker::defects::{Defect, DefectSet};
+use kafkasim_broker::ids::Uuid;
 use kafkasim_broker::ids::{NodeId, Offset};
+use kafkasim_broker::io::Disk;
 use kafkasim_broker::io::Listener;
 use kafkasim_broker::testing::{
     CallError, CallResult, Caller, Outgoing, Raft, node_config, quorum_config, text,
@@ -260,6 +262,7 @@ impl World {
         let request = AddRaftVoterRequest::default()
             .with_cluster_id(None)
             .with_voter_id(voter.0)
+            .with_voter_directory_id(self.directory_id(voter))
             .with_listeners(vec![listener])
             .with_timeout_ms(60_000);
         self.operate(target, request);
@@ -267,7 +270,15 @@ impl World {
 
     /// Sends node `target` a RemoveRaftVoter request for `voter`.
     pub fn remove_voter(&mut self, target: NodeId, voter: NodeId) {
-        self.operate(target, RemoveRaftVoterRequest::default().with_cluster_id(None).with_voter_id(voter.0));
+        let request = RemoveRaftVoterRequest::default().with_cluster_id(None).with_voter_id(voter.0);
+        self.operate(target, request.with_voter_directory_id(self.directory_id(voter)));
+    }
+
+    /// Returns the directory id on a node's disk, or another if it has none.
+    fn directory_id(&self, node: NodeId) -> Uuid {
+        let file = self.hosts[&node].disk.read_file("meta.properties").unwrap().unwrap_or_default();
+        let id = std::str::from_utf8(&file).ok().and_then(|text| text.split_once("directory.id="));
+        id.and_then(|(_, id)| id.trim().parse().ok()).unwrap_or(Uuid::from_u128(1))
     }
 
     fn operate(&mut self, target: NodeId, request: impl Into<Request>) {

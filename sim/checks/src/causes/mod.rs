@@ -24,6 +24,7 @@ pub mod disk_damaged;
 pub mod external;
 pub mod false_duplicate;
 pub mod lost_state;
+pub mod marker_skipped;
 pub mod metadata_lost;
 pub mod mirror;
 pub mod no_eligible_leader;
@@ -95,6 +96,7 @@ causes! {
     ResentWrite(resent_write::AbandonedWrite),
     Mirror(mirror::MirrorCause),
     PartialMetadata(partial_metadata::PartialTopic),
+    MarkerSkipped(marker_skipped::SkippedMarker),
     ShareGroup(shares::ShareCause),
     Tiering(TieringDefect),
     SegmentsForgotten(tiered::ForgottenSegments),
@@ -104,6 +106,7 @@ causes! {
 // A detector can derive from the taints of those before it.
 detectors! {
     leaderless_partitions: no_eligible_leader::LeaderlessPartitions,
+    skipped_markers: marker_skipped::SkippedMarkers,
     lost_state: lost_state::LostState,
     shares: shares::Shares,
     weak_acks: weak_ack::WeakAcks,

@@ -98,11 +98,11 @@ impl Behaviour for StallCause {
             StallCause::OutputDeleted(topic) => format!("deletion of {topic} by request"),
             StallCause::PoisonRecord { group, partition, offset, reaction } => {
                 let effect = match reaction {
-                    OnFailure::Retry => "retries it for ever, which blocks the partition",
+                    OnFailure::Retry => "retries it, which blocks the partition",
                     OnFailure::Crash => "each member that is assigned the partition exits",
                     OnFailure::Skip => "skips it",
                 };
-                format!("group {group} always fails to process offset {offset} of {partition}, and {effect}")
+                format!("group {group} fails to process offset {offset} of {partition}, and {effect}")
             }
             StallCause::ReplicationThrottle { config, rate, follower, is_new: true } => format!(
                 "the reassignment to {follower} cannot complete while the writes use up {config}={rate} (the old \

@@ -1,14 +1,12 @@
-//! Detects broker failures that clients may not notice: an offline log directory, a stray log, a late
-//! registration, a slow shutdown, a lost controller quorum, the fencing of all brokers, and internal partitions
+//! Detects broker failures that clients may not notice: an offline log directory, a stray log, a slow shutdown, a lost controller quorum, the fencing of all brokers, and internal partitions
 //! that stay offline.
-//!
-//! Differs from Kafka (affects results): a broker that cannot register keeps trying, and the notice
-//! `late-registration` reports it. A real one exits after `initial.broker.registration.timeout.ms`.
 
 use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::VecMap;
+use broker::config::TopicConfig;
 use broker::group::OFFSETS_TOPIC;
 use broker::ids::{LogId, NodeId};
+use broker::log::Codec;
 use broker::time::{Duration, Instant};
 use broker::trace::{MetadataEvent, Observation};
 use broker::zk::ZkModeEvent;
@@ -24,9 +22,6 @@ use super::{add_once, notice};
 
 /// The time within which a broker exits after the failure of a directory that it needs. Source: ours.
 const EXIT_DELAY: Duration = Duration::from_secs(1);
-
-/// The default of `initial.broker.registration.timeout.ms`.
-const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The shortest time without a majority of the voters that is reported. Source: ours.
 const LONG_WITHOUT_QUORUM: Duration = Duration::from_secs(15);
@@ -47,8 +42,6 @@ pub struct BrokerNotices {
     longest_without_quorum: Option<(Duration, MetadataQuorum)>,
     /// Since when all brokers have been fenced while they run.
     all_fenced: Option<Instant>,
-    /// When each broker that has not registered yet was started.
-    unregistered: VecMap<HostId, Instant>,
     /// When each broker that is in a controlled shutdown began it.
     shutting_down: VecMap<HostId, Instant>,
     /// The offline log directories of each running broker: the path, the error, and the time of the failure.
@@ -100,15 +93,7 @@ impl BrokerNotices {
             self.track_quorum(event, model);
         }
         match &event.data {
-            EventData::World(WorldEvent::Started { .. }) => {
-                let is_broker = model.config().plan.broker_id(host).is_some();
-                // A broker in ZooKeeper mode exits instead of waiting.
-                if is_broker && !model.cluster().is_zookeeper_broker(host) {
-                    self.unregistered.insert(host, event.at);
-                }
-            }
             EventData::World(WorldEvent::Paused) => {
-                self.end_registration(host, event.at, model);
                 self.shutting_down.remove(&host);
             }
             EventData::Node(Observation::ZkMode(ZkModeEvent::RegistrationBlocked)) => {
@@ -125,21 +110,12 @@ impl BrokerNotices {
                 self.shutting_down.entry(host).or_insert(event.at);
             }
             EventData::World(WorldEvent::Stopped { kind }) => {
-                self.end_registration(host, event.at, model);
                 self.end_shutdown(host, kind, model);
                 // The summary names an exit, and with it a directory that has just caused it.
                 let is_exit_reason = |since: Instant| kind.is_error_exit() && event.at - since < EXIT_DELAY;
                 let offline = self.offline.remove(&host).into_iter().flatten();
                 let offline = offline.filter(|(.., since)| !is_exit_reason(*since));
                 self.found.extend(offline.map(|dir| offline_directory(host, dir, event.at, model)));
-            }
-            EventData::Node(Observation::MetadataCommitted {
-                record: MetadataEvent::BrokerRegistered { broker, .. },
-                ..
-            }) => {
-                if let Some(host) = model.host_of(*broker) {
-                    self.end_registration(host, event.at, model);
-                }
             }
             EventData::Node(Observation::MetadataCommitted { record, .. }) if step.is_new_metadata => {
                 match record {
@@ -228,20 +204,6 @@ impl BrokerNotices {
         }
     }
 
-    fn end_registration(&mut self, host: HostId, now: Instant, model: &Model) {
-        let Some(waited) = self.unregistered.remove(&host).map(|started| now - started) else { return };
-        if waited > REGISTRATION_TIMEOUT {
-            let time = seconds(micros(waited));
-            let description = format!("{} could not register with a controller for {time}", model.name(host));
-            let detail = format!(
-                "a real broker exits after initial.broker.registration.timeout.ms (by default {}) and must be restarted; \
-                 the simulated one keeps trying",
-                REGISTRATION_TIMEOUT.as_millis()
-            );
-            add_once(&mut self.found, notice(NoticeKind::LateRegistration, description, detail));
-        }
-    }
-
     /// Reports the first long controlled shutdown. The summary names one that is killed together with that exit.
     fn end_shutdown(&mut self, host: HostId, kind: &StopKind, model: &Model) {
         let Some(took) = self.shutting_down.remove(&host).map(|since| model.now() - since) else { return };
@@ -270,9 +232,7 @@ impl BrokerNotices {
         for topic in [OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC] {
             self.found.extend(offline_partitions(topic, model));
         }
-        for host in Vec::from_iter(self.unregistered.keys().copied()) {
-            self.end_registration(host, now, model);
-        }
+        self.found.extend(compressed_topic(model));
         for (host, dirs) in self.offline {
             self.found.extend(dirs.into_iter().map(|dir| offline_directory(host, dir, now, model)));
         }
@@ -299,6 +259,18 @@ fn offline_partitions(topic: &str, model: &Model) -> Option<Notice> {
          internal ones too, have been reassigned"
     );
     Some(notice(NoticeKind::OfflineInternalPartitions, description, detail))
+}
+
+/// Returns the notice for a topic that stores the records of a simulated producer compressed.
+fn compressed_topic(model: &Model) -> Option<Notice> {
+    let compresses = |config: &TopicConfig| config.codec.is_some_and(|codec| codec != Codec::None);
+    let mut producers = model.config().plan.producers.iter();
+    let topic =
+        &producers.find(|producer| model.topic_configs(&producer.topic).iter().any(compresses))?.topic;
+    let description = format!("topic {topic} is much smaller than with real data");
+    let detail = "its compression.type shrinks simulated values to almost nothing; to test limits on bytes, remove it, \
+                  and set value_bytes to your compressed size";
+    Some(notice(NoticeKind::CompressedValues, description, detail))
 }
 
 fn offline_directory(

@@ -7,7 +7,7 @@
 //! | `deleted_records.rs` | readers that need records which are deleted |
 //! | `undone_deletions.rs` | deleted records that come back after a crash |
 //! | `retention.rs` | retention and compaction that do not take effect |
-//! | `brokers.rs` | offline log directories, late registrations and a lost quorum |
+//! | `brokers.rs` | offline log directories, compressed topics and a lost quorum |
 //! | `migration.rs` | a failed migration driver, and elections that a rollback blocks |
 //! | `metadata_loss.rs` | what is unknown after the metadata was lost |
 

@@ -145,9 +145,13 @@ impl Injection<'_> {
                 replace_with,
                 surge,
                 await_ready,
+                await_min_isr,
                 release,
             } => {
-                let params = RollingParams::new(*mode, *gap, *down, *await_ready);
+                let params = RollingParams {
+                    await_min_isr: *await_min_isr,
+                    ..RollingParams::new(*mode, *gap, *down, *await_ready)
+                };
                 match (replace_with, release.as_ref().and_then(|name| name.parse().ok())) {
                     (Some(name), _) => super::update::begin(self, target, name, *surge, params),
                     (None, Some(release)) => super::upgrade::begin(self, target, release, params),

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
 use plan::HostId;
 use plan::trace::CrashMode;
@@ -37,6 +38,7 @@ pub(super) struct RollingRestart {
     gap: Duration,
     down: Duration,
     await_ready: bool,
+    await_min_isr: bool,
     remaining: VecDeque<HostId>,
     current: Option<(HostId, Stage)>,
     update: Option<RollingUpdate>,
@@ -51,6 +53,8 @@ pub(super) struct RollingParams {
     pub down: Duration,
     /// Whether `gap` begins only when the machine [is ready](ClusterView::is_ready).
     pub await_ready: bool,
+    /// Whether a broker stops only when no partition [needs it](ClusterView::partition_needing).
+    pub await_min_isr: bool,
     /// The steps that replace the machines, if they are not restarted.
     pub update: Option<RollingUpdate>,
     /// What an upgrade does in addition.
@@ -65,6 +69,7 @@ impl RollingParams {
             gap: Duration::from_micros(gap.0),
             down: Duration::from_micros(down.0),
             await_ready,
+            await_min_isr: false,
             update: None,
             upgrade: None,
         }
@@ -88,7 +93,7 @@ pub(super) fn stop(
 impl RollingRestart {
     /// Creates a rolling restart that has not stopped any machine yet.
     pub fn new(fault: usize, n: u32, params: &RollingParams, hosts: &[HostId]) -> RollingRestart {
-        let RollingParams { mode, gap, down, await_ready, update, upgrade } = params.clone();
+        let RollingParams { mode, gap, down, await_ready, await_min_isr, update, upgrade } = params.clone();
         RollingRestart {
             fault,
             n,
@@ -96,6 +101,7 @@ impl RollingRestart {
             gap,
             down,
             await_ready,
+            await_min_isr,
             remaining: if update.is_none() { hosts.iter().copied().collect() } else { Default::default() },
             update,
             upgrade,
@@ -117,6 +123,9 @@ impl RollingRestart {
         loop {
             let Some((host, stage)) = self.current else {
                 let Some(&host) = self.remaining.front() else { return true };
+                if self.blocking_partition(view).is_some() {
+                    return false;
+                }
                 if self
                     .upgrade
                     .as_mut()
@@ -174,6 +183,14 @@ impl RollingRestart {
             None if let Some(upgrade) = &self.upgrade => upgrade.awaited,
             _ => self.update.as_ref()?.awaited(),
         }
+    }
+
+    /// Returns the partition for which `await_min_isr` keeps the next broker running.
+    pub fn blocking_partition<'a>(&self, view: &'a ClusterView) -> Option<&'a TopicPartition> {
+        if !self.await_min_isr || self.current.is_some() {
+            return None;
+        }
+        view.partition_needing(*self.remaining.front()?)
     }
 
     /// Leaves out the machines that a permanent fault has stopped.

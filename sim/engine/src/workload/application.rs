@@ -7,6 +7,7 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::io::{Effect, ExitReason};
 use broker::time::{Duration, Instant, earliest};
+use broker::wire::ClientError;
 use plan::history::HistoryEvent;
 use plan::seed::ChaCha8Rng;
 use plan::{below, sample};
@@ -21,6 +22,15 @@ pub(super) fn crash_at(partition: &TopicPartition, offset: Offset) -> Effect {
     let (error, detail) =
         ("an uncaught exception".to_owned(), Some(format!("offset {offset} of {partition}")));
     Effect::Halt { reason: ExitReason::Fatal { error, detail } }
+}
+
+/// Returns the exit of an application that does not catch an exception of `poll`.
+pub(super) fn crash_in_poll(error: ClientError) -> Effect {
+    let detail = match error {
+        ClientError::CorruptRecord => "poll() cannot read the next batch",
+        _ => "auto.offset.reset=none",
+    };
+    Effect::Halt { reason: ExitReason::Client { error, detail: Some(detail) } }
 }
 
 /// Records of one partition that are being processed.
@@ -123,6 +133,7 @@ impl Application {
             let history_len = out.history.len();
             let polled = consumer.poll(now, out);
             if polled.is_empty() {
+                out.effects.list.extend(consumer.exception().map(crash_in_poll));
                 break;
             }
             self.begin_work(polled, &out.history[history_len..], now);
@@ -137,8 +148,11 @@ impl Application {
     /// committed.
     fn may_poll(&self, consumer: &GroupConsumer) -> bool {
         let is_free = self.in_progress.is_empty() && !(self.commits && consumer.is_committing());
-        let polls_on = self.processing.as_ref().is_some_and(|processing| processing.in_background);
-        !self.is_stopping && !self.has_crashed && (is_free || polls_on)
+        !self.is_stopping && !self.has_crashed && (is_free || self.is_in_background())
+    }
+
+    fn is_in_background(&self) -> bool {
+        self.processing.as_ref().is_some_and(|processing| processing.in_background)
     }
 
     fn is_concurrent(&self) -> bool {
@@ -176,7 +190,7 @@ impl Application {
         for records in polled {
             let fails_at = self.failure(&records);
             let poison = self
-                .poison(&records, events)
+                .poison(&records, done_at, events)
                 .filter(|(offset, _)| fails_at.is_none_or(|other| *offset <= other));
             let index = self.in_progress.partition_point(|work| work.done_at <= done_at);
             self.in_progress.insert(index, Work { done_at, records, fails_at, poison, is_overtaken: false });
@@ -211,11 +225,21 @@ impl Application {
         }
     }
 
-    /// Returns the first of these records whose processing always fails. `events` are those of their poll.
-    fn poison(&self, polled: &Polled, events: &[HistoryEvent]) -> Option<(Offset, OnFailure)> {
+    /// Returns the first of these records that a repetition cannot process either. `events` are those of their poll.
+    fn poison(
+        &self,
+        polled: &Polled,
+        done_at: Instant,
+        events: &[HistoryEvent],
+    ) -> Option<(Offset, OnFailure)> {
         let processing = self.processing.as_ref()?;
         if processing.failures == Ppm::ONE {
             return Some((polled.first, OnFailure::Retry));
+        }
+        if let Some((start, length, reaction)) = processing.failure_period
+            && (start.0..start.0.saturating_add(length.0)).contains(&done_at.0)
+        {
+            return Some((polled.first, reaction));
         }
         let (producer, n, reaction) = processing.poison?;
         Some((offset_of((producer, n), polled, events)?, reaction))
@@ -303,6 +327,9 @@ impl Application {
         } else if !done.is_empty() {
             consumer.check_commit(out);
             consumer.commit(done, now, out);
+            if !self.is_in_background() {
+                consumer.limit_commit(now);
+            }
             self.handle_commit_failure(consumer, out);
         }
     }

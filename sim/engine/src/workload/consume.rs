@@ -7,6 +7,7 @@ use broker::defects::DefectSet;
 use broker::io::{Address, Disk, Input};
 use broker::time::Instant;
 
+use super::application::crash_in_poll;
 use crate::client::{Consumer, ConsumerConfig};
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::world::{FetchLag, StartError};
@@ -23,6 +24,8 @@ pub struct ConsumeLoad {
     pub config: ConsumerConfig,
     /// The known bugs that are deliberately enabled in the client.
     pub defects: DefectSet,
+    /// Whether it continues after an exception of `poll`, as the simulator's own readers do.
+    pub catches_exceptions: bool,
     /// The topic to read.
     pub topic: Arc<str>,
     /// The partitions to read; `None`: all.
@@ -37,17 +40,21 @@ impl Program for ConsumeLoad {
         consumer.set_timing(boot.timing);
         consumer.enable_defects(&self.defects);
         consumer.pump(boot.now, boot.out);
-        Ok(Box::new(ConsumeMachine { consumer }))
+        Ok(Box::new(ConsumeMachine { consumer, catches_exceptions: self.catches_exceptions }))
     }
 }
 
 struct ConsumeMachine {
     consumer: Consumer,
+    catches_exceptions: bool,
 }
 
 impl Machine for ConsumeMachine {
     fn step(&mut self, now: Instant, input: Input, _disk: &mut dyn Disk, out: &mut Outputs) {
         self.consumer.step(now, input, out);
+        if !self.catches_exceptions {
+            out.effects.list.extend(self.consumer.exception().map(crash_in_poll));
+        }
     }
 
     fn next_deadline(&self) -> Option<Instant> {

@@ -74,6 +74,7 @@ fn loaded(producer: ProducerConfig) -> (Bench, Gauge, Gauge) {
         gauge: load.clone(),
     }));
     programs.push(Box::new(ConsumeLoad {
+        catches_exceptions: false,
         name: "c-0".to_string(),
         bootstrap: bootstrap(),
         config: ConsumerConfig {

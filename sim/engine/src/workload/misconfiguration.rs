@@ -257,6 +257,7 @@ mod tests {
             instance_id: None,
             processing: Some(Processing {
                 time,
+                failure_period: None,
                 per_record: None,
                 in_background,
                 backlog: None,

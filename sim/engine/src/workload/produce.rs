@@ -19,7 +19,7 @@ use scenarios::model::{ClientLibrary, Field, Ppm, Timestamps};
 
 use super::gauge::Gauge;
 use super::keys::{KeySampler, Keys};
-use super::transactions::{Checkpoint, Transactions};
+use super::transactions::{Checkpoint, Transactions, blocked_call};
 use crate::client::{NewRecord, Producer, ProducerConfig, SendError, TransactionStage};
 use crate::host::{Boot, Machine, Outputs, Program};
 use crate::world::{Leaders, StartError};
@@ -231,7 +231,9 @@ impl ProduceMachine {
             && self.producer.is_idle()
             && matches!(stage, None | Some(TransactionStage::Starting | TransactionStage::Ready));
         self.load.gauge.set_done(is_done);
-        if stage == Some(TransactionStage::Fenced) {
+        if self.producer.has_timed_out() {
+            self.exit(blocked_call(), out);
+        } else if stage == Some(TransactionStage::Fenced) {
             self.exit(ExitReason::client(self.producer.fatal_error()), out);
         } else if is_done && self.is_stopped && self.load.exit.is_some() {
             self.exit(ExitReason::ControlledShutdown, out);

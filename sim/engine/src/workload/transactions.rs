@@ -10,8 +10,10 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use broker::ids::{ProducerEpoch, ProducerId};
+use broker::io::ExitReason;
 use broker::time::{Duration, Instant};
 use broker::timing::{Periodic, ProcessTiming};
+use broker::wire::ClientError;
 use plan::PlannedTransactions;
 use plan::history::HistoryEvent;
 
@@ -20,6 +22,11 @@ use crate::host::Outputs;
 
 /// The shortest wait for the coordinator that the history records as blocking the application. Source: ours.
 const NOTABLE_WAIT: Duration = Duration::from_secs(1);
+
+/// Returns the reason with which an application exits when a call of its transaction has timed out.
+pub(super) fn blocked_call() -> ExitReason {
+    ExitReason::Client { error: ClientError::Timeout, detail: Some("a transaction blocked for max.block.ms") }
+}
 
 /// The producer id and epoch of a checkpointed transaction. Like remote storage, it survives every fault of the
 /// machine.
@@ -61,6 +68,10 @@ impl Transactions {
         producer: &mut Producer,
         out: &mut Outputs,
     ) -> Self {
+        // Flink restarts its job after a timeout, and repeats the commit.
+        if settings.commit_delay_us.is_none() {
+            producer.limit_calls();
+        }
         let is_resuming =
             checkpoint.get().inspect(|identity| producer.resume_commit(*identity, out)).is_some();
         Transactions {

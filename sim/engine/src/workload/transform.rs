@@ -17,8 +17,9 @@ use plan::seed::{ChaCha8Rng, Seed};
 use scenarios::model::{OnFailure, Processing};
 use streams::format::RawRecord;
 
-use super::application::crash_at;
+use super::application::{crash_at, crash_in_poll};
 use super::keys::{KeySampler, Keys};
+use super::transactions::blocked_call;
 use crate::client::{
     ConsumerConfig, GroupConsumer, GroupMember, NewRecord, Polled, Producer, ProducerConfig, SlowRecordsSeen,
     TransactionStage, decode_polled,
@@ -81,6 +82,7 @@ impl Program for TransformLoad {
         let producer = Producer::new(self.producer.clone(), name, &self.bootstrap, boot.seed, boot.now);
         let mut producer = producer.transactional(&self.transactional_id, self.transaction_version);
         producer.set_library(self.member.library);
+        producer.limit_calls();
         producer.set_timing(boot.timing);
         producer.set_first_connection_id(PRODUCER_CONNECTIONS);
         producer.allow_topic_creation(self.creates_topic);
@@ -166,6 +168,10 @@ impl TransformMachine {
                     out.effects.push(Effect::Halt { reason: ExitReason::Client { error, detail } });
                     false
                 }
+                Some(TransactionStage::Fenced) if self.producer.has_timed_out() => {
+                    out.effects.push(Effect::Halt { reason: blocked_call() });
+                    false
+                }
                 Some(TransactionStage::Fenced) => {
                     // Model a supervisor that restarts the application.
                     self.discard_work();
@@ -197,6 +203,7 @@ impl TransformMachine {
         let history_len = out.history.len();
         let polled = self.consumer.poll(now, out);
         if polled.is_empty() {
+            out.effects.list.extend(self.consumer.exception().map(crash_in_poll));
             return false;
         }
         self.work = Some(self.schedule(polled, &out.history[history_len..], now));

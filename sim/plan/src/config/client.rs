@@ -54,6 +54,8 @@ settings! {
         buffer_memory: u64 = bytes("buffer.memory", "33554432", "bytes", LONG),
         /// How long a full buffer or missing metadata blocks the caller.
         max_block: Duration = ms("max.block.ms", "60000", "ms", LONG),
+        /// Java only: whether records without a key prefer the partitions with few queued batches (KIP-794).
+        is_adaptive: bool = flag("partitioner.adaptive.partitioning.enable", "true", "none", ConfigKind::Bool),
         /// Maximum size of a request.
         max_request_size: u32 = count("max.request.size", "1048576", "bytes", INT),
         /// Initial backoff before a request is retried.
@@ -128,6 +130,8 @@ settings! {
         auto_offset_store: bool = flag("enable.auto.offset.store", "true", "none", ConfigKind::Bool),
         /// Interval between automatic offset commits.
         auto_commit_interval: Duration = ms("auto.commit.interval.ms", "5000", "ms", INT),
+        /// Java only: how long an application waits for its own offset commit.
+        api_timeout: Duration = ms("default.api.timeout.ms", "60000", "ms", INT),
         /// How long a member stays in its group without sending a heartbeat.
         session_timeout: Duration = ms("session.timeout.ms", "45000", "ms", INT),
         /// Interval between heartbeats to the group coordinator.

@@ -8,7 +8,7 @@ use application::client::Client;
 use broker::defects::DefectSet;
 use broker::ids::{LeaderEpoch, NO_EPOCH, TopicPartition};
 use broker::io::{Address, Input};
-use broker::log::{Batch, Record, batches};
+use broker::log::{Batch, Record, readable_batches};
 use broker::time::Instant;
 use broker::timing::ProcessTiming;
 use engine::client::{ConsumerConfig, GroupConsumer, GroupMember, GroupMetadata, Polled};
@@ -345,7 +345,7 @@ fn decode(polled: &[Polled], history: &[HistoryEvent]) -> Vec<BorrowedMessage<'s
         let all = [&fetched.batches]
             .into_iter()
             .chain(&fetched.later_batches)
-            .flat_map(|bytes| batches(bytes.clone()).map_while(Result::ok));
+            .flat_map(|bytes| readable_batches(bytes.clone()));
         for batch in all.filter(|batch| batch.header.next_offset() > fetched.first) {
             let records = batch.records().map_while(Result::ok);
             let records = records.filter(|record| wanted.next_if_eq(&record.offset).is_some());

@@ -218,10 +218,15 @@ impl Model {
                     host.voters.clone_from(voters);
                 }
             }
+            Observation::MarkerSkipped { partition, .. } => {
+                if let Some(index) = self.log_of(partition) {
+                    self.logs[index].has_skipped_marker = true;
+                }
+            }
             Observation::Tiered(tiered) => self.on_tiered_event(event, host, tiered, step),
             Observation::DeadLettersAppended { log, batches } => {
                 let index = self.event_log(log, step);
-                for batch in broker::log::batches(batches.clone()).map_while(Result::ok) {
+                for batch in broker::log::readable_batches(batches.clone()) {
                     let letters = self.dead_letters_in(index, &batch);
                     self.shares.uncommitted_letters.extend(letters);
                 }

@@ -229,6 +229,8 @@ pub struct LogModel {
     pub start: Offset,
     /// The newest committed partition registration; `None` for the metadata log.
     pub partition: Option<PartitionSnapshot>,
+    /// Whether a coordinator has ended a transaction without writing its marker to this log (KAFKA-20734).
+    pub has_skipped_marker: bool,
     /// How many copies of the committed records there must be.
     pub copies: Copies,
     /// How the newest leader took over.
@@ -293,6 +295,7 @@ impl LogModel {
             committed: HashChain::default(),
             max_high_watermark: 0,
             start: 0,
+            has_skipped_marker: false,
 
             partition: None,
             copies: Copies::default(),
@@ -468,6 +471,11 @@ impl LogModel {
     pub fn batch_at(&self, chain: &HashChain, offset: Offset) -> Option<&AppendedBatch> {
         let batches = &self.appends_by_epoch.get(&chain.epoch_at(offset)?)?.batches;
         batches.get(batches.partition_point(|batch| batch.end() <= offset))
+    }
+
+    /// Returns whether a replica may lack a transaction marker, because it was skipped or compacted away.
+    pub fn misses_markers(&self) -> bool {
+        self.has_skipped_marker || !self.compacted.missed_markers.is_empty()
     }
 
     /// Returns the batches of `chain` that overlap `offsets`, in order, as their leaders appended them.

@@ -154,6 +154,11 @@ impl ClusterState {
             || !(self.absences.is_settling || self.is_standby(client) || is_global_thread())
     }
 
+    /// Returns whether a member is processing records, and may yet fail to.
+    pub fn has_uncertain_work(&self, member: HostId) -> bool {
+        self.members.fallible_workers.contains(&member) && self.members.busy_workers.contains(&member)
+    }
+
     /// Returns whether a consumer is the simulator's own.
     pub fn is_verifier(&self, consumer: HostId) -> bool {
         self.reads.iter().any(|reads| reads.host == consumer && reads.is_verifier)

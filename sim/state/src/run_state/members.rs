@@ -19,6 +19,8 @@ pub(super) struct Members {
     pub(super) workers: VecSet<HostId>,
     /// The `workers` that have not finished the records of their last poll.
     pub(super) busy_workers: VecSet<HostId>,
+    /// The `workers` with a `failure_period`, of whose work only the end tells whether it succeeds.
+    pub(super) fallible_workers: VecSet<HostId>,
 }
 
 impl Members {
@@ -26,7 +28,10 @@ impl Members {
         let consumers = plan.members.iter().map(|member| member.host);
         let share_consumers = plan.share_members().map(|(_, member)| member.host);
         let workers = plan.members.iter().filter(|member| member.work().is_some());
+        let fallible =
+            workers.clone().filter(|member| member.work().is_some_and(|work| work.failure_period.is_some()));
         Members {
+            fallible_workers: fallible.map(|member| member.host).collect(),
             has_joined: consumers.chain(share_consumers).map(|host| (host, false)).collect(),
             workers: workers.map(|member| member.host).collect(),
             ..Members::default()

@@ -55,6 +55,20 @@ impl ClusterState {
         (!self.is_ready(host)).then(|| "it has not joined its group".to_owned())
     }
 
+    /// Returns a partition whose ISR would be too small without this broker, although it has replicas to spare.
+    /// Source: Strimzi's `KafkaAvailability`.
+    pub fn partition_needing(&self, host: HostId) -> Option<&TopicPartition> {
+        let node = self.node_of(host)?;
+        for (name, partition) in self.partitions.iter() {
+            let state = &partition.state;
+            let min_isr = crate::effective_min_isr(state);
+            if state.isr.contains(&node) && state.isr.len() <= min_isr && min_isr < state.replicas.len() {
+                return Some(name);
+            }
+        }
+        None
+    }
+
     /// Returns a partition that has a replica on this broker outside its ISR.
     fn partition_awaiting(&self, node: NodeId) -> Option<&TopicPartition> {
         let mut all = self.partitions.iter();

@@ -106,15 +106,15 @@ fn the_former_name_of_harm_is_refused_with_a_hint() {
 
 #[test]
 fn a_config_that_is_not_simulated_is_named_below_the_verdict() {
-    let dir = directory(&[("a.toml", &format!("{TINY}[broker.config]\nnum.io.threads = 1\n"))]);
-    let notice = "NOT SIMULATED: num.io.threads (broker).";
+    let dir = directory(&[("a.toml", &format!("{TINY}[broker.config]\nnum.network.threads = 1\n"))]);
+    let notice = "NOT SIMULATED: num.network.threads (broker).";
     let out = kafkasim(dir.path(), &["run", "a.toml", "--html", "a.html"]).out;
     assert!(out.lines().nth(2).is_some_and(|line| line.contains(notice)), "{out}");
     assert!(read(dir.path(), "a.html").contains(notice));
     for command in ["suite . --html b.html", "sweep a.toml --set cluster.brokers=3 --html b.html"] {
         let line = format!("{command} --seeds 1..1 --format json");
         let ended = kafkasim(dir.path(), &Vec::from_iter(line.split(' ')));
-        assert!(ended.out.contains("broker: num.io.threads"), "{ended:?}");
-        assert!(read(dir.path(), "b.html").contains(r#""unmodelled":"num.io.threads (broker)."#));
+        assert!(ended.out.contains("broker: num.network.threads"), "{ended:?}");
+        assert!(read(dir.path(), "b.html").contains(r#""unmodelled":"num.network.threads (broker)."#));
     }
 }

@@ -185,7 +185,7 @@ fn detail_returns_in_time_for_commits_writeback_and_preferred_elections() {
         "{periods:?} {records}"
     );
     let (periods, _) = batched(&loaded("crash = { target = 'leader(t/0)', mode = 'power' }"));
-    assert!(matches!(periods[..], [Range { end: 112, .. }]), "{periods:?}");
+    assert!(matches!(periods[..], [Range { end: 137, .. }]), "{periods:?}");
     // The broker is back at 21 s, and gets its partitions again at 100 s.
     let text = loaded("shutdown = 'leader(t/0)'").replace("'3m'", "'1s'")
         + "\ntiming = 'regular'\nbroker.config.leader.imbalance.check.interval.seconds = 100";

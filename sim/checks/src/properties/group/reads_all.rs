@@ -102,7 +102,7 @@ fn with_skip_event(anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anoma
     let Some(event) = jump else { return anomaly.since(0) };
     // A later fork or a lost marker can make an offset readable after the group has passed it.
     let is_same_branch = log.forks.is_empty() || log.takeover.event < event;
-    match is_same_branch && log.compacted.missed_markers.is_empty() && log.compacted.stale.is_empty() {
+    match is_same_branch && !log.misses_markers() && log.compacted.stale.is_empty() {
         true => anomaly.occurred_at(event),
         false => anomaly.since(event),
     }

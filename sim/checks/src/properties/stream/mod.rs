@@ -136,7 +136,6 @@ fn store_conflict(
     let anomaly = Anomaly::new(AnomalyKind::Conflict, [Subject::Store(log).at(offset)], summary)
         .with_evidence([ContributingEvent::event(seen, what)]);
     // A later loss in the changelog changes what the store is compared with.
-    let is_rewritten =
-        !model.log(log).forks.is_empty() || !model.log(log).compacted.missed_markers.is_empty();
+    let is_rewritten = !model.log(log).forks.is_empty() || model.log(log).misses_markers();
     if is_rewritten { anomaly } else { anomaly.occurred_at(seen.event) }
 }

@@ -33,7 +33,7 @@ impl Check for StreamResults {
 
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, _findings: &mut Findings) {
         let Some(log) = step.log.map(|log| model.log(log)) else { return };
-        if step.fork.is_some() || !log.compacted.missed_markers.is_empty() {
+        if step.fork.is_some() || log.misses_markers() {
             let name = &log.id.partition.topic;
             let mut topics = model.config().streams.values().flat_map(|spec| &spec.topology.topics);
             if **name == *broker::TRANSACTION_STATE_TOPIC

@@ -10,7 +10,7 @@ use plan::history::{HistoryEvent, Value};
 use plan::trace::{EventData, TraceEvent};
 use state::ledger::LedgerReader;
 use state::ranges::RangeSet;
-use state::{EndOfRun, GroupSpec, LogModel, Model, ModelStep};
+use state::{EndOfRun, GroupSpec, Model, ModelStep};
 
 use crate::anomaly::{Anomaly, AnomalyKind, Scope, Subject};
 use crate::{Check, Findings, Interest};
@@ -54,9 +54,16 @@ pub struct ExactlyOnce {
     runs: BTreeMap<Value, OutputRun>,
     /// The ids of the output records that a `read_committed` consumer received.
     delivered: RangeSet,
+    /// The log and the offset of those that came from a log which lacks a marker.
+    locations: BTreeMap<Value, (usize, Offset)>,
     pending: BTreeMap<Value, PendingOutput>,
     /// The first and the last output record of each member's open transaction.
     open: VecMap<HostId, (Value, Value)>,
+}
+
+/// Returns whether no partition of a topic has lost records or markers.
+fn is_intact(topic: &str, model: &Model) -> bool {
+    model.logs_of(topic).all(|log| log.forks.is_empty() && !log.misses_markers())
 }
 
 impl ExactlyOnce {
@@ -130,6 +137,9 @@ impl ExactlyOnce {
         let Some((run, offset)) = self.input_of(value) else { return };
         findings.count_comparison(1);
         self.pending.remove(&value);
+        if let Some(log) = model.log_of(partition).filter(|log| model.log(*log).misses_markers()) {
+            self.locations.insert(value, (log, at));
+        }
         let source = &mut self.sources[run.source];
         source.last_delivered = source.last_delivered.max(offset);
         if !self.delivered.insert(value.0 as i64) || source.copied.insert(offset) {
@@ -156,6 +166,8 @@ impl ExactlyOnce {
         let mut scopes = vec![Subject::Input(*log, group.as_str().into()).at(offset)];
         scopes.extend(copies.iter().map(|(value, _)| Subject::Records(None).at(value.0 as i64)));
         scopes.extend(output.map(|output| Subject::Transactions(output).at(at)));
+        let locations = copies.iter().filter_map(|(value, _)| self.locations.get(value));
+        scopes.extend(locations.map(|(log, at)| Subject::Transactions(*log).at(*at)));
         let happened = copies.iter().map(|(_, event)| *event).fold(run.event, u64::max);
         // Each repetition needs a cause of its own, after the copy before it.
         let earlier = copies.iter().map(|(_, event)| *event).filter(|event| *event < run.event);
@@ -171,13 +183,7 @@ impl ExactlyOnce {
                 scopes: vec![Subject::Branch(*log).at(offset)],
                 ..anomaly.since(0)
             },
-            false
-                if output.is_some_and(|log| {
-                    model.log(log).compacted.missed_markers.is_empty() && model.log(log).forks.is_empty()
-                }) =>
-            {
-                anomaly.occurred_at(happened)
-            }
+            false if is_intact(&partition.topic, model) => anomaly.occurred_at(happened),
             // An aborted copy becomes visible when its marker is lost, which is later than it was made.
             false => anomaly,
         });
@@ -205,9 +211,7 @@ impl ExactlyOnce {
         if output.aborted_between(copy.offset, copy.offset + 1) > 0 {
             return;
         }
-        let is_intact = |log: &LogModel| log.forks.is_empty() && log.compacted.missed_markers.is_empty();
-        if copy.is_committed && !output.is_deleted && model.logs_of(&output.id.partition.topic).all(is_intact)
-        {
+        if copy.is_committed && !output.is_deleted && is_intact(&output.id.partition.topic, model) {
             self.report_duplicate(input, (&output.id.partition, copy.offset), model, findings);
         } else {
             findings.skip(

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use broker::TRANSACTION_STATE_TOPIC;
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, ProducerEpoch, ProducerId};
+use broker::metadata::TRANSACTION_VERSION;
 use broker::time::Instant;
 use broker::trace::{Observation, TransactionState};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
-use state::{CheckerConfig, Model, ModelStep};
+use state::{Model, ModelStep};
 
 use super::timeouts::measurement_error;
 use crate::{Check, Findings, Interest};
@@ -17,7 +18,7 @@ use crate::{Check, Findings, Interest};
 /// Under one coordinator, a transaction goes through its states in order, its producer epoch never decreases,
 /// and its transactional id expires only after `transactional.id.expiration.ms` without a change. No producer
 /// is given the epoch in which the coordinator aborted a transaction to fence its producer (KAFKA-6119). That
-/// is checked only below `transaction.version` 2, from which on a producer's own abort bumps the epoch too.
+/// is checked only below `transaction.version` 2, from which on the producer may continue in that epoch.
 ///
 /// Only changes that one broker commits in one coordinator epoch are compared, so the property also holds for
 /// a stale coordinator and after lost state. Source: TXN-1, TXN-3; KIP-98,
@@ -53,21 +54,10 @@ fn is_valid_transition(before: TransactionState, state: TransactionState) -> boo
 }
 
 /// Returns whether a change aborts an open transaction in an epoch that its producer did not request.
-fn is_fencing_abort(
-    before: &Reported,
-    after: &Reported,
-    transactional_id: &str,
-    config: &CheckerConfig,
-) -> bool {
-    let is_raised = (before.state, after.state)
-        == (TransactionState::Ongoing, TransactionState::PrepareAbort)
-        && before.producer != after.producer;
-    is_raised && {
-        let producer = config.producers_with_id(transactional_id).next();
-        let group = producer.and_then(|producer| config.group_of(producer.host));
-        group.is_some_and(|group| config.groups[group].transform.keeps_producer_epoch)
-            || producer.and_then(|producer| producer.transactions).is_some_and(|own| own.version < 2)
-    }
+fn is_fencing_abort(before: &Reported, after: &Reported, model: &Model) -> bool {
+    (before.state, after.state) == (TransactionState::Ongoing, TransactionState::PrepareAbort)
+        && before.producer != after.producer
+        && model.cluster().feature(TRANSACTION_VERSION) < Some(2)
 }
 
 /// Returns why a state change that is being committed to `__transaction_state` is illegal, if it is.
@@ -142,7 +132,7 @@ impl Check for TransactionStates {
                 if let Some(before) = before {
                     findings.count_comparison(1);
                     after.is_fencing_epoch = before.is_fencing_epoch && before.producer == after.producer
-                        || is_fencing_abort(before, &after, transactional_id, model.config());
+                        || is_fencing_abort(before, &after, model);
                     if let Some(problem) = check_transition(transactional_id, before, &after, model) {
                         let log = model.transaction_log(transactional_id);
                         let summary = format!("transactional id {transactional_id} {problem}");
@@ -158,7 +148,6 @@ impl Check for TransactionStates {
 
 #[cfg(test)]
 mod tests {
-    use state::GroupSpec;
 
     use super::TransactionState::*;
     use super::*;
@@ -168,26 +157,18 @@ mod tests {
     /// Runs the check on these changes, each given as coordinator epoch, producer epoch, state and the
     /// milliseconds that pass before it.
     fn outcome(changes: &[(LeaderEpoch, ProducerEpoch, TransactionState, u64)]) -> Outcome {
-        outcome_with(false, changes)
+        outcome_with(2, changes)
     }
 
     fn outcome_with(
-        keeps_producer_epoch: bool,
+        transaction_version: i16,
         changes: &[(LeaderEpoch, ProducerEpoch, TransactionState, u64)],
     ) -> Outcome {
         let mut config = config();
-        let members = vec![config.producers[0].host];
-        config.groups.insert(
-            "copy".to_owned(),
-            GroupSpec {
-                members,
-                transform: state::TransformSpec { keeps_producer_epoch, ..Default::default() },
-                ..GroupSpec::default()
-            },
-        );
         config.producers[0].transactional_id = Some("copy-0".to_owned());
         config = config.with_node_setting("transactional.id.expiration.ms", "10000");
         let mut trace = TraceBuilder::with(config);
+        trace.feature(TRANSACTION_VERSION, transaction_version);
         for &(coordinator_epoch, producer_epoch, state, ms) in changes {
             let change = Observation::TransactionChanged {
                 transactional_id: "copy-0".into(),
@@ -214,13 +195,13 @@ mod tests {
 
     #[test]
     fn kafka_6119_no_producer_gets_the_epoch_that_fenced_it() {
-        // Whether EndTxn keeps the epoch, the epoch of the abort, and that after InitProducerId.
-        for (keeps, aborted, next, expected) in
-            [(true, 2, 3, Held), (true, 2, 2, Violated), (true, 1, 1, Held), (false, 2, 2, Held)]
+        // `transaction.version`, the epoch of the abort, and that after InitProducerId.
+        for (level, aborted, next, expected) in
+            [(1, 2, 3, Held), (1, 2, 2, Violated), (1, 1, 1, Held), (2, 2, 2, Held)]
         {
             let (prepared, complete) = ((0, aborted, PrepareAbort, 0), (0, aborted, CompleteAbort, 0));
             let changes = [(0, 1, Ongoing, 0), prepared, complete, (0, next, Empty, 0)];
-            assert_eq!(outcome_with(keeps, &changes), expected, "{keeps} {aborted} {next}");
+            assert_eq!(outcome_with(level, &changes), expected, "{level} {aborted} {next}");
         }
     }
 

@@ -6,6 +6,7 @@
 //! | `task.rs` | [`AdminTask`], [`AdminStep`]: a sequence of admin requests |
 //! | `step.rs` | the request of each step, its destination, and the interpretation of its response |
 //! | `groups.rs` | the requests of the steps that reset a group's offsets or delete it |
+//! | `voters.rs` | the lookup of a controller's directory id |
 //! | `operator.rs` | [`Operator`]: executes tasks one at a time until each succeeds or is rejected |
 
 use plan::config::{AdminConfig, Backoff};
@@ -18,6 +19,7 @@ mod operator;
 mod step;
 mod task;
 mod topics;
+mod voters;
 
 pub use groups::commit;
 pub(super) use groups::{LATEST, list_offsets};

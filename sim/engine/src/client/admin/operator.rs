@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::ids::NodeId;
+use broker::ids::Uuid;
 use broker::io::{Address, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::wire::{ErrorCode, Request, Response};
@@ -16,6 +17,7 @@ use super::groups::{GroupCall, Offsets};
 use super::step::{Destination, StepOutcome};
 use super::task::{AdminStep, AdminTask};
 use super::topics::NewTopic;
+use super::voters;
 use crate::client::cluster::ClusterClient;
 use crate::client::errors::error_name;
 use crate::client::network::RequestFailure;
@@ -38,6 +40,8 @@ struct RunningTask {
     missing_since: Option<(Instant, u64)>,
     /// The progress of the current step, if it is an [`AdminStep::Group`].
     group_call: Option<GroupCall>,
+    /// The directory id for the next request of the current step, if it changes a voter.
+    directory_id: Option<Uuid>,
 }
 
 impl RunningTask {
@@ -52,6 +56,13 @@ impl RunningTask {
             AdminStep::Group { group, action } => {
                 let call = self.group_call.get_or_insert_with(|| GroupCall::new(group, action.clone(), now));
                 Some(call.request(timeout_ms))
+            }
+            step @ (AdminStep::AddVoter { .. } | AdminStep::RemoveVoter { .. }) => {
+                let request = match self.directory_id {
+                    Some(id) => step.voter_request(id, timeout_ms)?,
+                    None => voters::describe_quorum(),
+                };
+                Some((request, step.destination()))
             }
             step => Some((step.request(declared, timeout_ms)?, step.destination())),
         }
@@ -145,6 +156,7 @@ impl Operator {
                 retry_at: now,
                 missing_since: None,
                 group_call: None,
+                directory_id: None,
             });
         }
         self.send_request(now, out);
@@ -244,6 +256,11 @@ impl Operator {
         let Some(work) = &mut self.work else { return };
         work.is_in_flight = false;
         let Some(step) = work.task.steps.get(work.step) else { return };
+        if let Some(controller) = step.voter()
+            && work.directory_id.take().is_none()
+        {
+            return self.on_quorum_described(node, controller, result, now);
+        }
         let progress = match (&result, &mut work.group_call) {
             (Ok(response), Some(call)) => call.handle_response(response, work.is_retry),
             (Ok(response), None) => step.handle_response(response, work.is_retry),
@@ -267,6 +284,25 @@ impl Operator {
         let is_stalled = matches!(progress, StepOutcome::Retry | StepOutcome::Overridden);
         self.avoided = (result.is_err() || is_stalled).then_some(node);
         self.on_outcome(progress, now, out);
+    }
+
+    /// Handles the end of the request that precedes a voter change. A failure is retried after the backoff.
+    fn on_quorum_described(
+        &mut self,
+        node: NodeId,
+        controller: i32,
+        result: Result<Response, RequestFailure>,
+        now: Instant,
+    ) {
+        let Some(work) = &mut self.work else { return };
+        if let Ok(Response::DescribeQuorum(response)) = result {
+            work.directory_id = voters::directory_id(&response, controller);
+        }
+        if work.directory_id.is_none() {
+            self.avoided = Some(node);
+            work.failures = work.failures.saturating_add(1);
+            work.retry_at = now + self.retry.after(work.failures, &mut self.rng);
+        }
     }
 
     fn on_outcome(&mut self, progress: StepOutcome, now: Instant, out: &mut Outputs) {
@@ -553,8 +589,10 @@ mod tests {
         cluster.advance_ms(100);
         let timed_out = ErrorCode::RequestTimedOut.code();
         for code in [timed_out, ErrorCode::DuplicateVoter.code(), ErrorCode::DuplicateVoter.code()] {
+            describe_quorum(&mut cluster, 3003);
             let received = cluster.next();
             let Request::AddRaftVoter(request) = &received.request else { panic!("{:?}", received.request) };
+            assert_eq!(request.voter_directory_id, Uuid::from_u128(7));
             assert_eq!((request.voter_id, request.listeners[0].host.as_str()), (3003, "c3"));
             cluster.respond(&received, AddRaftVoterResponse::default().with_error_code(code));
             cluster.advance_ms(2_000);
@@ -576,18 +614,37 @@ mod tests {
                 let steps = vec![step.clone()];
                 cluster.input(AdminTask { fault: "f".to_owned(), n: 1, steps }.to_input());
                 cluster.advance_ms(100);
+                let next = |cluster: &mut FakeCluster<Operator>| {
+                    if let Some(controller) = step.voter() {
+                        describe_quorum(cluster, controller);
+                    }
+                    cluster.next()
+                };
                 if is_lost {
-                    let received = cluster.next();
+                    let received = next(&mut cluster);
                     cluster.disconnect(&received);
                     cluster.advance_ms(2_000);
                 }
-                let received = cluster.next();
+                let received = next(&mut cluster);
                 let response = refusal(&received.request, code.code());
                 cluster.respond(&received, response);
                 let refused = (!is_lost).then(|| error_name(code));
                 assert_eq!(ended(&cluster), [("f".to_owned(), refused)], "{step:?}");
             }
         }
+    }
+
+    /// Answers the next request with a quorum in which this observer has the directory id 7.
+    fn describe_quorum(cluster: &mut FakeCluster<Operator>, controller: i32) {
+        use broker::wire::messages::describe_quorum_response::*;
+        let observer = ReplicaState::default()
+            .with_replica_id(controller.into())
+            .with_replica_directory_id(Uuid::from_u128(7));
+        let topic = TopicData::default()
+            .with_partitions(vec![PartitionData::default().with_observers(vec![observer])]);
+        let received = cluster.next();
+        assert!(matches!(received.request, Request::DescribeQuorum(_)), "{:?}", received.request);
+        cluster.respond(&received, DescribeQuorumResponse::default().with_topics(vec![topic]));
     }
 
     fn refusal(request: &Request, code: i16) -> Response {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use broker::collections::VecMap;
+use broker::ids::Uuid;
 use broker::ids::{NodeId, TopicPartition};
 use broker::wire::messages::add_raft_voter_request::Listener as VoterListener;
 use broker::wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -246,22 +247,9 @@ impl AdminStep {
             AdminStep::Unregister { broker } => {
                 UnregisterBrokerRequest::default().with_broker_id(BrokerId(*broker)).into()
             }
-            AdminStep::AddVoter { controller, host, port } => {
-                let listener = VoterListener::default()
-                    .with_name(StrBytes::from_static_str("CONTROLLER"))
-                    .with_host(StrBytes::from_string(host.clone()))
-                    .with_port(*port);
-                AddRaftVoterRequest::default()
-                    .with_cluster_id(None)
-                    .with_timeout_ms(timeout_ms)
-                    .with_voter_id(*controller)
-                    .with_listeners(vec![listener])
-                    .into()
+            AdminStep::AddVoter { .. } | AdminStep::RemoveVoter { .. } | AdminStep::Group { .. } => {
+                return None;
             }
-            AdminStep::RemoveVoter { controller } => {
-                RemoveRaftVoterRequest::default().with_cluster_id(None).with_voter_id(*controller).into()
-            }
-            AdminStep::Group { .. } => return None,
             AdminStep::AwaitReplicas { topic, .. } => {
                 let topic = MetadataRequestTopic::default().with_name(Some(name(topic)));
                 MetadataRequest::default()
@@ -270,6 +258,36 @@ impl AdminStep {
                     .into()
             }
         })
+    }
+
+    /// Returns the controller that the step adds to the voters or removes from them.
+    pub(super) fn voter(&self) -> Option<i32> {
+        match self {
+            AdminStep::AddVoter { controller, .. } | AdminStep::RemoveVoter { controller } => {
+                Some(*controller)
+            }
+            _ => None,
+        }
+    }
+
+    /// Builds the request of a voter change, given the controller's directory id.
+    pub(super) fn voter_request(&self, directory_id: Uuid, timeout_ms: i32) -> Option<Request> {
+        let AdminStep::AddVoter { controller, host, port } = self else {
+            let request =
+                RemoveRaftVoterRequest::default().with_cluster_id(None).with_voter_id(self.voter()?);
+            return Some(request.with_voter_directory_id(directory_id).into());
+        };
+        let listener = VoterListener::default()
+            .with_name(StrBytes::from_static_str("CONTROLLER"))
+            .with_host(StrBytes::from_string(host.clone()))
+            .with_port(*port);
+        let request = AddRaftVoterRequest::default()
+            .with_cluster_id(None)
+            .with_timeout_ms(timeout_ms)
+            .with_voter_id(*controller)
+            .with_voter_directory_id(directory_id)
+            .with_listeners(vec![listener]);
+        Some(request.into())
     }
 
     /// Interprets a response. `is_retry` means that an earlier attempt may have taken effect, whatever its

@@ -74,7 +74,7 @@ pub enum AdminStep {
     MoveLog { broker: i32, topic: String, partition: i32, dir: String },
     /// AddRaftVoter (KIP-853): makes the controller at this address a voter.
     AddVoter { controller: i32, host: String, port: u16 },
-    /// RemoveRaftVoter (KIP-853), regardless of the voter's directory id.
+    /// RemoveRaftVoter (KIP-853).
     RemoveVoter { controller: i32 },
     /// A change of a group without members, which takes several requests.
     Group { group: String, action: GroupAction },

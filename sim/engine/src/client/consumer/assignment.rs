@@ -1,6 +1,7 @@
 //! Assignment, seek and pause operations, used when a group decides what the consumer reads.
 
 use broker::ids::{LeaderEpoch, NO_EPOCH, Offset, TopicPartition};
+use broker::wire::ClientError;
 use plan::config::OffsetReset;
 use plan::history::{HistoryEvent, PositionReason};
 
@@ -12,9 +13,7 @@ impl Consumer {
     /// Adds a partition to the assignment. `committed` is the group's committed offset with the leader epoch
     /// of the preceding record; with `None`, `auto.offset.reset` applies.
     pub fn assign(&mut self, number: i32, committed: Option<(Offset, LeaderEpoch)>, out: &mut Outputs) {
-        let has_no_reset_policy = self.config.auto_offset_reset == OffsetReset::None;
-        let stage = if has_no_reset_policy { Stage::Unset } else { Stage::Reset(PositionReason::Start) };
-        let mut position = Position::new(stage);
+        let mut position = Position::new(self.initial_stage());
         if let Some((offset, epoch)) = committed {
             let epoch = if self.library.behaviour().validates_position { epoch } else { NO_EPOCH };
             let reason = PositionReason::Committed;
@@ -41,6 +40,22 @@ impl Consumer {
         if let Some(assigned) = &mut self.assigned {
             assigned.retain(|other| *other != number);
         }
+    }
+
+    /// Returns the stage of a partition without a committed offset.
+    pub(super) fn initial_stage(&self) -> Stage {
+        match self.config.auto_offset_reset {
+            OffsetReset::None => Stage::Unset,
+            _ => Stage::Reset(PositionReason::Start),
+        }
+    }
+
+    /// Returns the exception that `poll` throws, and that ends an application. Only the Java client throws any.
+    pub fn exception(&self) -> Option<ClientError> {
+        if !self.library.is_java() {
+            return None;
+        }
+        self.exception.or(self.lacks_offset().then_some(ClientError::NoOffset))
     }
 
     /// Returns whether a partition has neither a committed offset nor a reset policy.

@@ -3,6 +3,7 @@
 use broker::defects::Defect;
 use broker::ids::{LeaderEpoch, NO_EPOCH, Offset, TopicPartition};
 use broker::time::Instant;
+use broker::wire::ClientError;
 use plan::history::HistoryEvent;
 
 use super::fetcher::Consumer;
@@ -134,6 +135,10 @@ impl Consumer {
         }
         if result.is_err() {
             self.corrupt_responses += 1;
+            // The records before the batch are returned first.
+            if polled.is_none() {
+                self.exception.get_or_insert(ClientError::CorruptRecord);
+            }
             self.back_off(number, now);
         } else {
             self.record_caught_up(number, out);

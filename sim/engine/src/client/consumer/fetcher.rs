@@ -10,6 +10,7 @@ use broker::ids::{NodeId, Offset, TopicId, TopicPartition};
 use broker::io::{Address, Input};
 use broker::time::{Instant, earliest};
 use broker::timing::ProcessTiming;
+use broker::wire::ClientError;
 use broker::wire::StrBytes;
 use broker::wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use broker::wire::messages::offset_for_leader_epoch_request::{
@@ -19,7 +20,7 @@ use broker::wire::messages::{
     BrokerId, ListOffsetsRequest, MetadataResponse, OffsetForLeaderEpochRequest, TopicName,
 };
 use plan::config::{Backoff, ConsumerConfig, OffsetReset};
-use plan::history::{HistoryEvent, PositionReason};
+use plan::history::PositionReason;
 use plan::seed::{ChaCha8Rng, Seed};
 use scenarios::model::ClientLibrary;
 
@@ -74,6 +75,8 @@ pub struct Consumer {
     pub(super) retry: Backoff,
     pub(super) rng: ChaCha8Rng,
     pub(super) corrupt_responses: u64,
+    /// The first exception that Java's `poll` would have thrown for a fetched partition.
+    pub(super) exception: Option<ClientError>,
     pub(super) defects: DefectSet,
     pub(super) assigned: Option<Vec<i32>>,
     /// The highest lag after a poll since the metrics were last sampled.
@@ -116,6 +119,7 @@ impl Consumer {
             retry,
             rng: Seed(seed).stream("consumer/retry"),
             corrupt_responses: 0,
+            exception: None,
             defects: DefectSet::none(),
             assigned: partitions,
             topic_id: None,
@@ -205,7 +209,7 @@ impl Consumer {
     /// assignment.
     pub fn pump(&mut self, now: Instant, out: &mut Outputs) {
         self.now = now;
-        self.apply_metadata(out);
+        self.apply_metadata();
         while let Some(&(at, number)) = self.retries.first()
             && at <= now
         {
@@ -251,7 +255,7 @@ impl Consumer {
     }
 
     /// If metadata has changed, assigns newly known partitions and checks for leader changes.
-    fn apply_metadata(&mut self, out: &mut Outputs) {
+    fn apply_metadata(&mut self) {
         let version = self.cluster.metadata().version();
         if version == self.version {
             return;
@@ -275,15 +279,8 @@ impl Consumer {
                 continue;
             }
             let partition = TopicPartition::new(self.topic.clone(), *number);
-            let has_no_reset_policy = self.config.auto_offset_reset == OffsetReset::None;
-            let position = self.positions.entry(*number).or_insert_with(|| {
-                if has_no_reset_policy {
-                    let (partition, reason) = (partition.clone(), PositionReason::Start);
-                    out.history.push(HistoryEvent::Positioned { partition, offset: 0, reason });
-                    return Position::new(Stage::Fetch);
-                }
-                Position::new(Stage::Reset(PositionReason::Start))
-            });
+            let stage = self.initial_stage();
+            let position = self.positions.entry(*number).or_insert_with(|| Position::new(stage));
             if let Some(leader) = self.cluster.metadata().leader(&partition) {
                 position.on_leader(leader);
             }

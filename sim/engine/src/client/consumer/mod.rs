@@ -12,15 +12,6 @@
 //! | `prefetch.rs` | librdkafka's queue of fetched records |
 //! | `reader.rs` | decodes record batches into delivered records |
 //!
-//! Differs from Kafka (affects results): with `auto.offset.reset=none`, Java throws an exception and the
-//! application decides. Here a consumer with manually assigned partitions starts at offset 0, continues at
-//! the divergence offset after a truncation, and stops reading a partition whose position is out of range. In
-//! a group without committed offsets polls return nothing, as in Java, or with librdkafka nothing of those
-//! partitions.
-//!
-//! Differs from Kafka (affects results): a batch with a wrong checksum is fetched again after the backoff. In
-//! Java it throws an exception on each poll.
-//!
 //! Differs from Kafka (affects results): a consumer sends `last_fetched_epoch`, so that a leader can report a
 //! divergence immediately. The Java client does not.
 //!

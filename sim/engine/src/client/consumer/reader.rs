@@ -60,6 +60,7 @@ fn read_into(
         if is_crc_checked {
             batch.validate()?;
         }
+        let batch = batch.decompress()?;
         if !batch.header.is_control() && !is_aborted {
             for run in batch.records().runs() {
                 let (first, count) = run?;

@@ -4,6 +4,7 @@ use broker::collections::{VecMap, VecSet};
 use broker::defects::Defect;
 use broker::ids::{LeaderEpoch, NO_EPOCH, NodeId, Offset};
 use broker::time::Instant;
+use broker::wire::ClientError;
 use broker::wire::messages::FetchResponse;
 use broker::wire::messages::fetch_response::PartitionData;
 use broker::wire::{ApiKey, ErrorCode, NO_ERROR, Response};
@@ -309,7 +310,7 @@ impl Consumer {
     }
 
     /// Handles log truncation below the position (KIP-320) by moving the position back to the divergence
-    /// offset.
+    /// offset. Without a reset policy, that is left to the application.
     fn handle_truncation(
         &mut self,
         asked: &RequestedPosition,
@@ -327,6 +328,10 @@ impl Consumer {
         }
         let Some(position) = self.positions.get_mut(&asked.partition) else { return };
         let is_moved = end < position.offset;
+        if is_moved && self.config.auto_offset_reset == OffsetReset::None {
+            self.exception.get_or_insert(ClientError::LogTruncation);
+            return position.transition_to(Stage::Stopped);
+        }
         position.move_to(end.min(position.offset), epoch, Some(asked.leader));
         if is_moved && self.defects.has(Defect::NoFetchAfterTruncation) {
             position.transition_to(Stage::Stopped);
@@ -346,14 +351,12 @@ impl Consumer {
     }
 
     fn reset(&mut self, number: i32) {
-        let is_left_to_application = self.config.auto_offset_reset == OffsetReset::None;
-        if let Some(position) = self.positions.get_mut(&number) {
-            let reason = PositionReason::Reset;
-            position.transition_to(if is_left_to_application {
-                Stage::Stopped
-            } else {
-                Stage::Reset(reason)
-            });
+        let Some(position) = self.positions.get_mut(&number) else { return };
+        if self.config.auto_offset_reset == OffsetReset::None {
+            self.exception.get_or_insert(ClientError::OffsetOutOfRange);
+            position.transition_to(Stage::Stopped);
+        } else {
+            position.transition_to(Stage::Reset(PositionReason::Reset));
         }
     }
 

@@ -85,6 +85,8 @@ pub struct GroupConsumer {
     commit_at: Instant,
     /// When the application started processing the records of the last poll.
     pub(super) busy_since: Option<Instant>,
+    /// When the `commitSync` in progress times out.
+    commit_deadline: Option<Instant>,
     /// The deadline for the final commit, set while the member is about to revoke its partitions.
     final_commit_deadline: Option<Instant>,
     /// The generation of a commit that librdkafka has sent after a JoinGroup request that is still
@@ -132,6 +134,7 @@ impl GroupConsumer {
             has_assignment: false,
             commit_at: Instant::ZERO,
             busy_since: None,
+            commit_deadline: None,
             final_commit_deadline: None,
             commit_behind_join: None,
             is_closing: false,
@@ -180,6 +183,7 @@ impl GroupConsumer {
             exit(error, out);
         }
         self.membership.expire_session(now);
+        self.expire_commit(now, out);
         let answered = self.commit_behind_join.take_if(|_| self.membership.stage != Stage::Joining);
         if answered.is_some_and(|generation| generation < self.membership.generation) {
             self.offsets.fail(ErrorCode::IllegalGeneration.into(), out);
@@ -200,6 +204,10 @@ impl GroupConsumer {
         }
         if !self.coordinator.is_known() {
             self.membership.on_coordinator_lost();
+            // The next coordinator may lack commits. Java repeats its positions, and librdkafka only changed ones.
+            if self.config.enable_auto_commit && self.membership.member.library.is_java() {
+                self.offsets.forget_committed(|_| true);
+            }
         }
         self.membership.resume_deferred_assignment(&mut self.coordinator, now, out);
         if !self.withholds_heartbeats() {
@@ -290,7 +298,6 @@ impl GroupConsumer {
         self.auto_commit(now, out);
         let is_librdkafka = self.membership.member.library.is_librdkafka();
         if !is_librdkafka && self.readers.values().any(Consumer::lacks_offset) {
-            // In Java every poll throws an exception here, and the application keeps polling.
             self.pump(now, out);
             return Vec::new();
         }
@@ -318,6 +325,27 @@ impl GroupConsumer {
             reader.fetch(now, out);
         }
         polled
+    }
+
+    /// Returns the exception that a poll without records throws.
+    pub fn exception(&self) -> Option<ClientError> {
+        self.readers.values().find_map(Consumer::exception)
+    }
+
+    /// Makes the pending commit one of Java's `commitSync`, which fails after `default.api.timeout.ms`.
+    pub fn limit_commit(&mut self, now: Instant) {
+        if self.membership.member.library.is_java() && self.is_committing() {
+            self.commit_deadline.get_or_insert(now + self.config.api_timeout);
+        }
+    }
+
+    fn expire_commit(&mut self, now: Instant, out: &mut Outputs) {
+        if !self.is_committing() {
+            self.commit_deadline = None;
+        } else if self.commit_deadline.take_if(|at| *at <= now).is_some() {
+            self.offsets.abandon_commit();
+            self.offsets.fail(ClientError::Timeout, out);
+        }
     }
 
     /// Commits these offsets (`commitSync`, `commitAsync`) for the partitions that the member still owns.
@@ -631,6 +659,7 @@ impl GroupConsumer {
             if is_member { self.poll_deadline() } else { None },
             self.membership.next_deadline(),
             self.membership.session_deadline(),
+            self.commit_deadline,
             self.final_commit_deadline,
         ];
         let own = own.into_iter().flatten().filter(|at| *at > self.now).min();

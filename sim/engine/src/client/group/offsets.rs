@@ -24,7 +24,7 @@ pub(super) type OffsetAndEpoch = (Offset, LeaderEpoch);
 /// The committed and pending offsets of one member's assignment.
 ///
 /// Differs from Kafka (affects results): only one offset commit is in flight at a time. Later commits are
-/// merged and wait for it, and a commit has no timeout.
+/// merged and wait for it.
 #[derive(Debug, Default)]
 pub(super) struct Offsets {
     /// The group's committed offsets, as far as this member knows.
@@ -33,6 +33,8 @@ pub(super) struct Offsets {
     pending: VecMap<TopicPartition, OffsetAndEpoch>,
     /// The offsets of the commit in flight.
     in_flight: Option<VecMap<TopicPartition, OffsetAndEpoch>>,
+    /// Whether the application no longer waits for that commit. It may still take effect.
+    is_abandoned: bool,
     /// Partitions whose committed offset must be fetched before they can be read.
     unknown: VecSet<TopicPartition>,
     is_fetching: bool,
@@ -64,7 +66,13 @@ impl Offsets {
 
     /// Returns whether a commit is queued or in flight.
     pub fn is_committing(&self) -> bool {
-        self.in_flight.is_some() || !self.pending.is_empty()
+        self.in_flight.is_some() && !self.is_abandoned || !self.pending.is_empty()
+    }
+
+    /// Stops retrying the commit that is queued or in flight.
+    pub fn abandon_commit(&mut self) {
+        self.pending.clear();
+        self.is_abandoned = self.in_flight.is_some();
     }
 
     /// Queues a newly assigned partition for an OffsetFetch.
@@ -90,11 +98,9 @@ impl Offsets {
     }
 
     /// Forgets the committed offsets of the matching topics, so that unchanged offsets are committed again.
-    /// Used when they would expire or the topic was re-created.
     ///
-    /// Differs from Kafka (affects results): a consumer commits an unchanged position again only when the
-    /// offset would expire or the topic was re-created. A Kafka consumer commits its positions at every
-    /// interval.
+    /// Differs from Kafka: a Java consumer commits an unchanged position again only when the stored offset may differ:
+    /// it would expire, the coordinator was lost, or the topic was re-created. A real one commits it at every interval.
     pub fn forget_committed(&mut self, is_of: impl Fn(&str) -> bool) {
         self.committed.retain(|partition, _| !is_of(&partition.topic));
     }
@@ -132,6 +138,7 @@ impl Offsets {
         out: &mut Outputs,
     ) -> i16 {
         let group = &member.member.group;
+        let is_awaited = !std::mem::take(&mut self.is_abandoned);
         let is_retried = |error| !member.reaction(ApiKey::OffsetCommit, error).fails;
         let topics = response.into_iter().flat_map(|response| &response.topics);
         let error_codes = topics.flat_map(|topic| {
@@ -145,6 +152,7 @@ impl Offsets {
                 error => {
                     first = if first == NO_ERROR { error.unwrap_or(NO_ERROR) } else { first };
                     if error.and_then(ErrorCode::try_from_code).is_none_or(is_retried)
+                        && is_awaited
                         && owned.contains(&partition)
                     {
                         self.pending.entry(partition).or_insert(position);
@@ -161,7 +169,7 @@ impl Offsets {
         let is_failure = |error: &ErrorCode| {
             !is_retried(*error) && !member.reaction(ApiKey::OffsetCommit, *error).is_fatal
         };
-        if let Some(error) = ErrorCode::try_from_code(first).filter(is_failure) {
+        if is_awaited && let Some(error) = ErrorCode::try_from_code(first).filter(is_failure) {
             self.fail(error.into(), out);
         }
         first

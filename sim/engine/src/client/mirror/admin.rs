@@ -121,9 +121,14 @@ impl AdminClient {
         request: Request,
         timeout: Duration,
     ) -> AdminResult<Response> {
-        if let To::Coordinator(group) = to
-            && !self.coordinators.contains_key(group)
-        {
+        if let To::Coordinator(group) = to {
+            self.look_up_coordinator(group, timeout).await?;
+        }
+        self.exchange(to, request, timeout).await
+    }
+
+    async fn look_up_coordinator(&mut self, group: &str, timeout: Duration) -> AdminResult<()> {
+        if !self.coordinators.contains_key(group) {
             let find = FindCoordinatorRequest::default().with_coordinator_keys(vec![text(group)]);
             let response = body!(FindCoordinator, self.exchange(To::AnyBroker, find.into(), timeout).await?);
             let found = only(&response.coordinators)?;
@@ -132,7 +137,21 @@ impl AdminClient {
             self.cluster.inner.set_address(node, Address::new(found.host.as_str(), found.port as u16));
             self.coordinators.insert(group.to_owned(), node);
         }
-        self.exchange(to, request, timeout).await
+        Ok(())
+    }
+
+    /// Waits until a broker names the coordinator of a group, unless it is known. A coordinator that has just refused a
+    /// connection does not count.
+    pub async fn connect_to_coordinator(&mut self, group: &str) {
+        let timeout = Duration::from_millis(REQUEST_TIMEOUT_MS as u64);
+        loop {
+            let found = self.look_up_coordinator(group, timeout).await;
+            if found.and_then(|()| self.ready_node(To::Coordinator(group))).is_ok() {
+                return;
+            }
+            self.forget_brokers();
+            self.context.sleep(BACKOFF).await;
+        }
     }
 
     async fn exchange(&mut self, to: To<'_>, request: Request, timeout: Duration) -> AdminResult<Response> {

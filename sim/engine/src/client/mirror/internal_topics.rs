@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
-use broker::log::{Header, batches};
+use broker::log::{Header, readable_batches};
 use broker::time::{Duration, Instant, earliest};
 use broker::timing::Periodic;
 use plan::config::MirrorTopic;
@@ -204,7 +204,7 @@ impl TopicReader {
         let mut entries = Vec::new();
         for polled in self.consumer.call(|consumer, now, out| consumer.poll(usize::MAX, now, out)) {
             let mut delivered = records_of(&polled, &self.consumer.out.history).peekable();
-            for batch in batches(polled.batches.clone()).flatten() {
+            for batch in readable_batches(polled.batches.clone()) {
                 entries.extend(batch.records().flatten().filter_map(|record| {
                     delivered.next_if(|(offset, _)| *offset == record.offset)?;
                     serde_json::from_slice(record.key?).ok().zip(serde_json::from_slice(record.value?).ok())

@@ -14,9 +14,6 @@
 //! | `admin.rs` | admin requests and their retries |
 //!
 //! Differs from Kafka (affects results): a node runs one flow, and copies no ACLs.
-//!
-//! Differs from Kafka (affects results): a node that starts while a cluster is unavailable waits for it.
-//! Kafka's exits, or its connector fails.
 
 mod admin;
 mod assignment;

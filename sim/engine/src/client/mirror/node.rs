@@ -192,6 +192,11 @@ impl Context {
         self.scheduler.with(|scheduler| scheduler.out.history.push(HistoryEvent::Mirror(event)));
     }
 
+    /// Ends the process with an error.
+    pub fn exit(&self, reason: ExitReason) {
+        self.scheduler.with(|scheduler| scheduler.out.effects.push(Effect::Halt { reason }));
+    }
+
     /// Adds an event about a source topic to the history, unless that topic has heartbeats.
     pub fn report_about(&self, topic: &str, event: MirrorEvent) {
         if !self.config.is_heartbeats_topic(topic) {

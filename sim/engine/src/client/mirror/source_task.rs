@@ -10,7 +10,7 @@ use std::sync::Arc;
 use broker::collections::VecMap;
 use broker::defects::Defect;
 use broker::ids::{NO_EPOCH, Offset, TopicPartition};
-use broker::log::batches;
+use broker::log::readable_batches;
 use broker::time::{Instant, earliest};
 use broker::timing::Periodic;
 use broker::wire::ClientError;
@@ -275,8 +275,8 @@ impl<'a> SourceTask<'a> {
             );
         }
         let (copy, mut rest, mut now) = (copy.clone(), &records[..], self.context.now());
-        for batch in batches(bytes.clone()) {
-            let (Ok(batch), Some((first, _))) = (batch, rest.first()) else { break };
+        for batch in readable_batches(bytes.clone()) {
+            let Some((first, _)) = rest.first() else { break };
             if batch.header.next_offset() <= *first {
                 continue;
             }

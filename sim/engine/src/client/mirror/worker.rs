@@ -1,17 +1,17 @@
 //! The main thread of a node: a member of a group on the target that runs its assigned jobs
 //! (`DistributedHerder`, `WorkerCoordinator`).
-//!
-//! Differs from Kafka (affects results): a node that cannot reach its coordinator keeps its connectors and
-//! tasks until its next assignment.
 
 use broker::collections::VecMap;
+use broker::io::ExitReason;
 use broker::time::{Duration, Instant, earliest};
 use broker::timing::Periodic;
+use broker::wire::ClientError;
 use broker::wire::messages::join_group_request::JoinGroupRequestProtocol;
 use broker::wire::messages::leave_group_request::MemberIdentity;
 use broker::wire::messages::sync_group_request::SyncGroupRequestAssignment;
 use broker::wire::messages::{
-    GroupId, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest,
+    GroupId, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, MetadataRequest,
+    SyncGroupRequest,
 };
 use broker::wire::{ErrorCode, Request, Response, StrBytes};
 use broker::zk::Shared;
@@ -113,15 +113,21 @@ pub(super) async fn run(context: Context, incarnation: u32) {
 impl Worker {
     async fn stay_in_group(&mut self) {
         let context = self.context.clone();
+        if self.look_up_clusters().await.is_err() {
+            let detail = Some("a cluster did not respond at the start");
+            context.exit(ExitReason::Client { error: ClientError::Timeout, detail });
+            return std::future::pending().await;
+        }
         internal_topics::create(&context, &context.config.positions_topic(&context.source.alias)).await;
         if context.joins_late && self.node.1 == 0 {
             context.sleep(LATE_JOIN).await;
         }
         let mut backoff = BACKOFF;
         loop {
-            let result = match self.generation {
-                Some(generation) if !self.needs_rebalance() => self.heartbeat(generation).await,
-                _ => self.rebalance().await,
+            let result = match self.find_coordinator().await.map(|()| self.generation) {
+                Ok(Some(generation)) if !self.needs_rebalance() => self.heartbeat(generation).await,
+                Ok(_) => self.rebalance().await,
+                Err(error) => Err(error),
             };
             match result {
                 Ok(()) => {
@@ -137,6 +143,30 @@ impl Worker {
             context.sleep(backoff).await;
             backoff = MAX_BACKOFF.min(backoff * 2);
         }
+    }
+
+    /// Asks the target of each flow to describe itself, as a node does when it starts (`MirrorMaker.addHerder`).
+    /// Heartbeats have a flow to the source. Fails after `default.api.timeout.ms`.
+    async fn look_up_clusters(&mut self) -> AdminResult<()> {
+        let request = || MetadataRequest::default().with_topics(Some(Vec::new()));
+        if self.context.config.emits_heartbeats {
+            AdminClient::new(&self.context, &self.context.source).call(To::AnyBroker, request(), Ok).await?;
+        }
+        self.admin.call(To::AnyBroker, request(), Ok).await?;
+        Ok(())
+    }
+
+    /// Connects to the coordinator. If none is found within `heartbeat.interval.ms`, the node stops all its jobs, so that
+    /// they do not run outside the group (`WorkerCoordinator.poll`).
+    async fn find_coordinator(&mut self) -> AdminResult<()> {
+        let context = self.context.clone();
+        let search = self.admin.connect_to_coordinator(self.group.as_str());
+        if context.timeout(context.config.heartbeat_interval, search).await.is_some() {
+            return Ok(());
+        }
+        self.revoke_all_but(&[]);
+        self.generation = None;
+        Err(ErrorCode::CoordinatorNotAvailable)
     }
 
     async fn wait_for_next_request(&mut self) {

@@ -161,6 +161,11 @@ impl Accumulator {
         self.batches.get_mut(&id)
     }
 
+    /// Returns the number of a partition's batches that wait to be sent.
+    pub(super) fn queue_len(&self, partition: &TopicPartition) -> usize {
+        self.queues.get(partition).map_or(0, |queue| queue.queued.len())
+    }
+
     /// Returns the first queued batch of a partition.
     pub(super) fn head(&self, partition: &TopicPartition) -> Option<&ProducerBatch> {
         self.batches.get(self.queues.get(partition)?.queued.front()?)

@@ -2,10 +2,7 @@
 //!
 //! A keyed record goes to the partition given by a hash of its key. Records without a key stick to one
 //! partition, for `batch.size` bytes in Java and for `sticky.partitioning.linger.ms` in librdkafka; then
-//! another is chosen at random.
-//!
-//! Differs from Kafka (affects results): a producer behaves as if `partitioner.adaptive.partitioning.enable`
-//! were false, so records without a key do not avoid a slow broker.
+//! another is chosen at random. Java prefers the partitions with few queued batches, and so avoids a slow broker.
 
 use std::sync::Arc;
 
@@ -51,13 +48,15 @@ impl Partitioner {
         }
     }
 
-    /// Returns the partition for a record; `None` if the topic has no partitions.
+    /// Returns the partition for a record; `None` if the topic has no partitions. `queued` returns the number of a
+    /// partition's unsent batches, or 0 if they do not matter.
     pub(super) fn choose(
         &mut self,
         name: &Arc<str>,
         topic: &TopicMetadata,
         key: Option<&[u8]>,
         now: Instant,
+        queued: impl Fn(i32) -> usize,
     ) -> Option<i32> {
         if topic.partitions.is_empty() {
             return None;
@@ -74,7 +73,7 @@ impl Partitioner {
         if let Some(sticky) = self.sticky.get(name).filter(is_kept) {
             return Some(sticky.partition);
         }
-        let partition = self.random_partition(topic);
+        let partition = self.random_partition(topic, queued);
         self.sticky.insert(name.clone(), Sticky { partition, bytes: 0, since: now });
         Some(partition)
     }
@@ -96,12 +95,22 @@ impl Partitioner {
         (self.batch_size.saturating_mul(2).saturating_sub(sticky.bytes + 1) / bytes) as u64
     }
 
-    fn random_partition(&mut self, topic: &TopicMetadata) -> i32 {
+    /// Draws a partition with a weight that falls by one for each queued batch, down to 1 for the longest queue
+    /// (`BuiltInPartitioner.updatePartitionLoadStats`).
+    fn random_partition(&mut self, topic: &TopicMetadata, queued: impl Fn(i32) -> usize) -> i32 {
         let available: Vec<i32> =
             topic.partitions.iter().filter(|(_, p)| p.leader.is_some()).map(|(n, _)| *n).collect();
         let all = || topic.partitions.keys().copied().collect();
         let candidates: Vec<i32> = if available.is_empty() { all() } else { available };
-        candidates[self.rng.gen_range(0..candidates.len())]
+        let longest = candidates.iter().map(|partition| queued(*partition)).max().unwrap_or(0);
+        let mut total = 0;
+        let mut limits = Vec::with_capacity(candidates.len());
+        for partition in &candidates {
+            total += longest + 1 - queued(*partition);
+            limits.push(total);
+        }
+        let draw = self.rng.gen_range(0..total);
+        candidates[limits.partition_point(|limit| *limit <= draw)]
     }
 }
 
@@ -142,7 +151,7 @@ mod tests {
         );
         let mut chosen = Vec::new();
         for _ in 0..400 {
-            let partition = partitioner.choose(&name, &topic(4), None, Instant::ZERO).unwrap();
+            let partition = partitioner.choose(&name, &topic(4), None, Instant::ZERO, |_| 0).unwrap();
             chosen.push(partition);
             partitioner.appended(&name, 50, true);
         }
@@ -159,7 +168,10 @@ mod tests {
             config.set("partitioner", name).unwrap();
             let mut partitioner = Partitioner::new(&config, Seed(3).stream("test"));
             let mut choose = |key: Option<&[u8]>, n: u64| {
-                partitioner.choose(&Arc::from("t"), &topic(12), key, Instant(n * 10_000)).unwrap().to_string()
+                partitioner
+                    .choose(&Arc::from("t"), &topic(12), key, Instant(n * 10_000), |_| 0)
+                    .unwrap()
+                    .to_string()
             };
             let keyed: Vec<_> = (0..20).map(|n| choose(Some(format!("k{n}").as_bytes()), 0)).collect();
             let first = choose(None, 0);

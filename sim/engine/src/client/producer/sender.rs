@@ -260,8 +260,16 @@ impl Producer {
         };
         let known = known.ok_or(SendError::NoMetadata)?;
         let is_keyed = key.is_some() && self.config.key_hash().is_some();
+        let is_adaptive = self.config.is_adaptive && self.library.is_java();
+        let queued = |number| {
+            if is_adaptive {
+                self.accumulator.queue_len(&TopicPartition::new(topic.clone(), number))
+            } else {
+                0
+            }
+        };
         let number = number
-            .or_else(|| self.partitioner.choose(topic, known, key, now.saturating_sub(self.held_for)))
+            .or_else(|| self.partitioner.choose(topic, known, key, now.saturating_sub(self.held_for), queued))
             .ok_or(SendError::NoMetadata)?;
         let partition = TopicPartition::new(topic.clone(), number);
         let is_full = self.accumulator.append(&partition, record, now).ok_or(SendError::BufferFull)?;
@@ -606,9 +614,9 @@ impl Producer {
         let id_at = self.id_request.not_before;
         let id = (is_id_needed && !self.id_request.is_in_flight && id_at > self.now).then_some(id_at);
         let transaction_retry = self.transactions.as_ref().and_then(|own| own.next_deadline(self.now));
-        let offsets = self.transactions.as_ref().and_then(|own| own.offsets_deadline(self.config.max_block));
+        let call = self.transactions.as_ref().and_then(|own| own.call_deadline(self.config.max_block));
         let own = earliest(earliest(expiry, id), self.accumulator.next_ready(self.now));
-        let own = earliest(own, earliest(transaction_retry, offsets));
+        let own = earliest(own, earliest(transaction_retry, call));
         earliest(own, self.cluster.next_deadline())
     }
 }

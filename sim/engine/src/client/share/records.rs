@@ -2,7 +2,7 @@
 
 use broker::collections::VecMap;
 use broker::ids::{LogId, Offset};
-use broker::log::batches;
+use broker::log::readable_batches;
 use broker::wire::share::{AcknowledgementBatch, FetchedPartition};
 use plan::history::Value;
 
@@ -23,9 +23,7 @@ pub(super) fn read(fetched: &FetchedPartition) -> (Vec<Vec<(Offset, Value)>>, Ve
     let ranges = fetched.acquired_records.iter();
     let mut acquired = ranges.flat_map(|range| range.first_offset..=range.last_offset).peekable();
     let (mut lists, mut gaps) = (Vec::new(), Vec::new());
-    for batch in
-        batches(fetched.records.clone()).map_while(Result::ok).filter(|batch| !batch.header.is_control())
-    {
+    for batch in readable_batches(fetched.records.clone()).filter(|batch| !batch.header.is_control()) {
         let mut records = Vec::new();
         for (first, count) in batch.records().runs().map_while(Result::ok) {
             let Value(id) = Value::of_record(&first).unwrap_or(Value::NONE);

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use broker::ids::{LeaderEpoch, Offset, TopicPartition};
-use broker::log::batches;
+use broker::log::readable_batches;
 use plan::history::{HistoryEvent, StreamEvent, raw};
 use streams::format::RawRecord;
 use streams::{Position, Record, TopicId};
@@ -25,9 +25,8 @@ pub(crate) fn decode_polled(polled: Vec<Polled>, events: &[HistoryEvent]) -> Vec
     let delivery = |(polled, delivered): (Polled, &Vec<_>)| {
         let mut offsets = delivered.iter().map(|(offset, _)| *offset).peekable();
         let mut records = Vec::with_capacity(delivered.len());
-        let all = batches(polled.batches)
-            .map_while(Result::ok)
-            .skip_while(|batch| batch.header.next_offset() <= polled.first);
+        let all =
+            readable_batches(polled.batches).skip_while(|batch| batch.header.next_offset() <= polled.first);
         for batch in all.take_while(|batch| batch.header.base_offset < polled.next) {
             let own = batch
                 .records()

@@ -37,6 +37,12 @@ impl Director {
             let left: Vec<&str> = rolling.unfinished().map(|host| self.plan.host_name(host)).collect();
             if let Some(stuck) = self.stuck_update(rolling, view) {
                 self.operations.stuck.push(stuck);
+            } else if let Some(partition) = rolling.blocking_partition(view) {
+                let id = &self.plan.faults[rolling.fault].id;
+                let next = &left[0];
+                cut.push(format!(
+                    "rolling restart `{id}` still waited at {at} to stop {next}: {partition} would fall below min.insync.replicas"
+                ));
             } else if !left.is_empty() {
                 let (id, left) = (&self.plan.faults[rolling.fault].id, left.join(", "));
                 cut.push(match rolling.awaited().and_then(|host| Some((host, view.why_not_ready(host)?))) {

@@ -165,6 +165,7 @@ fn rolling(mode: RollingMode) -> FaultAction {
         replace_with: None,
         surge: false,
         await_ready: false,
+        await_min_isr: false,
     }
 }
 

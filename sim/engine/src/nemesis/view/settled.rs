@@ -126,6 +126,7 @@ impl ClusterView {
         }
         let mut read = self.caught_up_readers(partition).filter(|(reader, _)| group.members.contains(reader));
         self.has_offsets_topic()
+            && !subscribers.iter().any(|member| self.has_uncertain_work(*member))
             && (self.is_read_to_end(0, partition)
                 || read.any(|(_, next)| self.is_read_to_end(*next, partition)))
     }

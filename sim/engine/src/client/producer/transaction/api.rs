@@ -23,6 +23,14 @@ impl Producer {
         self
     }
 
+    /// Makes a Java producer [time out](Producer::time_out) when `initTransactions`, a commit or an abort has blocked
+    /// for `max.block.ms`. Otherwise the application repeats such a call. Call it after the library is set.
+    pub fn limit_calls(&mut self) {
+        if let Some(transactions) = &mut self.transactions {
+            transactions.limits_calls = self.library.is_java();
+        }
+    }
+
     /// Returns the transaction stage; `None` if the producer is not transactional.
     pub fn transaction(&self) -> Option<TransactionStage> {
         self.transactions.as_ref().map(|transactions| transactions.stage)
@@ -153,7 +161,8 @@ impl Producer {
         let is_ending =
             matches!(transactions.stage, TransactionStage::Committing | TransactionStage::Aborting);
         self.accumulator.flush(is_ending || self.is_flushing);
-        if transactions.offsets_deadline(self.config.max_block).is_some_and(|at| at <= now) {
+        transactions.track_call(now);
+        if transactions.call_deadline(self.config.max_block).is_some_and(|at| at <= now) {
             return self.time_out(out);
         }
         if transactions.drops_unsent() {

@@ -10,9 +10,6 @@
 //! One coordinator request is in flight at a time. A partition is added to the transaction before its first
 //! batch is sent, and the transaction ends after its offsets are committed and all its batches have
 //! completed. With `transaction.version` 2 the leaders add the partitions, and every EndTxn bumps the epoch.
-//!
-//! Differs from Kafka (affects results): of the calls of a transaction, only sending offsets times out after
-//! `max.block.ms`. `initTransactions`, commits and aborts wait without a limit.
 
 mod api;
 mod requests;

@@ -29,8 +29,8 @@ pub enum TransactionStage {
     Aborting,
     /// An abortable error occurred: the application must abort the transaction.
     Failed,
-    /// A fatal state: another producer has the transactional id, the coordinator fenced this one, or sending
-    /// offsets timed out.
+    /// A fatal state: another producer has the transactional id, the coordinator fenced this one, or a call
+    /// timed out.
     Fenced,
 }
 
@@ -111,6 +111,10 @@ pub(in crate::client::producer) struct TransactionManager {
     pub(super) incarnation: u32,
     pub(super) failures: u32,
     pub(super) not_before: Instant,
+    /// Whether the application gives up when `initTransactions`, a commit or an abort has blocked for `max.block.ms`.
+    pub(super) limits_calls: bool,
+    /// The stage in which such a call blocks, and since when.
+    blocked: Option<(TransactionStage, Instant)>,
 }
 
 impl TransactionManager {
@@ -133,6 +137,8 @@ impl TransactionManager {
             fenced_by: None,
             failures: 0,
             not_before: Instant::ZERO,
+            limits_calls: false,
+            blocked: None,
         }
     }
 
@@ -145,6 +151,7 @@ impl TransactionManager {
     pub(super) fn restarted(&self) -> Self {
         TransactionManager {
             incarnation: self.incarnation + 1,
+            limits_calls: self.limits_calls,
             ..TransactionManager::new(&self.coordinator.key, self.version)
         }
     }
@@ -241,13 +248,24 @@ impl TransactionManager {
         self.not_before = now + retry.after(self.failures, rng);
     }
 
-    /// Returns when sending the pending offsets times out.
-    pub fn offsets_deadline(&self, max_block: Duration) -> Option<Instant> {
-        let is_waiting = matches!(self.stage, TransactionStage::Open | TransactionStage::Committing);
-        if !is_waiting {
-            return None;
+    /// Notes the start of the call that blocks the application in the current stage, if one does.
+    pub(super) fn track_call(&mut self, now: Instant) {
+        use TransactionStage::*;
+        if !self.limits_calls || self.offsets.is_some() && self.stage == Committing {
+            self.blocked = None;
+        } else if self.blocked.is_none_or(|(stage, _)| stage != self.stage) {
+            self.blocked =
+                matches!(self.stage, Starting | Committing | Aborting).then_some((self.stage, now));
         }
-        self.offsets.as_ref().map(|offsets| offsets.since + max_block)
+    }
+
+    /// Returns when the call that blocks the application times out.
+    pub fn call_deadline(&self, max_block: Duration) -> Option<Instant> {
+        let since = match (self.stage, &self.offsets) {
+            (TransactionStage::Open | TransactionStage::Committing, Some(offsets)) => offsets.since,
+            _ => self.blocked.filter(|(stage, _)| *stage == self.stage)?.1,
+        };
+        Some(since + max_block)
     }
 
     /// Returns the end of the current backoff, if any.
@@ -270,6 +288,7 @@ impl TransactionManager {
         self.added.clear();
         (self.is_begun, self.is_commit_sent) = (false, false);
         self.offsets = None;
+        self.blocked = None;
         self.accepted.take()
     }
 }
