@@ -103,6 +103,8 @@ pub struct NodeConfig {
     pub defects: DefectSet,
     /// How far the wall clock has been set back when the node boots.
     pub wall_clock_lag: Duration,
+    /// Whether the node has run before, with this disk or another one.
+    pub is_restart: bool,
 }
 
 impl NodeConfig {

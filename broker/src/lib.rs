@@ -80,7 +80,7 @@ pub mod log;
 pub mod metadata;
 pub mod metrics;
 mod node;
-mod quota;
+pub mod quota;
 mod raft;
 mod records;
 pub mod release;

@@ -47,6 +47,7 @@ pub fn node_config(node_id: NodeId) -> NodeConfig {
         data: None,
         defects: DefectSet::none(),
         wall_clock_lag: Default::default(),
+        is_restart: false,
         timing: Default::default(),
     }
 }

@@ -4,10 +4,8 @@ use std::collections::BTreeMap;
 
 use super::ControllerContext;
 use super::api_error::ApiError;
-use crate::config::{
-    BrokerConfig, ConfigDef, TopicConfig, check_configs, check_tiering, is_security_config, split_list,
-};
-use crate::metadata::{ConfigLayers, MetadataImage, ResourceType};
+use crate::config::{ConfigDef, TopicConfig, check_configs, check_tiering, is_security_config, split_list};
+use crate::metadata::{ConfigLayers, ResourceType};
 use crate::share::OffsetReset;
 use crate::wire::ErrorCode;
 
@@ -40,20 +38,19 @@ pub(super) fn check(
         ));
     }
     if resource == ResourceType::Topic {
-        check_topic_tiering(context.image, context.settings, name, values)?;
+        check_topic_tiering(context, name, values)?;
     }
     Ok(())
 }
 
 /// Validates the tiering configs of a topic against its previous ones, if any. Fails with INVALID_CONFIG.
 pub(super) fn check_topic_tiering(
-    image: &MetadataImage,
-    settings: &BrokerConfig,
+    context: ControllerContext<'_>,
     name: &str,
     values: &BTreeMap<String, String>,
 ) -> Result<(), ApiError> {
-    let broker = super::configs::effective_broker_config(image, settings);
-    let was_tiered = TopicConfig::from_map(image.topic_config(name)).is_ok_and(|old| old.is_tiered);
+    let broker = super::configs::effective_broker_config(context);
+    let was_tiered = TopicConfig::from_map(context.image.topic_config(name)).is_ok_and(|old| old.is_tiered);
     let invalid = |reason: String| ApiError::new(ErrorCode::InvalidConfig, reason);
     let topic = TopicConfig::resolve(&broker, values).map_err(|reason| invalid(reason.to_string()))?;
     check_tiering(&topic, was_tiered, &broker).map_err(|reason| invalid(reason.to_string()))

@@ -202,14 +202,12 @@ fn check_min_isr(image: &MetadataImage, change: &ConfigRecord) -> Result<(), Api
     Err(ApiError::new(ErrorCode::InvalidConfig, format!("{reason} while ELR is enabled.")))
 }
 
-/// Returns this controller's static broker config, overlaid with any cluster-wide dynamic defaults.
-///
-/// Differs from Kafka (affects results): the controller ignores dynamic broker configs that are set on its
-/// own node id.
-pub(super) fn effective_broker_config<'a>(
-    image: &MetadataImage,
-    settings: &'a BrokerConfig,
-) -> Cow<'a, BrokerConfig> {
-    let cluster = image.broker_config(None);
-    if cluster.is_empty() { Cow::Borrowed(settings) } else { Cow::Owned(settings.with_overrides([cluster])) }
+/// Returns this controller's static broker config, overlaid with the dynamic configs of the cluster and then those
+/// of its own node id (`ConfigurationControlManager.computeEffectiveTopicConfigs`).
+pub(super) fn effective_broker_config(context: ControllerContext<'_>) -> Cow<'_, BrokerConfig> {
+    let layers = [None, context.node_id].map(|id| context.image.broker_config(id));
+    if layers.iter().all(|layer| layer.is_empty()) {
+        return Cow::Borrowed(context.settings);
+    }
+    Cow::Owned(context.settings.with_overrides(layers))
 }

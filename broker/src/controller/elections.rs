@@ -7,13 +7,14 @@ use crate::config::TopicConfig;
 use crate::defects::Defect;
 use crate::ids::{NodeId, TopicId, Uuid};
 use crate::metadata::{
-    LeaderRecoveryState, MetadataRecord, PartitionChangeRecord, PartitionRegistration, TopicImage,
+    LeaderRecoveryState, MetadataImage, MetadataRecord, PartitionChangeRecord, PartitionRegistration,
+    TopicImage,
 };
 
 /// Returns a topic's effective config. Values are validated on creation. If one is still invalid, the
 /// broker's defaults are used.
 pub(super) fn effective_topic_config(context: ControllerContext<'_>, topic: &str) -> TopicConfig {
-    let broker = effective_broker_config(context.image, context.settings);
+    let broker = effective_broker_config(context);
     let mut config =
         TopicConfig::resolve(&broker, context.image.topic_config(topic)).unwrap_or_else(|_| TopicConfig {
             min_insync_replicas: broker.min_insync_replicas,
@@ -79,13 +80,15 @@ pub(super) struct PartitionChangeBuilder<'a> {
     offline: Vec<NodeId>,
     /// A replica that was assigned to another log directory, and that directory's id.
     new_directory: Option<(NodeId, Uuid)>,
+    /// The metadata before the change.
+    image: &'a MetadataImage,
 }
 
 impl<'a> PartitionChangeBuilder<'a> {
     /// Creates a builder that changes nothing yet. The election type is online or unclean, depending on the
     /// topic's config.
     pub(super) fn new(
-        context: ControllerContext<'_>,
+        context: ControllerContext<'a>,
         topic: &TopicImage,
         number: i32,
         partition: &'a PartitionRegistration,
@@ -97,6 +100,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         PartitionChangeBuilder {
             offline: partition.replicas.iter().copied().filter(is_offline).collect(),
             new_directory: None,
+            image: context.image,
             topic_id: topic.id,
             number,
             partition,
@@ -132,10 +136,10 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
-    /// Sets a replica's log directory. If the directory is offline, the replica is removed from the ISR.
+    /// Sets a replica's log directory. If the directory is offline, the replica is removed from the ISR. One that
+    /// comes online cannot lead before the next change (`ReplicationControlManager.LeaderAcceptor`).
     pub(super) fn directory(mut self, replica: NodeId, directory: Uuid, is_online: bool) -> Self {
         self.new_directory = Some((replica, directory));
-        self.offline.retain(|id| *id != replica);
         if !is_online {
             self.offline.push(replica);
             self.target_isr.retain(|id| *id != replica);
@@ -149,9 +153,11 @@ impl<'a> PartitionChangeBuilder<'a> {
             return None;
         }
         let of = |id: &NodeId| {
-            self.new_directory
-                .filter(|(new_directory, _)| new_directory == id)
-                .map_or(self.partition.directory(*id), |(_, to)| to)
+            if !self.partition.replicas.contains(id) {
+                return self.image.default_directory(*id);
+            }
+            let moved = self.new_directory.filter(|(replica, _)| replica == id);
+            moved.map_or(self.partition.directory(*id), |(_, to)| to)
         };
         Some(self.target.replicas.iter().map(of).collect()).filter(|now| *now != self.partition.directories)
     }
@@ -354,12 +360,12 @@ pub(super) fn registration(replicas: &[i32], isr: &[i32], leader: Option<i32>) -
 /// Returns a change builder for partition 0 of a topic without configs.
 #[cfg(test)]
 pub(super) fn change_of(partition: &PartitionRegistration) -> PartitionChangeBuilder<'_> {
-    let (image, settings) =
-        (crate::metadata::MetadataImage::default(), crate::config::BrokerConfig::default());
+    let image = Box::leak(Box::default());
+    let settings = Box::leak(Box::default());
+    let defects = Box::leak(Box::default());
     let topic =
         TopicImage { name: "t".into(), id: crate::ids::Uuid::from_u128(5), partitions: Default::default() };
-    let context =
-        ControllerContext { image: &image, settings: &settings, defects: &crate::defects::DefectSet::none() };
+    let context = ControllerContext { image, node_id: None, settings, defects };
     PartitionChangeBuilder::new(context, &topic, 0, partition)
 }
 

@@ -43,8 +43,8 @@ pub(super) fn eligible_after(
 /// leaderless, and kept until there is a leader again or it is no longer a replica. The ISR need not be
 /// empty: its members may be in failed log directories. Source: `maybeUpdateLastKnownLeader`.
 ///
-/// Differs from Kafka (affects results): after eligible leader replicas are disabled, a partition forgets its
-/// last known leader once it has a leader. Kafka keeps it.
+/// Differs from Kafka: after eligible leader replicas are disabled, a partition forgets its last known leader
+/// once it has a leader. Kafka keeps it.
 pub(super) fn last_known_after(
     before: &PartitionRegistration,
     replicas: &[NodeId],
@@ -126,7 +126,12 @@ mod tests {
         p.elr = nodes(&[2]);
         let partitions = [(0, registration(&[1, 2], &[1], Some(1))), (1, p)].into_iter().collect();
         image.topics.insert(id, TopicImage { name: "t".into(), id, partitions });
-        let context = ControllerContext { image: &image, settings: &settings, defects: &DefectSet::none() };
+        let context = ControllerContext {
+            image: &image,
+            node_id: None,
+            settings: &settings,
+            defects: &DefectSet::none(),
+        };
         let change = PartitionChangeRecord { elr: Some(vec![]), ..PartitionChangeRecord::new(id, 1) };
         assert_eq!(clear(context, Some("t")), [change.clone().into()]);
         assert_eq!(clear(context, None), [change.into()]);

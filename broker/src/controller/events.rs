@@ -22,7 +22,7 @@ pub fn apply_committed(
 ) -> Option<MetadataEvent> {
     let before = PreviousState::of(image, record);
     image.apply(offset, record, delta);
-    let context = ControllerContext { image, settings, defects };
+    let context = ControllerContext { image, node_id: None, settings, defects };
     match record {
         MetadataRecord::RegisterBroker(r) => {
             if before.is_new_registration {

@@ -175,8 +175,8 @@ impl Update<'_> {
 
     /// Checks that this controller and every registered broker support the level, whether the broker runs or not.
     ///
-    /// Differs from Kafka (affects results): controllers do not register, so the other controllers are not asked. A
-    /// run in which one of them would refuse a level is INCONCLUSIVE.
+    /// Limit (simulation): controllers do not register, so the other controllers are not asked. A run in which
+    /// one of them would refuse a level is INCONCLUSIVE.
     fn check_support(&self) -> Result<(), String> {
         if !Release::LATEST.features().any(|name| name == self.name) {
             return Err("Unsupported feature.".into());
@@ -287,7 +287,7 @@ mod tests {
             });
             let request = UpdateFeaturesRequest::default().with_feature_updates(updates.collect());
             let (settings, defects) = (&BrokerConfig::default(), &DefectSet::none());
-            let context = ControllerContext { image: &self.image, settings, defects };
+            let context = ControllerContext { image: &self.image, node_id: None, settings, defects };
             let result = update_features(context, &mut self.kraft_version, 1, &request);
             let crate::wire::Response::UpdateFeatures(response) = result.response else {
                 panic!("{result:?}")

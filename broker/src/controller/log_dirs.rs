@@ -16,9 +16,6 @@ use crate::wire::{ErrorCode, NO_ERROR};
 /// Handles an AssignReplicasToDirs request. Errors: STALE_BROKER_EPOCH, and per partition UNKNOWN_TOPIC_ID,
 /// UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER. Source:
 /// `ReplicationControlManager.handleAssignReplicasToDirs`.
-///
-/// Differs from Kafka (affects results): a replica that AssignReplicasToDirs brings online can be elected in
-/// the same change. In Kafka it waits for the next election.
 pub(super) fn assign(
     context: ControllerContext<'_>,
     request: &AssignReplicasToDirsRequest,

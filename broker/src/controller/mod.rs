@@ -75,6 +75,7 @@ pub use topics::MAX_PARTITIONS_PER_REQUEST;
 
 use crate::config::BrokerConfig;
 use crate::defects::DefectSet;
+use crate::ids::NodeId;
 use crate::metadata::{MetadataImage, MetadataRecord};
 use crate::wire::{Request, Response};
 pub(crate) use placement::Placer;
@@ -84,6 +85,8 @@ pub(crate) use placement::Placer;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ControllerContext<'a> {
     pub image: &'a MetadataImage,
+    /// The controller's node id, if the dynamic configs of that id apply.
+    pub node_id: Option<NodeId>,
     pub settings: &'a BrokerConfig,
     pub defects: &'a DefectSet,
 }
@@ -105,7 +108,7 @@ pub(crate) fn evaluate_admin_request(
     request: &Request,
 ) -> Option<ControllerResult> {
     Some(match request {
-        Request::CreateTopics(r) => topics::create_topics(context.image, context.settings, placer, rng, r),
+        Request::CreateTopics(r) => topics::create_topics(context, placer, rng, r),
         Request::DeleteTopics(r) => topics::delete_topics(context.image, version, r),
         Request::CreatePartitions(r) => partitions::create_partitions(context, placer, rng, r),
         Request::AlterConfigs(r) => legacy_configs::replace_configs(context, r),

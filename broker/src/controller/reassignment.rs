@@ -60,19 +60,16 @@ impl Assignment {
     }
 
     /// Returns the intermediate assignment of a reassignment to `target`: the target replicas, then those
-    /// being removed (`PartitionReassignmentReplicas`).
-    ///
-    /// Differs from Kafka (affects results): a replica that an earlier reassignment was adding stays marked
-    /// as adding if the new target also contains it. Kafka compares with all current replicas and unmarks it,
-    /// so a cancellation would keep it.
+    /// being removed. The replicas that an earlier reassignment is adding count as present, and its lists are
+    /// replaced only by lists that are not empty (`ReplicationControlManager.changePartitionReassignment`).
     fn reassigning_to(target: &[NodeId], partition: &PartitionRegistration) -> Self {
         let current = &partition.replicas;
-        let is_new = |n: &NodeId| !current.contains(n) || partition.adding.contains(n);
+        let adding: Vec<NodeId> = target.iter().copied().filter(|n| !current.contains(n)).collect();
         let removing: Vec<NodeId> = current.iter().copied().filter(|n| !target.contains(n)).collect();
         Assignment {
             replicas: target.iter().chain(&removing).copied().collect(),
-            adding: target.iter().copied().filter(is_new).collect(),
-            removing,
+            adding: if adding.is_empty() { partition.adding.clone() } else { adding },
+            removing: if removing.is_empty() { partition.removing.clone() } else { removing },
         }
     }
 
@@ -379,12 +376,24 @@ mod tests {
     }
 
     #[test]
-    fn a_second_reassignment_takes_over_from_the_first() {
+    fn a_second_reassignment_counts_the_replicas_of_the_first_as_present() {
         let mut p = partition(&[1, 2], &[1, 2], 1);
         reassign(&mut p, &[1, 3]);
         reassign(&mut p, &[1, 3, 4]);
-        assert_eq!((&p.adding, &p.removing), (&nodes(&[3, 4]), &nodes(&[2])));
-        reassign(&mut p, &[1, 2]);
-        assert_eq!((p.replicas, p.adding, p.removing), (nodes(&[1, 2]), vec![], vec![]));
+        assert_eq!((&p.adding, &p.removing), (&nodes(&[4]), &nodes(&[2])));
+    }
+
+    /// Source: Kafka 4.4.0 (`findings/replaced-reassignment-keeps-old-lists.sh`).
+    #[test]
+    fn a_second_reassignment_keeps_the_lists_that_it_would_empty() {
+        let after = |target| {
+            let mut p = partition(&[0], &[0], 0);
+            reassign(&mut p, &[1]);
+            reassign(&mut p, target);
+            alter_isr(&mut p, &[0, 1]);
+            (p.replicas, p.adding, p.removing)
+        };
+        assert_eq!(after(&[0]), (nodes(&[0, 1]), nodes(&[1]), nodes(&[1])));
+        assert_eq!(after(&[0, 1]), (nodes(&[1]), vec![], vec![]));
     }
 }

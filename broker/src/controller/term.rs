@@ -36,6 +36,7 @@ use crate::wire::{Request, Response};
 #[derive(Debug)]
 pub(super) struct Term {
     cluster_id: String,
+    node_id: NodeId,
     settings: BrokerConfig,
     defects: DefectSet,
     timing: ProcessTiming,
@@ -92,6 +93,7 @@ impl Term {
         rng.set_stream(u64::from(epoch.unsigned_abs()));
         let mut term = Term {
             cluster_id: config.cluster_id.clone(),
+            node_id: config.node_id,
             settings: config.broker.clone(),
             defects: config.defects.clone(),
             timing: config.timing,
@@ -144,7 +146,12 @@ impl Term {
     }
 
     fn context(&self) -> ControllerContext<'_> {
-        ControllerContext { image: &self.current, settings: &self.settings, defects: &self.defects }
+        ControllerContext {
+            image: &self.current,
+            node_id: Some(self.node_id),
+            settings: &self.settings,
+            defects: &self.defects,
+        }
     }
 
     /// Ends the term and fails all pending requests with NOT_CONTROLLER. Returns the term's image, whose
@@ -252,6 +259,7 @@ impl Term {
             _ => {
                 let context = ControllerContext {
                     image: &self.current,
+                    node_id: Some(self.node_id),
                     settings: &self.settings,
                     defects: &self.defects,
                 };

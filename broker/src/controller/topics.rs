@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use rand::Rng;
 
-use super::ControllerResult;
 use super::api_error::ApiError;
 use super::placement::Placer;
 use super::topic_rules::{check_assignments, check_name};
+use super::{ControllerContext, ControllerResult};
 use crate::collections::VecSet;
 use crate::config::{self, BrokerConfig, ConfigDef};
 use crate::ids::{METADATA_TOPIC_ID, NodeId, TopicId};
@@ -63,12 +63,12 @@ fn requested_partitions(settings: &BrokerConfig, requested: &CreatableTopic) -> 
 /// Differs from Kafka: only partitions count towards the size limit of a CreateTopics request, not topics and
 /// configs.
 pub(super) fn create_topics(
-    image: &MetadataImage,
-    settings: &BrokerConfig,
+    context: ControllerContext<'_>,
     placer: Placer,
     rng: &mut impl Rng,
     request: &CreateTopicsRequest,
 ) -> ControllerResult {
+    let ControllerContext { image, settings, .. } = context;
     let mut records = Vec::new();
     let mut results = Vec::with_capacity(request.topics.len());
     let mut seen = VecSet::new();
@@ -84,7 +84,7 @@ pub(super) fn create_topics(
         let topic = if repeated.contains(name) {
             Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
         } else {
-            total.clone().and_then(|()| new_topic(image, settings, placer, rng, requested))
+            total.clone().and_then(|()| new_topic(context, placer, rng, requested))
         };
         let result = CreatableTopicResult::default().with_name(requested.name.clone());
         results.push(match topic {
@@ -106,15 +106,15 @@ fn with_error(result: CreatableTopicResult, error: ApiError) -> CreatableTopicRe
 }
 
 fn new_topic(
-    image: &MetadataImage,
-    settings: &BrokerConfig,
+    context: ControllerContext<'_>,
     placer: Placer,
     rng: &mut impl Rng,
     requested: &CreatableTopic,
 ) -> Result<NewTopic, ApiError> {
+    let ControllerContext { image, settings, .. } = context;
     check_name(image, &requested.name)?;
     let configs = check_configs(requested)?;
-    super::config_rules::check_topic_tiering(image, settings, &requested.name, &configs)?;
+    super::config_rules::check_topic_tiering(context, &requested.name, &configs)?;
     let replicas = if requested.assignments.is_empty() {
         let (partitions, replication_factor) = check_numbers(settings, requested)?;
         placer.place(image, None, partitions, replication_factor, rng)?
@@ -203,7 +203,7 @@ pub(super) fn initial_partition_record(
         removing: Vec::new(),
         elr: Vec::new(),
         last_known_elr: Vec::new(),
-        directories: Vec::new(),
+        directories: replicas.iter().map(|id| image.default_directory(*id)).collect(),
     }
 }
 

@@ -61,6 +61,7 @@ mod tests {
             let settings = BrokerConfig { unclean_leader_election, ..BrokerConfig::default() };
             elect_unclean_leaders(ControllerContext {
                 image: &image,
+                node_id: None,
                 settings: &settings,
                 defects: &DefectSet::none(),
             })

@@ -21,8 +21,8 @@
 //! Differs from Kafka: a coordinator keeps two copies of its state, for written and for committed records,
 //! instead of snapshots to roll back to. A failed append changes neither.
 //!
-//! Differs from Kafka (affects results): a coordinator writes each operation at once as its own batch. There
-//! is no `group.coordinator.append.linger.ms`.
+//! Differs from Kafka: a coordinator writes each operation at once as its own batch. There is no
+//! `group.coordinator.append.linger.ms`.
 
 mod active;
 mod entry;

@@ -1,7 +1,4 @@
 //! Handles ConsumerGroupHeartbeat requests by applying them to the consumer group that they name.
-//!
-//! Differs from Kafka (affects results): a fenced static member of a consumer group can rejoin with its own
-//! id at once, without waiting for its session to expire.
 
 use std::sync::Arc;
 

@@ -144,8 +144,8 @@ fn records_of(id: &Arc<str>, records: Vec<ConsumerRecord>) -> impl Iterator<Item
 /// has no protocol yet (`ConsumerGroup.fromClassicGroup`, seen with Kafka 4.4.0); or an error from
 /// [`ConsumerGroup::admit`]. The group is then unchanged.
 ///
-/// Differs from Kafka (affects results): a failed upgrade of a classic group does not tell the members with a
-/// pending JoinGroup to rejoin.
+/// Differs from Kafka: a failed upgrade of a classic group does not tell the members with a pending JoinGroup
+/// to rejoin.
 pub(super) fn upgrade(
     groups: &mut Groups,
     members: &mut Members,

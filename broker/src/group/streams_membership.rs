@@ -1,7 +1,7 @@
 //! Handles StreamsGroupHeartbeat and StreamsGroupDescribe requests.
 //!
-//! Differs from Kafka (affects results): after a streams group's initial rebalance delay, tasks are assigned
-//! at the next heartbeat, not by a timer.
+//! Differs from Kafka: after a streams group's initial rebalance delay, tasks are assigned at the next
+//! heartbeat, not by a timer.
 //!
 //! Differs from Kafka: if an internal topic of a streams group cannot be created, members are told that it is
 //! missing but not why.
@@ -10,11 +10,11 @@
 //! assignment again, as in consumer groups (KAFKA-16367). Kafka sends it once, so an instance can be left
 //! without its tasks.
 //!
-//! Differs from Kafka (affects results): a member with `application.server` is told about missing or
-//! mismatched topics like any other. Kafka returns UNKNOWN_SERVER_ERROR.
+//! Differs from Kafka: a member with `application.server` is told about missing or mismatched topics like any
+//! other. Kafka returns UNKNOWN_SERVER_ERROR.
 //!
-//! Differs from Kafka (affects results): an endpoint or shutdown request in the heartbeat that creates a
-//! streams group takes effect, as in later heartbeats. Kafka discards it.
+//! Differs from Kafka: an endpoint or shutdown request in the heartbeat that creates a streams group takes
+//! effect, as in later heartbeats. Kafka discards it.
 
 use std::sync::Arc;
 

@@ -21,8 +21,8 @@ pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 /// Reads a checkpoint file. A missing, unreadable or malformed file is treated as empty, because checkpoints
 /// are only hints.
 ///
-/// Differs from Kafka (affects results): a malformed offset checkpoint file counts as empty. Kafka takes the
-/// log directory offline.
+/// Differs from Kafka: a malformed offset checkpoint file counts as empty. Kafka takes the log directory
+/// offline. No fault leaves such a file, because it is replaced atomically.
 pub fn read_offset_checkpoint(path: &str, disk: &dyn Disk) -> VecMap<TopicPartition, Offset> {
     let content = disk.read_file(path).ok().flatten();
     content.and_then(|bytes| parse(std::str::from_utf8(&bytes).ok()?)).unwrap_or_default()

@@ -7,10 +7,7 @@
 //! process crash at any point therefore loses nothing, and a power loss loses nothing that was flushed.
 //!
 //! Differs from Kafka: a move between log directories copies files byte for byte, whereas Kafka appends
-//! batches to a log in a `-future` directory.
-//!
-//! Differs from Kafka (affects results): a move between log directories that a restart interrupts is not
-//! resumed.
+//! batches to a log in a `-future` directory. After a restart, the move begins again at the first byte.
 
 use bytes::Bytes;
 
@@ -227,6 +224,11 @@ pub fn has_leftover(log_dir: LogDir, id: &LogId, disk: &dyn Disk) -> bool {
     let dir = directory(log_dir, &id.partition);
     let owner = disk.read_file(&metadata_path(&dir)).ok().flatten().and_then(|text| parse_metadata(&text));
     owner.is_none_or(|owner| owner == id.topic_id) && !disk.list(&dir).is_empty()
+}
+
+/// Returns whether the [leftover files](has_leftover) in `log_dir` are of a move to it that has not completed.
+pub fn is_unfinished_copy(log_dir: LogDir, partition: &TopicPartition, disk: &dyn Disk) -> bool {
+    matches!(disk.read_file(&metadata_path(&directory(log_dir, partition))), Ok(None))
 }
 
 /// Removes a partition's leftover files and checkpoint entries from `log_dir`.

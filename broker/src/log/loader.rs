@@ -12,8 +12,8 @@
 //! back to a first segment, and its predecessors. Data in a segment at or beyond the next segment's base
 //! offset predates a truncation and is dropped. All other segments are deleted.
 //!
-//! Differs from Kafka (affects results): the leader epoch cache is rebuilt from the batches, so it cannot be
-//! stale. `leader-epoch-checkpoint` is read only for gaps left by compaction.
+//! Limit (simulation): the leader epoch cache is rebuilt from the batches, so it cannot be stale.
+//! `leader-epoch-checkpoint` is read only for gaps left by compaction.
 
 use super::cleaner::{Extents, extents_path, finish_swaps};
 use super::error::LogError;

@@ -75,7 +75,7 @@ pub use cleaner::{CleaningStatus, CompactionSettings, DirtyRange};
 pub(crate) use compression::ZSTD;
 pub use compression::{Codec, readable_batches};
 pub use error::{AppendError, LogError, RecordValidationError};
-pub use future::{FutureLog, MoveStatus, has_leftover, remove_leftover};
+pub use future::{FutureLog, MoveStatus, has_leftover, is_unfinished_copy, remove_leftover};
 pub use leader_epochs::{EpochEnd, EpochEntry, LeaderEpochCache};
 pub use log_dir::{LogDir, LogLocation};
 pub(crate) use packing::PackedAppends;

@@ -104,9 +104,9 @@ impl ProducerStates {
     /// reaches a leader ahead of an earlier one is therefore appended first, and the earlier one can only
     /// time out or be appended out of order (KAFKA-14312, KAFKA-15591, KAFKA-19880).
     ///
-    /// Differs from Kafka (affects results): a transactional producer must start at sequence 0 in a
-    /// partition, unless records were deleted from it or a producer has expired. Kafka requires that always
-    /// with `transaction.version` 2, and otherwise only the lowest sequence that it has tried to verify.
+    /// Differs from Kafka: a transactional producer must start at sequence 0 in a partition, unless records
+    /// were deleted from it or a producer has expired. Kafka requires that always with `transaction.version` 2,
+    /// and otherwise only the lowest sequence that it has tried to verify.
     ///
     /// # Errors
     ///

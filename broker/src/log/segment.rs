@@ -1,7 +1,7 @@
 //! A segment file and its index.
 //!
-//! Differs from Kafka (affects results): a segment's index exists only in memory, and is rebuilt when the log
-//! is opened. There are no `.index` or `.timeindex` files that could be corrupt or use disk space.
+//! Limit (simulation): a segment's index exists only in memory, and is rebuilt when the log is opened. There
+//! are no `.index` or `.timeindex` files that could be corrupt or use disk space.
 
 use bytes::Bytes;
 

@@ -11,11 +11,11 @@
 //! Differs from Kafka: each log has its own file for the log start offset, instead of one checkpoint for all
 //! logs.
 //!
-//! Differs from Kafka (affects results): the log start offset of a tiered log is written on every advance, so
-//! a crash does not revert it.
+//! Differs from Kafka: the log start offset of a tiered log is written on every advance, so a crash does not
+//! revert it.
 //!
-//! Differs from Kafka (affects results): the segments below a log start offset are deleted at its checkpoint,
-//! if that comes before the next retention check.
+//! Differs from Kafka: the segments below a log start offset are deleted at its checkpoint, if that comes
+//! before the next retention check.
 
 use super::cleaner::DELETED;
 use super::error::LogError;

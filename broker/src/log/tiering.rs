@@ -201,8 +201,8 @@ impl PartitionLog {
 
     /// Truncates all local records, and the remote ones from `to` on.
     ///
-    /// Differs from Kafka (affects results): a truncation of a tiered log below its local log start offset
-    /// keeps the log start offset and the leader epochs.
+    /// Differs from Kafka: a truncation of a tiered log below its local log start offset keeps the log start
+    /// offset and the leader epochs.
     pub(super) fn truncate_to_remote_prefix(
         &mut self,
         to: Offset,

@@ -5,9 +5,9 @@
 //! appended to: the next append rolls a segment in a new generation. This lets recovery determine which files
 //! belong together (see `loader.rs`).
 //!
-//! Differs from Kafka (affects results): after a truncation or a crash, appends go to a new segment, so a
-//! power failure cannot mix old and new records in one file. Kafka appends to the same segment. Reading across
-//! that point therefore takes one more fetch.
+//! Differs from Kafka: after a truncation or a crash, appends go to a new segment, so a power failure cannot
+//! mix old and new records in one file. Kafka appends to the same segment. Reading across that point therefore
+//! takes one more fetch.
 
 use super::error::LogError;
 use super::partition_log::PartitionLog;
@@ -28,11 +28,11 @@ impl PartitionLog {
     /// If no record remains, the log is reset to the lower of `to` and its log start offset. Source:
     /// `UnifiedLog.truncateTo`, LOG-6.
     ///
-    /// Differs from Kafka (affects results): a truncation to an offset inside a batch or a gap is rounded
-    /// down to the end of the previous batch, which becomes the log end offset.
+    /// Differs from Kafka: a truncation to an offset inside a batch or a gap is rounded down to the end of the
+    /// previous batch, which becomes the log end offset.
     ///
-    /// Differs from Kafka (affects results): producer state is rebuilt from the batch headers in the log, not
-    /// from snapshot files.
+    /// Differs from Kafka: producer state is rebuilt from the batch headers in the log, not from snapshot
+    /// files.
     ///
     /// # Errors
     ///

@@ -137,8 +137,7 @@ impl fmt::Display for QuotaEntity {
 
 /// The type of a quota.
 ///
-/// Differs from Kafka (affects results): only byte rate quotas are enforced. The others are stored and
-/// reported.
+/// Limit (simulation): only byte rate quotas are enforced. The others are stored and reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum QuotaKey {
     /// Bytes per second that are fetched from each broker.

@@ -15,10 +15,12 @@ pub const TRANSACTION_VERSION: &str = "transaction.version";
 /// The feature that enables voter set changes (KIP-853). Its level is stored in Raft control records, not in
 /// metadata records.
 ///
-/// Differs from Kafka (affects results): a quorum without a configured `kraft.version` is static until its
-/// first voter change, which performs the upgrade to level 1. At level 1 the voters get their directory ids
-/// when they first fetch, not when they are formatted.
+/// Differs from Kafka: a quorum without a configured `kraft.version` is static until its first voter change,
+/// which performs the upgrade to level 1. At level 1 the voters get their directory ids when they first fetch,
+/// not when they are formatted.
 pub const KRAFT_VERSION: &str = "kraft.version";
+/// The first `metadata.version` that records the log directory of each replica, 3.7-IV2 (KIP-858).
+pub(super) const DIRECTORY_ASSIGNMENT_VERSION: i16 = 17;
 
 /// Returns the lowest `metadata.version` at which a feature can have this level. Source:
 /// `EligibleLeaderReplicasVersion.dependencies`.

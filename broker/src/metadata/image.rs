@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::UNASSIGNED_DIR;
 use super::client_quotas::ClientQuotas;
 use super::committed::CommittedBatch;
 use super::delta::MetadataDelta;
+use super::features::{DIRECTORY_ASSIGNMENT_VERSION, METADATA_VERSION};
 use super::frame::RecordError;
 use super::migration::ZkMigrationState;
 use super::record::{
@@ -280,6 +282,20 @@ impl MetadataImage {
     /// Returns a broker's registration, if it is registered.
     pub fn broker(&self, id: NodeId) -> Option<&BrokerRegistration> {
         self.brokers.get(&id)
+    }
+
+    /// Returns whether the metadata records the log directory of each replica (KIP-858).
+    pub fn assigns_directories(&self) -> bool {
+        self.features.get(METADATA_VERSION).is_some_and(|level| *level >= DIRECTORY_ASSIGNMENT_VERSION)
+    }
+
+    /// Returns the log directory of a new replica: the broker's only one, or else none yet
+    /// (`ClusterControlManager.defaultDir`).
+    pub fn default_directory(&self, id: NodeId) -> Uuid {
+        match self.broker(id).map(|broker| &broker.log_dirs[..]) {
+            Some([only]) if self.assigns_directories() => *only,
+            _ => UNASSIGNED_DIR,
+        }
     }
 
     /// Returns whether the broker may lead and join an ISR: it is registered, unfenced and not shutting down.

@@ -65,8 +65,8 @@ impl<'a> ConfigLayers<'a> {
     /// Returns the cluster-wide dynamic defaults. With ELR enabled they always include `min.insync.replicas`
     /// (KIP-966).
     ///
-    /// Differs from Kafka (affects results): the initial cluster-wide `min.insync.replicas` is not a metadata
-    /// record, but comes from each node's static config.
+    /// Differs from Kafka: the initial cluster-wide `min.insync.replicas` is not a metadata record. Every node
+    /// has the first controller's value in its static config.
     pub fn cluster_defaults(image: &MetadataImage, static_config: &BrokerConfig) -> BTreeMap<String, String> {
         let mut values = image.broker_config(None).clone();
         if image.features.contains_key(ELIGIBLE_LEADER_REPLICAS) {

@@ -56,8 +56,8 @@ pub(super) struct BrokerRole {
 
 /// Returns the metadata with which a broker starts.
 ///
-/// Differs from Kafka (affects results): in ZooKeeper mode, a broker uses the configured partition counts of
-/// the coordinators' topics. Kafka reads them from ZooKeeper if the topics exist.
+/// Differs from Kafka: in ZooKeeper mode, a broker uses the configured partition counts of the coordinators'
+/// topics. Kafka reads them from ZooKeeper if the topics exist.
 fn empty_image(config: &NodeConfig) -> MetadataImage {
     let mut image = MetadataImage::default();
     if config.coordination() == Coordination::ZooKeeper {

@@ -1,7 +1,7 @@
 //! This node's outgoing connections, one per (caller, peer), with correlation ids and request timeouts.
 //!
-//! Differs from Kafka (affects results): connections between nodes have no reconnect backoff. A request whose
-//! connection cannot be opened fails immediately, and each sender has its own retry backoff.
+//! Differs from Kafka: connections between nodes have no reconnect backoff. A request whose connection cannot
+//! be opened fails immediately, and each sender has its own retry backoff.
 
 use std::collections::VecDeque;
 

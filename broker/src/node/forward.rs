@@ -3,8 +3,8 @@
 //! Differs from Kafka: there is no Envelope request (KIP-590), since a broker authorizes an admin request
 //! before it forwards it.
 //!
-//! Differs from Kafka (affects results): an admin request that cannot be forwarded to the controller fails
-//! with NOT_CONTROLLER, which clients retry.
+//! Differs from Kafka: an admin request that cannot be forwarded to the controller fails with NOT_CONTROLLER,
+//! which clients retry.
 
 use crate::collections::VecMap;
 use crate::controller::not_controller::not_controller;

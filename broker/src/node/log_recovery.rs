@@ -4,8 +4,8 @@
 //! afterwards. Recovery does not advance the recovery points, so a broker that is stopped meanwhile starts again
 //! from the beginning (`LogLoader.recoverLog`).
 //!
-//! Differs from Kafka (affects results): log recovery repairs the logs at boot, and the broker then waits for
-//! as long as it would take. It ignores a dynamic `num.recovery.threads.per.data.dir`.
+//! Differs from Kafka: log recovery repairs the logs at boot, and the broker then waits for as long as it would
+//! take. It ignores a dynamic `num.recovery.threads.per.data.dir`.
 
 use crate::config::{DataVolumes, NodeConfig};
 use crate::log::LogDir;

@@ -169,8 +169,7 @@ impl Node {
     /// Sets how far the wall clock lags the monotonic clock in total. Logs use the wall clock to timestamp,
     /// validate, delete and compact records.
     ///
-    /// Differs from Kafka (affects results): a wall clock that is set back does not affect timers and
-    /// coordinators.
+    /// Limit (simulation): a wall clock that is set back does not affect timers and coordinators.
     pub fn set_wall_clock_lag(&mut self, lag: Duration) {
         if let Some(broker) = &mut self.broker {
             broker.replica.set_wall_clock_lag(lag);

@@ -102,7 +102,7 @@ impl Node {
             Request::Produce(request) => broker.produce(to, *request, now, disk, out),
             Request::TxnOffsetCommit(request) => broker.txn_offset_commit(to, *request, now, disk, out),
             Request::Fetch(request) => {
-                let client = self.server.client_id(to.connection);
+                let client = self.server.client_identity(to.connection);
                 broker.with_replica(now, disk, out, |replica, scope| {
                     replica.fetch(to, client, *request, scope)
                 });

@@ -194,8 +194,8 @@ impl Amendment {
 
 /// Makes a full Fetch request sessionless, and returns the error for an incremental one.
 ///
-/// Differs from Kafka (affects results): a client to which ACLs apply gets no fetch session, as if the cache
-/// were full. Each of its requests then names all its topics, so that they can be authorized.
+/// Differs from Kafka: a client to which ACLs apply gets no fetch session, as if the cache were full. Each of
+/// its requests then names all its topics, so that they can be authorized.
 fn end_fetch_session(request: &mut Request) -> Option<ErrorCode> {
     let Request::Fetch(fetch) = request else { return None };
     if !matches!(fetch.session_epoch, SESSIONLESS_EPOCH | 0) {

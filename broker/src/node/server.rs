@@ -11,6 +11,7 @@ use bytes::Bytes;
 use super::screen::Amendment;
 use crate::collections::VecMap;
 use crate::io::{ConnectionId, Effect, Effects, Listener};
+use crate::quota::ClientIdentity;
 use crate::rpc::ReplyTo;
 use crate::security::Session;
 use crate::time::{Instant, TimerQueue};
@@ -112,11 +113,18 @@ impl Server {
         self.connections.get(&connection).and_then(|accepted| accepted.client_id.as_deref()).unwrap_or("")
     }
 
-    /// Returns the client id (see [`Server::client_id`]) and the size in bytes of the connection's last
-    /// request.
-    pub fn last_request(&self, connection: ConnectionId) -> (&str, usize) {
-        let bytes = self.connections.get(&connection).map_or(0, |accepted| accepted.request_bytes);
-        (self.client_id(connection), bytes)
+    /// Returns the sender of the connection's last request.
+    pub fn client_identity(&self, connection: ConnectionId) -> ClientIdentity {
+        let Some(accepted) = self.connections.get(&connection) else { return ClientIdentity::default() };
+        ClientIdentity {
+            principal: accepted.session.as_ref().map(|session| session.principal.clone()),
+            client_id: accepted.client_id.clone().unwrap_or_default(),
+        }
+    }
+
+    /// Returns the size in bytes of the connection's last request.
+    pub fn request_bytes(&self, connection: ConnectionId) -> usize {
+        self.connections.get(&connection).map_or(0, |accepted| accepted.request_bytes)
     }
 
     /// Mutes a connection until `until`.

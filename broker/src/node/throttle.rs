@@ -23,7 +23,8 @@ impl Node {
         }
         let throttled = match (to.api_key, response) {
             (ApiKey::Produce, response) => {
-                let (client, bytes) = self.server.last_request(to.connection);
+                let client = &self.server.client_identity(to.connection);
+                let bytes = self.server.request_bytes(to.connection);
                 let throttled = broker.producer_quota.record(client, bytes, quotas, now);
                 out.observe(broker.producer_quota.observation(client, bytes, throttled));
                 if let Some(Response::Produce(body)) = response {

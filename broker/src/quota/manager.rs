@@ -1,25 +1,38 @@
 //! Enforces one type of client quota on one broker.
 
+use std::sync::Arc;
+
 use super::rate::{Rate, Window};
 use crate::collections::VecMap;
 use crate::config::BrokerConfig;
 use crate::metadata::{ClientQuotas, Quota, QuotaEntity, QuotaKey, QuotaName};
 use crate::time::{Duration, Instant};
 use crate::trace::Observation;
+use crate::wire::StrBytes;
 
-/// `KafkaPrincipal.ANONYMOUS`: the principal of unauthenticated clients.
-///
-/// Differs from Kafka (affects results): for quotas, every client is the user ANONYMOUS, even if it has
-/// authenticated.
-const ANONYMOUS: &str = "ANONYMOUS";
+/// The sender of a request, by which its quota is chosen.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ClientIdentity {
+    /// The principal of a client that has a session, such as `User:alice`.
+    pub principal: Option<Arc<str>>,
+    /// `client.id`.
+    pub client_id: StrBytes,
+}
+
+impl ClientIdentity {
+    /// Returns the name of the principal. Without one it is that of `KafkaPrincipal.ANONYMOUS`.
+    fn user(&self) -> &str {
+        self.principal.as_ref().and_then(|principal| principal.strip_prefix("User:")).unwrap_or("ANONYMOUS")
+    }
+}
 
 /// The user and client id that share a rate. Each is empty if the applicable quota is not scoped to it.
-type RateKey = (&'static str, String);
+type RateKey = (String, String);
 
 /// The tracker of clients' byte rates, which computes their throttle times (`ClientQuotaManager`).
 ///
-/// Differs from Kafka (affects results): only the byte rates of clients with a quota are tracked. Kafka
-/// tracks all clients from the time the first quota is set until the broker restarts.
+/// Differs from Kafka: only the byte rates of clients with a quota are tracked. Kafka tracks all clients from
+/// the time the first quota is set until the broker restarts.
 #[derive(Debug)]
 pub struct ClientQuotaManager {
     key: QuotaKey,
@@ -39,8 +52,14 @@ impl ClientQuotaManager {
 
     /// Records `bytes` and returns the client's throttle time, which is zero if it is within its quota or has
     /// none.
-    pub fn record(&mut self, client_id: &str, bytes: usize, quotas: &ClientQuotas, now: Instant) -> Duration {
-        let Some((rate_key, limit)) = self.quota(client_id, quotas) else { return Duration::ZERO };
+    pub fn record(
+        &mut self,
+        client: &ClientIdentity,
+        bytes: usize,
+        quotas: &ClientQuotas,
+        now: Instant,
+    ) -> Duration {
+        let Some((rate_key, limit)) = self.quota(client, quotas) else { return Duration::ZERO };
         let window = self.window;
         if !self.rates.contains_key(&rate_key) {
             // An idle rate is equivalent to a new one, so drop it.
@@ -55,14 +74,14 @@ impl ClientQuotaManager {
     /// they are then not sent.
     pub fn record_if_sent(
         &mut self,
-        client_id: &str,
+        client: &ClientIdentity,
         bytes: usize,
         quotas: &ClientQuotas,
         now: Instant,
     ) -> Duration {
-        let throttled = self.record(client_id, bytes, quotas, now);
+        let throttled = self.record(client, bytes, quotas, now);
         if !throttled.is_zero()
-            && let Some((rate_key, _)) = self.quota(client_id, quotas)
+            && let Some((rate_key, _)) = self.quota(client, quotas)
             && let Some(rate) = self.rates.get_mut(&rate_key)
         {
             rate.record(-(bytes as i64), self.window, now);
@@ -71,29 +90,35 @@ impl ClientQuotaManager {
     }
 
     /// Returns the trace event for a request or response that was compared with this quota.
-    pub fn observation(&self, client_id: &str, bytes: usize, throttle_time: Duration) -> Observation {
-        let (client_id, quota) = (client_id.to_owned(), self.key.name());
-        Observation::QuotaChecked { client_id, quota, bytes: bytes as u64, throttle_time }
+    pub fn observation(&self, client: &ClientIdentity, bytes: usize, throttle_time: Duration) -> Observation {
+        Observation::QuotaChecked {
+            client_id: client.client_id.to_string(),
+            quota: self.key.name(),
+            bytes: bytes as u64,
+            throttle_time,
+        }
     }
 
     /// Returns the largest response in bytes that would not always be throttled, or `None` if the client has
     /// no quota.
-    pub fn max_response_bytes(&self, client_id: &str, quotas: &ClientQuotas) -> Option<usize> {
-        let (_, limit) = self.quota(client_id, quotas)?;
+    pub fn max_response_bytes(&self, client: &ClientIdentity, quotas: &ClientQuotas) -> Option<usize> {
+        let (_, limit) = self.quota(client, quotas)?;
         Some(usize::try_from(self.window.burst(limit)).unwrap_or(usize::MAX))
     }
 
     /// Returns the quota that applies to a client, and the entity that shares it.
-    fn quota(&self, client_id: &str, quotas: &ClientQuotas) -> Option<(RateKey, i64)> {
+    fn quota(&self, client: &ClientIdentity, quotas: &ClientQuotas) -> Option<(RateKey, i64)> {
         let limit = |(entity, limits): (_, &VecMap<QuotaKey, Quota>)| {
             Some((entity, limits.get(&self.key)?.get() as i64))
         };
-        let mut by_precedence =
-            quotas.iter().rev().filter(|(entity, _)| entity.matches(ANONYMOUS, client_id));
+        let mut by_precedence = quotas
+            .iter()
+            .rev()
+            .filter(|(entity, _)| entity.matches(client.user(), client.client_id.as_str()));
         let (entity, limit): (&QuotaEntity, i64) = by_precedence.find_map(limit)?;
-        let user = if entity.user == QuotaName::Any { "" } else { ANONYMOUS };
-        let client_id = if entity.client_id == QuotaName::Any { "" } else { client_id };
-        Some(((user, client_id.to_string()), limit))
+        let user = if entity.user == QuotaName::Any { "" } else { client.user() };
+        let client_id = if entity.client_id == QuotaName::Any { "" } else { client.client_id.as_str() };
+        Some(((user.to_owned(), client_id.to_owned()), limit))
     }
 }
 
@@ -103,6 +128,23 @@ mod tests {
 
     fn entity(user: QuotaName, client_id: QuotaName) -> QuotaEntity {
         QuotaEntity { user, client_id, ip: QuotaName::Any }
+    }
+
+    fn anonymous(client_id: &'static str) -> ClientIdentity {
+        ClientIdentity { principal: None, client_id: client_id.into() }
+    }
+
+    #[test]
+    fn an_authenticated_user_has_its_own_quota() {
+        let alice = entity(QuotaName::Named("alice".into()), QuotaName::Any);
+        let quotas = ClientQuotas::from_iter([(alice, limits(QuotaKey::ProducerByteRate, 4))]);
+        let of = |principal: Option<&str>| {
+            manager()
+                .quota(&ClientIdentity { principal: principal.map(Arc::from), ..anonymous("p") }, &quotas)
+        };
+        assert_eq!(of(Some("User:alice")), Some((("alice".into(), String::new()), 4)));
+        assert_eq!(of(Some("User:bob")), None);
+        assert_eq!(of(None), None);
     }
 
     fn manager() -> ClientQuotaManager {
@@ -124,10 +166,10 @@ mod tests {
             (entity(Named("alice".into()), Any), limits(of, 4)),
         ]);
         let manager = manager();
-        assert_eq!(manager.quota("p", &quotas), Some((("", "p".into()), 2)));
-        assert_eq!(manager.quota("q", &quotas), Some((("", "q".into()), 1)));
-        assert_eq!(manager.max_response_bytes("p", &quotas), Some(20));
-        assert_eq!(manager.quota("p", &ClientQuotas::new()), None);
+        assert_eq!(manager.quota(&anonymous("p"), &quotas), Some(((String::new(), "p".into()), 2)));
+        assert_eq!(manager.quota(&anonymous("q"), &quotas), Some(((String::new(), "q".into()), 1)));
+        assert_eq!(manager.max_response_bytes(&anonymous("p"), &quotas), Some(20));
+        assert_eq!(manager.quota(&anonymous("p"), &ClientQuotas::new()), None);
     }
 
     #[test]
@@ -136,7 +178,8 @@ mod tests {
         let throttled = |entity: QuotaEntity| {
             let mut manager = manager();
             let quotas = ClientQuotas::from_iter([(entity, limits(QuotaKey::ProducerByteRate, 1_000))]);
-            ["p", "q"].map(|client| manager.record(client, 8_000, &quotas, Instant::ZERO).as_millis())
+            ["p", "q"]
+                .map(|client| manager.record(&anonymous(client), 8_000, &quotas, Instant::ZERO).as_millis())
         };
         assert_eq!(throttled(entity(Default, Any)), [0, 6_000]);
         assert_eq!(throttled(entity(Any, Default)), [0, 0]);
@@ -149,7 +192,8 @@ mod tests {
             limits(QuotaKey::ProducerByteRate, 1_000),
         )]);
         let mut manager = manager();
-        let mut record = |bytes| manager.record_if_sent("c", bytes, &quotas, Instant::ZERO).as_millis();
+        let mut record =
+            |bytes| manager.record_if_sent(&anonymous("c"), bytes, &quotas, Instant::ZERO).as_millis();
         assert_eq!([record(9_000), record(2_000), record(1_000), record(1)], [0, 1_000, 0, 1]);
     }
 }

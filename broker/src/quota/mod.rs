@@ -15,5 +15,5 @@
 mod manager;
 mod rate;
 
-pub use manager::ClientQuotaManager;
+pub use manager::{ClientIdentity, ClientQuotaManager};
 pub use rate::{Rate, Window};

@@ -36,8 +36,7 @@ impl Directory {
     /// Like [`Directory::open`], but for the given log directory.
     pub fn open_in(log_dir: LogDir, seed: u64, disk: &mut dyn Disk) -> Result<Directory, DiskError> {
         let path = log_dir.path(PATH);
-        let found = disk.read_file(&path)?.and_then(|bytes| parse(std::str::from_utf8(&bytes).ok()?));
-        let id = found.unwrap_or_else(|| {
+        let id = Directory::stored_id(log_dir, disk)?.unwrap_or_else(|| {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             rng.set_stream(STREAM + u64::from(log_dir.0));
             let mut bytes = [0; 16];
@@ -46,6 +45,12 @@ impl Directory {
         });
         let writing = Some(disk.replace(&path, format!("version=1\ndirectory.id={id}\n").into())?);
         Ok(Directory { id, writing })
+    }
+
+    /// Returns the id of a log directory, if it has one. Fails on a disk error.
+    pub fn stored_id(log_dir: LogDir, disk: &dyn Disk) -> Result<Option<Uuid>, DiskError> {
+        let content = disk.read_file(&log_dir.path(PATH))?;
+        Ok(content.and_then(|bytes| parse(std::str::from_utf8(&bytes).ok()?)))
     }
 
     /// Returns whether the directory id is not yet durable. Until it is, the node must not send it: after a

@@ -318,8 +318,8 @@ impl Leader {
         state: &mut RaftState,
         disk: &dyn Disk,
     ) -> Result<(), RaftError> {
-        // Differs from Kafka (affects results): the leader of the quorum counts its own flushed offset
-        // towards the high watermark, not its log end offset.
+        // Differs from Kafka: the leader of the quorum counts its own flushed offset towards the high
+        // watermark, not its log end offset.
         let own_end = match state.defects.has(Defect::LeaderCountsUnsynced) {
             true => state.log.end(),
             false => state.log.flushed(),

@@ -15,6 +15,8 @@ pub(super) struct Membership {
     directory_id: Uuid,
     is_controller: bool,
     is_voter: bool,
+    /// Whether the configured voter set can make this node a voter.
+    is_initial_controller: bool,
     /// The configured `kraft.version`.
     level: Option<i16>,
     sets: VoterSetHistory,
@@ -27,15 +29,18 @@ pub(super) struct Membership {
 impl Membership {
     /// Creates the membership from the configured voters, for the node with this directory id.
     pub fn new(config: &NodeConfig, directory_id: Uuid) -> Self {
+        let level = match config.broker.release.supported_levels(KRAFT_VERSION).max {
+            0 => Some(0),
+            _ => config.features.get(KRAFT_VERSION).copied(),
+        };
+        let is_initial_controller = config.is_controller && (level < Some(1) || !config.is_restart);
         Membership {
             me: config.node_id,
             directory_id,
             is_controller: config.is_controller,
-            is_voter: config.is_controller && config.voters.contains_key(&config.node_id),
-            level: match config.broker.release.supported_levels(KRAFT_VERSION).max {
-                0 => Some(0),
-                _ => config.features.get(KRAFT_VERSION).copied(),
-            },
+            is_voter: is_initial_controller && config.voters.contains_key(&config.node_id),
+            is_initial_controller,
+            level,
             sets: VoterSetHistory::new(&config.voters),
             ids: config.voters.keys().copied().collect(),
             own_address: Address::new(config.host.clone(), Listener::Controller.port()),
@@ -136,6 +141,8 @@ impl Membership {
         };
         let uncommitted = self.sets.latest_offset().filter(|offset| *offset >= high_watermark);
         let was_there = |offset| has_me(self.sets.at(offset).unwrap_or(self.sets.configured()));
-        self.is_controller && (has_me(self.sets.latest()) || uncommitted.is_some_and(was_there))
+        let is_eligible =
+            self.is_initial_controller || self.is_controller && self.sets.latest_offset().is_some();
+        is_eligible && (has_me(self.sets.latest()) || uncommitted.is_some_and(was_there))
     }
 }

@@ -4,8 +4,8 @@
 //! committed a record in its own epoch, and the previous change is committed. Every majority of the old
 //! voters then overlaps every majority of the new ones (Ongaro, raft-dev 2015).
 //!
-//! Differs from Kafka (affects results): a voter change that would have to wait fails immediately with
-//! REQUEST_TIMED_OUT, and the operator retries.
+//! Differs from Kafka: a voter change that would have to wait fails immediately with REQUEST_TIMED_OUT, and the
+//! operator retries.
 //!
 //! Differs from Kafka: a new voter is not queried for its versions.
 //!

@@ -5,11 +5,8 @@
 //!
 //! The configured voters have no directory ids. In a dynamic quorum the leader records each id once it knows
 //! it. A controller whose disk is replaced after that returns as an observer, until an operator removes the
-//! old voter and adds the new one.
-//!
-//! Differs from Kafka (affects results): a controller with a replaced disk starts with the configured voters,
-//! until it has fetched the voter set. Two of them can therefore elect each other and lose the metadata,
-//! where a dynamic quorum of Kafka stays without a leader.
+//! old voter and adds the new one. It is no voter before it has fetched the voter set either, as after
+//! `kafka-storage.sh format --no-initial-controllers`, so two such controllers cannot elect each other.
 
 use super::control_records::{ControlRecord, read_control_batch};
 use crate::collections::VecMap;

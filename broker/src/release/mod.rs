@@ -145,9 +145,9 @@ impl Release {
 
     /// Returns the highest version of an API that nodes advertise, or `None` if the release lacks it.
     ///
-    /// Differs from Kafka (affects results): the nodes of every release accept the requests of the newest
-    /// one, which the simulated clients and brokers send because they do not negotiate versions. `serve`
-    /// advertises the versions of its release.
+    /// Limit (simulation): the nodes of every release accept the requests of the newest one, which the
+    /// simulated clients and brokers send because they do not negotiate versions. `serve` advertises the
+    /// versions of its release.
     pub fn max_version(self, api: ApiKey) -> Option<i16> {
         let (implemented, name) = (wire::versions(api).1, format!("{api:?}"));
         if !FACTS.contains_key(&("api", &name)) {

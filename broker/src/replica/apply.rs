@@ -150,7 +150,7 @@ impl Reconciler<'_> {
 
     /// Takes the replicas in a log directory offline (`ReplicaManager.handleLogDirFailure`).
     pub fn fail_log_dir(&mut self, log_dir: LogDir, reason: String, scope: &mut Scope<'_>) {
-        self.moves.cancel_where(self.partitions, |other| other == log_dir, scope.disk, scope.out);
+        self.moves.cancel_in(self.partitions, log_dir, scope.disk, scope.out);
         for key in self.partitions.fail_log_dir(log_dir, reason, scope.out) {
             self.stop_serving(&key, scope.out);
         }

@@ -1,7 +1,7 @@
 //! Schedules log compaction (`LogCleaner`): one log at a time, dirtiest first, with a backoff when none is
 //! dirty.
 //!
-//! Differs from Kafka (affects results): `log.cleaner.threads` is always 1.
+//! Limit (simulation): `log.cleaner.threads` is always 1.
 
 use crate::collections::VecSet;
 use crate::io::Disk;

@@ -62,8 +62,8 @@ impl Reconciler<'_> {
     /// Deletes the logs that a full request does not name, such as those of a topic whose deletion was pending
     /// when the migration began (`LogManager.findStrayReplicas`).
     ///
-    /// Differs from Kafka (affects results): during a migration, a broker in ZooKeeper mode deletes stray
-    /// logs. Kafka renames their directories, which stay on the disk.
+    /// Differs from Kafka: during a migration, a broker in ZooKeeper mode deletes stray logs. Kafka renames
+    /// their directories, which stay on the disk.
     fn drop_strays(&mut self, request: &LeaderAndIsrRequest, scope: &mut Scope<'_>) {
         let named: VecSet<PartitionKey> = (request.topic_states.iter())
             .flat_map(|topic| {

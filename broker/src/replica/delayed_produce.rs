@@ -21,8 +21,8 @@ pub enum AwaitedOffset {
     HighWatermark,
     /// The recovery point, with acks=1 during a flush that `flush.messages` requires.
     ///
-    /// Differs from Kafka (affects results): a Produce request that waits for a flush (`flush.messages`) can
-    /// time out in the broker, or fail because leadership moves. In Kafka the append blocks during the flush.
+    /// Differs from Kafka: a Produce request that waits for a flush (`flush.messages`) can time out in the
+    /// broker, or fail because leadership moves. In Kafka the append blocks during the flush.
     RecoveryPoint,
 }
 

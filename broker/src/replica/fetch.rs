@@ -7,6 +7,7 @@ use crate::config::BrokerConfig;
 use crate::defects::Defect;
 use crate::ids::NodeId;
 use crate::metadata::MetadataImage;
+use crate::quota::ClientIdentity;
 use crate::replica::alter_partition::AlterPartitionManager;
 use crate::replica::leader_hint::leader_hint;
 use crate::replica::partitions::{PartitionEvent, Partitions};
@@ -42,8 +43,8 @@ pub(super) struct FetchJob {
     pub wants_session: bool,
     min_bytes: usize,
     max_bytes: usize,
-    /// The `client.id` of a consumer, if there are quotas.
-    pub quota_client_id: Option<String>,
+    /// The identity of a consumer, if there are quotas.
+    pub quota_client: Option<ClientIdentity>,
     /// The remote reads that the fetch waits for.
     pub remote: RemoteReads,
     /// The `client.id`, if there are remote reads.
@@ -64,15 +65,15 @@ impl FetchJob {
             wants_session: request.session_epoch == INITIAL_EPOCH,
             min_bytes: usize::try_from(request.min_bytes).unwrap_or(0),
             max_bytes: usize::try_from(max_bytes).unwrap_or(0),
-            quota_client_id: None,
+            quota_client: None,
             remote: RemoteReads::default(),
             remote_client_id: None,
         }
     }
 
     /// Charges the fetch to this client's quota, and caps its size at `max_response_bytes` bytes.
-    pub fn apply_quota(&mut self, client_id: &str, max_response_bytes: Option<usize>) {
-        self.quota_client_id = Some(client_id.to_string());
+    pub fn apply_quota(&mut self, client: ClientIdentity, max_response_bytes: Option<usize>) {
+        self.quota_client = Some(client);
         self.max_bytes = self.max_bytes.min(max_response_bytes.unwrap_or(usize::MAX));
     }
 }

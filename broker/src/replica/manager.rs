@@ -13,6 +13,7 @@ use crate::io::{ConnectionId, Disk, DiskError, SyncToken};
 use crate::log::{LogDir, LogError, PartitionLog};
 use crate::metadata::{MetadataDelta, MetadataImage};
 use crate::metrics::{Metric, Scrape};
+use crate::quota::ClientIdentity;
 use crate::release::Coordination;
 use crate::replica::alter_partition::AlterPartitionManager;
 use crate::replica::apply::Reconciler;
@@ -157,7 +158,7 @@ impl ReplicaManager {
         self.internal.update_topic_ids(scope.image, &self.partitions);
         if self.is_caught_up {
             self.reconciler().apply_delta(delta, scope);
-            self.assignments.schedule_check(&self.partitions, scope.now);
+            self.assignments.check(delta.changed_partitions.iter().copied(), &self.partitions, scope);
             if delta.changed_cluster
                 || !delta.changed_configs.is_empty()
                 || !delta.changed_partitions.is_empty()
@@ -175,6 +176,7 @@ impl ReplicaManager {
             }
         } else {
             self.catch_up(scope);
+            self.assignments.check_all(&self.partitions, scope);
         }
         self.send_fetches(scope.now, scope.out);
         self.process_events(scope);
@@ -238,16 +240,22 @@ impl ReplicaManager {
     }
 
     /// Handles a Fetch request from a consumer or follower. Responds immediately if there is enough data or
-    /// something to report. Otherwise the request waits for data, a state change or its timeout. `client_id`
+    /// something to report. Otherwise the request waits for data, a state change or its timeout. `client`
     /// selects the quota.
     ///
     /// The only top-level errors are those of fetch sessions. All others are per partition.
-    pub fn fetch(&mut self, to: ReplyTo, client_id: &str, request: FetchRequest, scope: &mut Scope<'_>) {
+    pub fn fetch(
+        &mut self,
+        to: ReplyTo,
+        client: ClientIdentity,
+        request: FetchRequest,
+        scope: &mut Scope<'_>,
+    ) {
         let progress = FollowerProgress {
             proposals: &mut self.proposals,
             is_log_start_awaited: !self.deletes.is_empty(),
         };
-        match self.reads.fetch(&mut self.partitions, progress, to, client_id, request, scope) {
+        match self.reads.fetch(&mut self.partitions, progress, to, client, request, scope) {
             Ok(()) => self.process_events(scope),
             Err(error) => scope.out.reply(to, FetchResponse::default().with_error_code(error.code())),
         }
@@ -534,7 +542,7 @@ impl ReplicaManager {
     pub fn shutdown(&mut self, disk: &mut dyn Disk, out: &mut Outbox) {
         if !self.partitions.is_stopping() {
             self.partitions.stop();
-            self.moves.cancel_where(&mut self.partitions, |_| true, disk, out);
+            self.moves.suspend(&mut self.partitions, disk);
             self.cleaner.stop(&mut self.partitions, disk, out);
             self.fetchers.stop(&self.partitions, out);
             write_log_starts(&mut self.partitions, disk, out);
@@ -548,6 +556,11 @@ impl ReplicaManager {
         self.flushing.is_stopped()
     }
 
+    /// Returns whether the broker reports the log directories of its replicas before it asks to be unfenced.
+    pub fn is_reporting_log_dirs(&self) -> bool {
+        self.assignments.delays_start
+    }
+
     /// Applies the whole metadata image once it contains this broker's current registration.
     fn catch_up(&mut self, scope: &mut Scope<'_>) {
         let (me, epoch) = (self.partitions.rules().me, self.partitions.broker_epoch());
@@ -557,7 +570,7 @@ impl ReplicaManager {
             self.is_caught_up = true;
             self.reconciler().apply_image(scope);
             self.reconcile_remote(scope);
-            self.assignments.schedule_check(&self.partitions, scope.now);
+            self.assignments.check_at_start(&self.partitions, scope);
             self.cleaner.wake_if_needed(&self.partitions, &self.internal, scope.now);
         }
     }

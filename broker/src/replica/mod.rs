@@ -42,6 +42,7 @@
 //! | `Fetchers` ([`follower`]) | replica fetchers: one in-flight fetch per leader |
 //! | `InternalTopics` (`internal.rs`) | change notifications for coordinators |
 //! | `Flushing` (`flushing.rs`), `checkpoints.rs` | flushes, checkpoints, clean shutdown |
+//! | `writeback.rs` | the operating system's writeback of the page cache |
 //! | `Cleaner` (`cleaner.rs`) | compaction scheduling |
 //! | `log_dirs/` | log placement and log directory failures (KIP-858) |
 //! | `remote/` | uploads, remote retention and remote reads (KIP-405) |

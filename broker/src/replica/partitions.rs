@@ -217,6 +217,9 @@ impl Partitions {
 
     /// The id of the directory of a replica that is hosted or offline.
     pub fn directory_id(&self, key: &PartitionKey) -> Option<Uuid> {
+        if let [only] = self.log_dirs.all() {
+            return Some(only.id);
+        }
         let hosted = self.get(key).map(|partition| self.log_dirs.get(partition.log.log_dir()).id);
         hosted.or_else(|| Some(self.offline.get(key)?.1))
     }

@@ -9,7 +9,7 @@ use crate::idle::IdleTimers;
 use crate::ids::{LogId, TopicPartition};
 use crate::io::ConnectionId;
 use crate::metadata::{MetadataImage, QuotaKey};
-use crate::quota::ClientQuotaManager;
+use crate::quota::{ClientIdentity, ClientQuotaManager};
 use crate::replica::fetch::{
     FetchJob, FollowerProgress, ReadPass, TOPIC_ID_VERSION, read_dirty_partitions, reader_of,
     resolve_topic_ids,
@@ -58,7 +58,7 @@ impl FetchManager {
         partitions: &mut Partitions,
         progress: FollowerProgress<'_>,
         to: ReplyTo,
-        client_id: &str,
+        client: ClientIdentity,
         mut request: FetchRequest,
         scope: &mut Scope<'_>,
     ) -> Result<(), ErrorCode> {
@@ -66,10 +66,8 @@ impl FetchManager {
         let reader = reader_of(&request, to.api_version);
         let mut job = FetchJob::new(to, reader, &request, partitions.config());
         if !reader.is_follower() && !scope.image.client_quotas.is_empty() {
-            job.apply_quota(
-                client_id,
-                self.consumer_quota.max_response_bytes(client_id, &scope.image.client_quotas),
-            );
+            let max_bytes = self.consumer_quota.max_response_bytes(&client, &scope.image.client_quotas);
+            job.apply_quota(client.clone(), max_bytes);
         }
         let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
         let is_by_name = to.api_version < TOPIC_ID_VERSION;
@@ -85,7 +83,7 @@ impl FetchManager {
         pass.add_unknown_topics(unknown_topics);
         if !pass.remote.is_empty() {
             job.remote = RemoteReads::start(&pass.remote, partitions, scope.now);
-            job.remote_client_id = Some(client_id.into());
+            job.remote_client_id = Some(client.client_id.as_str().into());
             session.waiting =
                 Some(self.delayed.park(job, scope.now + partitions.config().remote_fetch_max_wait));
             self.sessions.put(session);
@@ -290,12 +288,12 @@ impl FetchManager {
         defects: &DefectSet,
         scope: &mut Scope<'_>,
     ) -> Duration {
-        let Some(client_id) = &job.quota_client_id else { return Duration::ZERO };
+        let Some(client) = &job.quota_client else { return Duration::ZERO };
         let bytes = wire::size_of(response, job.to.api_version);
         let charged = if defects.has(Defect::FetchQuotaInBits) { bytes * 8 } else { bytes };
         let quotas = &scope.image.client_quotas;
-        let throttle_time = self.consumer_quota.record_if_sent(client_id, charged, quotas, scope.now);
-        scope.out.emit(self.consumer_quota.observation(client_id, bytes, throttle_time));
+        let throttle_time = self.consumer_quota.record_if_sent(client, charged, quotas, scope.now);
+        scope.out.emit(self.consumer_quota.observation(client, bytes, throttle_time));
         throttle_time
     }
 

@@ -1,8 +1,8 @@
 //! Sends the requests that share groups need between brokers, and retries them (`PersisterStateManager`,
 //! `ShareGroupDLQStateManager`).
 //!
-//! Differs from Kafka (affects results): the requests of share groups between brokers find their destination
-//! in the broker's own metadata, are not batched, and back off without jitter.
+//! Differs from Kafka: the requests of share groups between brokers find their destination in the broker's own
+//! metadata, are not batched, and back off without jitter.
 
 use std::sync::Arc;
 

@@ -42,8 +42,8 @@ impl From<StoreError> for ErrorCode {
 pub trait ObjectStore {
     /// Samples the duration of one call.
     ///
-    /// Differs from Kafka (affects results): a call to the object store takes the same time for any size, and
-    /// a remote read is one call. There are no copy and fetch quotas (KIP-956), and no index cache.
+    /// Limit (simulation): a call to the object store takes the same time for any size, and a remote read is
+    /// one call. There are no copy and fetch quotas (KIP-956), and no index cache.
     fn latency(&self) -> Duration;
     /// Returns what faults add to the duration of a call at present.
     fn delay(&self, operation: StoreOperation) -> Duration;

@@ -1,8 +1,8 @@
 //! A broker's producer and consumer of `__remote_log_metadata` (`TopicBasedRemoteLogMetadataManager`).
 //!
-//! Differs from Kafka (affects results): a broker's producer and consumer of `__remote_log_metadata` use its
-//! own metadata and the inter-broker listener. A write is retried without a time limit, and readers ignore
-//! its duplicates. Another hash assigns partitions to metadata partitions.
+//! Differs from Kafka: a broker's producer and consumer of `__remote_log_metadata` use its own metadata and the
+//! inter-broker listener. A write is retried without a time limit, and readers ignore its duplicates. Another
+//! hash assigns partitions to metadata partitions.
 
 use std::sync::Arc;
 

@@ -28,12 +28,12 @@
 //! coordinator completes it (TXN-5, TXN-8). No change to a transaction starts before the previous one is
 //! committed (TXN-2).
 //!
-//! Differs from Kafka (affects results): an open transaction is fenced and aborted in one step, which changes
-//! nothing if it fails, so there is no `PrepareEpochFence` state.
+//! Differs from Kafka: an open transaction is fenced and aborted in one step, which changes nothing if it
+//! fails, so there is no `PrepareEpochFence` state.
 //!
-//! Differs from Kafka (affects results): the transaction log uses Kafka's first record format at every
-//! `transaction.version`, so a new coordinator does not know the next producer id of a producer whose epoch
-//! was exhausted by the transaction being completed. It also sends that transaction's markers without their version.
+//! Differs from Kafka: the transaction log uses Kafka's first record format at every `transaction.version`, so
+//! a new coordinator does not know the next producer id of a producer whose epoch was exhausted by the
+//! transaction being completed. It also sends that transaction's markers without their version.
 
 mod admin;
 mod epoch_bump;

@@ -1,8 +1,7 @@
 //! Keeps a broker's dynamic configs and quotas equal to those in ZooKeeper (`ZkConfigManager`).
 //!
-//! Differs from Kafka (affects results): config change notifications are never purged. A broker reads all
-//! configs again in each new session, and watches for a config that it expects but does not find, because its
-//! server may lag.
+//! Differs from Kafka: config change notifications are never purged. A broker reads all configs again in each
+//! new session, and watches for a config that it expects but does not find, because its server may lag.
 
 use super::registration::create_if_missing;
 use super::znodes::{self, ConfigChange, EntityConfig};

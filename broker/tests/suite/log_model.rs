@@ -386,7 +386,8 @@ impl World {
         assert!(stable >= undecided.min(high_watermark), "{stable}: undecided from {undecided} on");
         let aborted = naive.ended.iter().filter(|(.., is_commit)| !is_commit);
         let mut aborted: Vec<_> = aborted.map(|(first, marker, _)| (*first, *marker)).collect();
-        aborted.sort_unstable();
+        // As in the transaction index of Kafka 4.4.0, the order is that of the markers.
+        aborted.sort_unstable_by_key(|(_, marker)| *marker);
         let reported = self.log.transactions().aborted(0, Offset::MAX);
         let reported: Vec<_> =
             reported.iter().map(|reported| (reported.first_offset, reported.last_offset)).collect();

@@ -18,6 +18,12 @@ pub struct Confirmation {
     pub measures: Vec<ComparedMeasure>,
     /// Each partition whose leader or ISR has changed.
     pub partitions: Vec<ComparedPartition>,
+    /// Each limit of the scenario.
+    pub limits: Vec<ComparedLimit>,
+    /// The ids of the faults that have hit other hosts on Kafka than in every simulated run.
+    pub faults_with_other_targets: Vec<String>,
+    /// The range of a restart in `kafkasim run`, in milliseconds.
+    pub default_restart_ms: (u64, u64),
 }
 
 /// One run on Apache Kafka, with all that a simulation needs to repeat it.
@@ -35,8 +41,12 @@ pub struct RealRun {
     pub kafka: String,
     /// The replicas of each partition at the start, by topic. It includes the internal topics.
     pub assignment: BTreeMap<String, Vec<Vec<u32>>>,
-    /// The time that each restart of a node has taken on this machine, in milliseconds.
+    /// The time that each restart of a node has taken on this machine, in milliseconds. It excludes the waits for a
+    /// controller and for the end of the broker's old session.
     pub restarts_ms: Vec<u64>,
+    /// The machine's highest load average, in percent of its cores. Version 0.2.0 has not recorded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_load_percent: Option<u64>,
     /// The reasons why the run proves nothing, such as a fault that never fired.
     pub inconclusive: Vec<String>,
     /// What the clients and the metadata log have shown.
@@ -53,6 +63,24 @@ pub struct Observed {
     pub measures: BTreeMap<String, BTreeMap<Quantity, u64>>,
     /// The states of each initial partition of the scenario's topics, in order, by `TOPIC/PARTITION`.
     pub partitions: BTreeMap<String, Vec<LeaderAndIsr>>,
+    /// The faults, in the order in which they were injected.
+    #[serde(default)]
+    pub faults: Vec<InjectedFault>,
+    /// The number of times that a client has exited with an error.
+    #[serde(default)]
+    pub client_exits: u64,
+}
+
+/// One injection of a fault.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct InjectedFault {
+    /// The fault's id.
+    pub id: String,
+    /// The time in the scenario, in milliseconds.
+    pub at_ms: u64,
+    /// The names of the hosts that it has hit.
+    pub targets: Vec<String>,
 }
 
 /// The leader of a partition, if it has one, and its sorted ISR.
@@ -71,6 +99,8 @@ pub enum Quantity {
     Duplicated,
     /// Records that are in the log after a later one of their producer.
     Reordered,
+    /// Records that are in another partition than the first record of their key and producer.
+    KeyMoved,
     /// Sends that ended with an error.
     Failed,
     /// Acknowledged records that a reader has passed without finishing them.
@@ -101,7 +131,7 @@ impl Quantity {
     pub fn verdict(self, value: u64) -> ObservedVerdict {
         use Quantity::*;
         match self {
-            Lost | Duplicated | Reordered | Failed | Skipped | Offline => ObservedVerdict::Anomaly,
+            Lost | Duplicated | Reordered | KeyMoved | Failed | Skipped | Offline => ObservedVerdict::Anomaly,
             Unsent | Pending | Exited => ObservedVerdict::Warning,
             NoWritesMs | NoReadsMs if value > crate::effects::WARNING_US / 1000 => ObservedVerdict::Warning,
             NoWritesMs | NoReadsMs | Redelivered => ObservedVerdict::Pass,
@@ -161,6 +191,25 @@ pub struct ComparedMeasure {
     pub agrees: bool,
 }
 
+/// A limit of the scenario, on Kafka and in the runs of `kafkasim run`, which copy nothing from the real one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct ComparedLimit {
+    /// Its key, such as `max_unavailable`.
+    pub name: String,
+    /// Whether Kafka has exceeded it; `null` if that cannot be measured from outside the brokers.
+    pub is_exceeded: Option<bool>,
+    /// For each seed of `run`, whether it has exceeded the limit.
+    pub seeds: Vec<bool>,
+}
+
+impl ComparedLimit {
+    /// Returns whether a seed has Kafka's result, or that result is unknown.
+    pub fn agrees(&self) -> bool {
+        self.is_exceeded.is_none_or(|real| self.seeds.contains(&real))
+    }
+}
+
 /// The states of one partition on Kafka, and in the simulated run that is most like it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -173,6 +222,15 @@ pub struct ComparedPartition {
     pub simulated: Vec<LeaderAndIsr>,
     /// Whether both have the same sequence of leaders.
     pub has_same_leaders: bool,
+    /// Whether both end with the same ISR.
+    pub has_same_final_isr: bool,
+}
+
+impl ComparedPartition {
+    /// Returns whether the leaders and the final ISR are the same. Replicas join and leave an ISR in any order.
+    pub fn agrees(&self) -> bool {
+        self.has_same_leaders && self.has_same_final_isr
+    }
 }
 
 impl Observed {
@@ -194,6 +252,12 @@ impl RealRun {
         Some((*self.restarts_ms.iter().min()?, *self.restarts_ms.iter().max()?))
     }
 
+    /// Returns whether version 0.2.0 has recorded it. It then lacks the faults, the exits and the order of keys, and
+    /// its restart times include the wait for the old session.
+    pub fn is_partial(&self) -> bool {
+        self.max_load_percent.is_none()
+    }
+
     /// Returns the verdict of the run.
     pub fn verdict(&self) -> ObservedVerdict {
         if self.inconclusive.is_empty() { self.observed.verdict() } else { ObservedVerdict::Inconclusive }
@@ -211,11 +275,11 @@ impl Confirmation {
                 .any(|run| run.reported == real || run.has_internal_harm() && run.observed == real)
     }
 
-    /// Returns the number of differences in the verdict, the measures and the leaders. ISRs do not count, because
-    /// replicas join and leave in any order.
+    /// Returns the number of differences in the verdict, the measures, the limits and the partitions.
     pub fn differences(&self) -> usize {
         usize::from(!self.has_same_verdict())
             + self.measures.iter().filter(|measure| !measure.agrees).count()
-            + self.partitions.iter().filter(|partition| !partition.has_same_leaders).count()
+            + self.limits.iter().filter(|limit| !limit.agrees()).count()
+            + self.partitions.iter().filter(|partition| !partition.agrees()).count()
     }
 }

@@ -89,8 +89,8 @@ pub use check::{
 pub use clients::{Clients, Config, Coverage, Group, Lag};
 pub use cluster::{Availability, ControllerElection, Elections, Failover, IsrChange, Window};
 pub use confirmation::{
-    ComparedMeasure, ComparedPartition, Confirmation, LeaderAndIsr, Observed, ObservedVerdict, Quantity,
-    RealRun, SimulatedVerdict,
+    ComparedLimit, ComparedMeasure, ComparedPartition, Confirmation, InjectedFault, LeaderAndIsr, Observed,
+    ObservedVerdict, Quantity, RealRun, SimulatedVerdict,
 };
 pub use delay::{Delay, DelayKind};
 pub use effect::{EffectKind, EffectLevel, EffectSubject, EffectUnit, RunEffect};

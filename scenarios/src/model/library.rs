@@ -24,9 +24,6 @@ pub const CLASSIC_STREAMS_CONFIGS: [&str; 4] = [
 ];
 
 /// The defaults of librdkafka's producer that differ from Java's, under Java's names.
-///
-/// Differs from Kafka (affects results): the default `client.id` of a client is its name, not `rdkafka` or
-/// Java's `producer-1`, so clients do not share a quota by default.
 const LIBRDKAFKA_PRODUCER: &[(&str, &str)] = &[
     ("batch.size", "1000000"),
     ("buffer.memory", "1073741824"),
@@ -145,8 +142,8 @@ impl ClientLibrary {
 
     /// Returns the given configs of a group member that writes in transactions over this library's defaults.
     ///
-    /// Differs from Kafka (affects results): the consumer of a transactional librdkafka transform has the
-    /// `socket.timeout.ms` of its producer.
+    /// Differs from Kafka: the consumer of a transactional librdkafka transform has the `socket.timeout.ms` of
+    /// its producer.
     pub fn transform_config(self, given: &ConfigMap) -> ConfigMap {
         self.member_config(&self.writer_config(given, true))
     }

@@ -2,9 +2,9 @@
 //!
 //! Defaults are those in each library's source. `sim/interop/run libraries` compares each row with the real library.
 //!
-//! Differs from Kafka (affects results): apart from their defaults and parameters, sarama, kafka-go, KafkaJS, franz-go
-//! and kafka-python are simulated as the Java client. That includes when they refresh metadata, how they react to error
-//! codes, and how soon a member finds a new coordinator.
+//! Limit (simulation): apart from their defaults and parameters, sarama, kafka-go, KafkaJS, franz-go and
+//! kafka-python are simulated as the Java client. That includes when they refresh metadata, how they react to
+//! error codes, and how soon a member finds a new coordinator.
 //!
 //! Differs from Kafka (affects results): a simulated kafka-go member does not wait for its commit before it returns a
 //! record. The real one discards the record if that commit fails, and so skips it if only the response was lost.

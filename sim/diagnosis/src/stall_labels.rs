@@ -42,6 +42,11 @@ fn wait_of(loss: &PermittedLoss, measured: &Measurements, model: &Model) -> Opti
             stall.wait.zip(stall.reason.clone())
         }
         Stalled::Client if loss.anomaly == Anomaly::Unread => {
+            let consumers = model.config().plan.consumers.iter();
+            let mut own = consumers.filter(|consumer| *consumer.topic == *loss.partition.topic);
+            if own.any(|consumer| !consumer.is_verifier && model.is_retired(consumer.host)) {
+                return Some((WaitReason::NotRunning, WaitReason::NotRunning.label().to_owned()));
+            }
             let reads = measured.availability.get(&partition)?;
             reads.unreadable_wait.zip(reads.unreadable_reason.clone())
         }

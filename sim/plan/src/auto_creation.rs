@@ -8,9 +8,8 @@ use crate::config::ConsumerConfig;
 impl Plan {
     /// Returns whether clients that allow it ask for this topic to be created while it is missing.
     ///
-    /// Differs from Kafka (affects results): clients ask for the automatic creation of a topic only if a
-    /// `delete_topic` names it. They therefore never come before the scenario's own CreateTopics, at the
-    /// start or in a `recreate_topic`.
+    /// Limit (simulation): clients ask for the automatic creation of a topic only if a `delete_topic` names it.
+    /// They therefore never come before the scenario's own CreateTopics, at the start or in a `recreate_topic`.
     pub fn is_created_on_demand(&self, topic: &str) -> bool {
         let deletes = |operation: &Operation| matches!(operation, Operation::DeleteTopic { topic: own } if own == topic);
         self.first_broker_config().auto_create_topics && self.operations().any(deletes)

@@ -1,7 +1,7 @@
 //! Whether a plan's records may travel in large batches under steady load, and for how long they are collected.
 //!
-//! Differs from Kafka (affects results): records that were batched under steady load have fewer batch headers. Their logs
-//! are smaller, so log recovery and the replication of a whole log take less time.
+//! Differs from Kafka: records that were batched under steady load have fewer batch headers. Their logs are
+//! smaller, so log recovery and the replication of a whole log take less time.
 
 use broker::MAX_DIRTY_TIME;
 use broker::time::Duration;

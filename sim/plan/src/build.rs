@@ -180,6 +180,7 @@ impl Plan {
         plan.check_transactional_producers()?;
         plan.plan_producer_exits();
         plan.add_standby_clients(scenario);
+        plan.apply_default_client_ids();
         if needs_operator(scenario) || plan.starts_throttled() {
             plan.add_operator();
         }

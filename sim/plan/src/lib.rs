@@ -64,6 +64,7 @@ mod batching;
 mod bootstrap;
 mod build;
 mod chaos;
+mod client_ids;
 mod client_names;
 mod clocks;
 pub mod config;

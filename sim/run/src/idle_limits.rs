@@ -1,9 +1,9 @@
 //! Derives from a plan when idle client connections are closed or dropped.
 //!
-//! Differs from Kafka (affects results): without `[network] idle_timeout`, `connections.max.idle.ms` applies
-//! only where it is set, because its defaults then cost no more than a reconnect. A value below 1 s counts as
-//! 1 s. Brokers send no keepalive probes, and keep their connections to other nodes open. librdkafka's
-//! default of 230 s for broker names that contain `azure` is not simulated.
+//! Differs from Kafka: without `[network] idle_timeout`, `connections.max.idle.ms` applies only where it is
+//! set, because its defaults then cost no more than a reconnect. A value below 1 s counts as 1 s. Brokers send
+//! no keepalive probes, and keep their connections to other nodes open. librdkafka's default of 230 s for
+//! broker names that contain `azure` is not simulated.
 
 use broker::config::SocketLimits;
 use broker::time::Duration;

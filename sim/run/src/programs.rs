@@ -26,8 +26,12 @@ struct NodeMachine(Node);
 
 impl Program for NodeProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
-        let mut config =
-            NodeConfig { wall_clock_lag: boot.wall_clock_lag, timing: boot.timing, ..self.config.clone() };
+        let mut config = NodeConfig {
+            wall_clock_lag: boot.wall_clock_lag,
+            timing: boot.timing,
+            is_restart: boot.incarnation > 0,
+            ..self.config.clone()
+        };
         match self.mode {
             NodeMode::ZooKeeper => config.voters.clear(),
             NodeMode::Migrating => {}
@@ -135,6 +139,7 @@ pub fn node_program(
             data,
             defects: plan.defect_set(),
             wall_clock_lag: Default::default(),
+            is_restart: false,
             timing: Default::default(),
         },
     }))

@@ -1,7 +1,7 @@
 //! Chooses the times of scrapes and evaluations, and writes a series as Prometheus would have stored it.
 //!
-//! Differs from Kafka (affects results): alert rules are evaluated as by a Prometheus that scrapes all targets at the same instant, and
-//! that has no samples from before the run. A real one spreads its scrapes over the interval.
+//! Differs from Kafka: alert rules are evaluated as by a Prometheus that scrapes all targets at the same
+//! instant, and that has no samples from before the run. A real one spreads its scrapes over the interval.
 
 use std::fmt::Write;
 

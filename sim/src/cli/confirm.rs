@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use clap::Args;
 use reports::json::Document;
-use reports::model::RealRun;
+use reports::model::{ComparedLimit, MAX_SEEDS, RealRun};
 use reports::write::write_document;
 
 use super::args::{Format, Jobs, Selection};
@@ -14,10 +14,11 @@ use super::progress::Status;
 use super::screen::Screen;
 use super::{Exit, Failure, interrupt, select};
 use crate::confirm::{
-    ConfirmError, Distribution, Network, RealOptions, Simulations, compare, enter_namespace, run_on_kafka,
-    scenario_digest, unsupported, without_expectations,
+    ConfirmError, Distribution, Network, RealOptions, Simulations, compare, compare_limits, enter_namespace,
+    limits_of, observe, run_on_kafka, scenario_digest, unsupported, without_expectations,
 };
 use crate::plan::Plan;
+use crate::report::ScenarioSource;
 use crate::run::suite::parallel_map;
 
 const HELP: &str = "\
@@ -76,15 +77,16 @@ pub fn confirm(args: &ConfirmArgs, screen: &Screen) -> Result<Exit, Failure> {
     require_release(&plan, &real.kafka)?;
     let simulations = Simulations::new(&plan, &source, &real).ok_or_else(|| {
         let message = format!(
-            "the recorded run is of {}; pass that scenario as it was then, or use --kafka",
-            real.scenario
+            "the recorded run is of {}; pass that scenario as it was then, or use --kafka\n  this scenario has the digest {}",
+            real.scenario,
+            scenario_digest(&source)
         );
         Failure::new(Exit::Usage, message)
     })?;
     let runs =
         parallel_map(args.runs.into(), args.jobs.count(), interrupted, |number| simulations.run(number));
     let runs = Option::<Vec<_>>::from_iter(runs).ok_or(ConfirmError::Interrupted)?;
-    let result = compare(&plan, &real, &runs);
+    let result = compare(&plan, &real, &runs, limits(args, &source, seed, &real, interrupted)?);
     let printed = match args.format {
         Format::Json => screen.print_document(&result)?,
         Format::Human => {
@@ -96,6 +98,28 @@ pub fn confirm(args: &ConfirmArgs, screen: &Screen) -> Result<Exit, Failure> {
         0 => Exit::AsExpected,
         _ => Exit::Unexpected,
     }))
+}
+
+/// Compares the scenario's limits with the seeds that `run` tries.
+fn limits(
+    args: &ConfirmArgs,
+    source: &ScenarioSource,
+    seed: u64,
+    real: &RealRun,
+    interrupted: &AtomicBool,
+) -> Result<Vec<ComparedLimit>, Failure> {
+    let limits = limits_of(&select::plan(source, seed)?);
+    if limits.is_empty() {
+        return Ok(Vec::new());
+    }
+    let seeds = if args.selection.choice()?.has_seed(source) { seed..=seed } else { 1..=MAX_SEEDS };
+    let mut plans = Vec::new();
+    for seed in seeds {
+        plans.push(without_expectations(select::plan(source, seed)?));
+    }
+    let runs = parallel_map(plans.len(), args.jobs.count(), interrupted, |index| observe(&plans[index]));
+    let runs: Option<Vec<_>> = runs.into_iter().collect();
+    Ok(compare_limits(limits, real, &runs.ok_or(ConfirmError::Interrupted)?))
 }
 
 /// Fails unless the real cluster's version belongs to the scenario's release.

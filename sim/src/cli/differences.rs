@@ -59,6 +59,11 @@ pub(super) fn all() -> Vec<Difference> {
     all
 }
 
+/// Returns the differences that can change a verdict, a count or an outage.
+pub(super) fn affecting_results() -> Vec<Difference> {
+    all().into_iter().filter(|difference| difference.affects_results).collect()
+}
+
 fn subject_of(path: &str) -> &'static str {
     let mut best = ("", 0);
     for (subject, prefixes) in SUBJECTS {
@@ -74,6 +79,12 @@ fn subject_of(path: &str) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_list_that_users_read_is_short() {
+        let count = affecting_results().len();
+        assert!(count <= 30, "expected at most 30 differences that affect results, found {count}");
+    }
 
     #[test]
     fn every_response_that_the_comparison_with_kafka_accepts_quotes_one_difference() {

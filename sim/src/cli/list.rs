@@ -31,7 +31,7 @@ pub struct ListArgs {
     /// The table to print.
     #[arg(value_enum)]
     table: Listable,
-    /// List every scenario, with its expected verdict and its variants. The other tables are always complete.
+    /// List every scenario, with its expected verdict and its variants, or also the harmless differences.
     #[arg(long)]
     all: bool,
     /// The output format.
@@ -56,7 +56,7 @@ enum Listable {
     Defects,
     /// Kafka configs, with their default, unit and effect in the simulator.
     Configs,
-    /// The known differences from Apache Kafka, first those that can affect results.
+    /// The known differences from Apache Kafka that can affect results.
     Differences,
 }
 
@@ -73,7 +73,10 @@ pub fn list(args: &ListArgs, screen: &Screen) -> Result<Exit, Failure> {
         Listable::Points => show("points", &point_rows(), args.format, screen),
         Listable::Defects => show("defects", &defect_rows(), args.format, screen),
         Listable::Configs => show("configs", &config_rows(), args.format, screen),
-        Listable::Differences => show("differences", &differences::all(), args.format, screen),
+        Listable::Differences => {
+            let rows = if args.all { differences::all() } else { differences::affecting_results() };
+            show("differences", &rows, args.format, screen)
+        }
     }
 }
 

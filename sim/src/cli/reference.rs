@@ -378,35 +378,25 @@ fn configs() -> String {
 const DIFFERENCES: &str = "\
 # Differences from Kafka
 
-The known ways in which kafkasim behaves differently from the [releases](releases.md) of Apache Kafka that it simulates, and from its clients.
-`kafkasim list differences` prints the same list. See also [what is not modelled](modelled.md), the [limits](limits.md) and
-[how clients react to errors](client-errors.md#differences).
+The known ways in which kafkasim behaves differently from the [releases](releases.md) of Apache Kafka and from its clients, and which can change a
+verdict, a count or an outage. `kafkasim list differences` prints the same list. With `--all` it adds those that change only responses, names,
+file formats, or a time by less than it varies between seeds. See also [what is not modelled](modelled.md), the
+[limits of the simulation](limits.md#the-simulation) and [how clients react to errors](client-errors.md#differences).
+
 ";
 
 fn differences() -> String {
-    let mut page = DIFFERENCES.to_owned();
-    for (affects_results, title, meaning) in [
-        (
-            true,
-            "Differences that affect results",
-            "can change a verdict, a count or an outage, if only rarely",
-        ),
-        (false, "Harmless differences", "change only responses, names, file formats or arbitrary choices"),
-    ] {
-        let mut rows = Vec::new();
-        for entry in differences::all().into_iter().filter(|entry| entry.affects_results == affects_results) {
-            rows.push([format!("[{}](../../{})", entry.subject, entry.path), entry.difference]);
-        }
-        page += &format!("\n## {title}\n\nThese {} {meaning}.\n\n", rows.len());
-        page += &table(["subject", "difference"], rows);
+    let mut rows = Vec::new();
+    for entry in differences::affecting_results() {
+        rows.push([format!("[{}](../../{})", entry.subject, entry.path), entry.difference]);
     }
-    page
+    DIFFERENCES.to_owned() + &table(["subject", "difference"], rows)
 }
 
 const LIMITS: &str = "\
 # Limits
 
-What kafkasim does not check, measure or run. Other pages list the [differences from Kafka](differences.md),
+What kafkasim does not simulate, check, measure or run. Other pages list the [differences from Kafka](differences.md),
 [what is not modelled](modelled.md), and the limits of the [causes](causes.md#limits), the [metrics](metrics.md#limits), the
 [reactions to errors](client-errors.md#limits) and the [client libraries](client-libraries.md#limits).
 ";
@@ -415,7 +405,8 @@ What kafkasim does not check, measure or run. Other pages list the [differences 
 const LIMIT_COMMENTS: &[(&str, &str, &str)] = include!(concat!(env!("OUT_DIR"), "/limits.rs"));
 
 /// The subjects that a limit may name, each with the title of its section.
-const LIMIT_SUBJECTS: [(&str, &str); 6] = [
+const LIMIT_SUBJECTS: [(&str, &str); 7] = [
+    ("simulation", "The simulation"),
     ("checks", "Checks and measurements"),
     ("several clusters", "Several clusters"),
     ("releases", "Releases and upgrades"),

@@ -4,20 +4,26 @@ use std::collections::BTreeSet;
 
 use reports::json::Document;
 use reports::model::{
-    ComparedMeasure, ComparedPartition, Confirmation, LeaderAndIsr, Observed, Quantity, RealRun,
-    SimulatedVerdict,
+    ComparedLimit, ComparedMeasure, ComparedPartition, Confirmation, LeaderAndIsr, Observed, Quantity,
+    RealRun, SimulatedVerdict,
 };
 
 use super::SimulatedRun;
 use crate::plan::Plan;
+use crate::world::Timing;
 
 /// How far a real outage may lie outside the simulated range. A count may differ by the records of that time.
 const TOLERANCE_MS: u64 = 3_000;
 /// The same, relative to the nearer end of the range. The larger tolerance applies.
 const TOLERANCE_PERCENT: u64 = 20;
 
-/// Compares the runs of a plan.
-pub fn compare(plan: &Plan, real: &RealRun, simulated: &[SimulatedRun]) -> Confirmation {
+/// Compares the runs of a plan, and adds the [comparison of its limits](super::compare_limits).
+pub fn compare(
+    plan: &Plan,
+    real: &RealRun,
+    simulated: &[SimulatedRun],
+    limits: Vec<ComparedLimit>,
+) -> Confirmation {
     let runs = Vec::from_iter(simulated.iter().map(|run| &run.observed));
     let records =
         plan.producers.iter().map(|producer| TOLERANCE_MS * 1000 / producer.interval_us.max(1)).sum();
@@ -28,8 +34,23 @@ pub fn compare(plan: &Plan, real: &RealRun, simulated: &[SimulatedRun]) -> Confi
         verdicts: simulated.iter().map(verdict).collect(),
         measures: measures(&real.observed, &runs, records),
         partitions: partitions(&real.observed, &runs),
+        limits,
+        faults_with_other_targets: faults_with_other_targets(&real.observed, &runs),
+        default_restart_ms: (Timing::JVM.boot.0 / 1000, Timing::JVM.boot.1 / 1000),
         real: real.clone(),
     }
+}
+
+fn faults_with_other_targets(real: &Observed, runs: &[&Observed]) -> Vec<String> {
+    let mut ids = Vec::new();
+    for fault in &real.faults {
+        let mut simulated = runs.iter().flat_map(|run| &run.faults);
+        if !simulated.any(|other| other.id == fault.id && other.targets == fault.targets) {
+            ids.push(fault.id.clone());
+        }
+    }
+    ids.dedup();
+    ids
 }
 
 fn measures(real: &Observed, runs: &[&Observed], record_tolerance: u64) -> Vec<ComparedMeasure> {
@@ -71,15 +92,32 @@ fn partitions(real: &Observed, runs: &[&Observed]) -> Vec<ComparedPartition> {
         let states = |run: &Observed| run.partitions.get(name).cloned().unwrap_or_default();
         let real = states(real);
         let distance = |other: &Vec<_>| {
-            (leaders(other) != leaders(&real), *other != real, other.len().abs_diff(real.len()))
+            (
+                leaders(other) != leaders(&real),
+                final_isr(other) != final_isr(&real),
+                *other != real,
+                other.len().abs_diff(real.len()),
+            )
         };
         let simulated = runs.iter().map(|run| states(run)).min_by_key(distance).unwrap_or_default();
         if real.len() > 1 || simulated != real {
             let has_same_leaders = leaders(&real) == leaders(&simulated);
-            partitions.push(ComparedPartition { partition: name.clone(), real, simulated, has_same_leaders });
+            let has_same_final_isr = final_isr(&real) == final_isr(&simulated);
+            let partition = name.clone();
+            partitions.push(ComparedPartition {
+                partition,
+                real,
+                simulated,
+                has_same_leaders,
+                has_same_final_isr,
+            });
         }
     }
     partitions
+}
+
+fn final_isr(states: &[LeaderAndIsr]) -> Option<&Vec<i32>> {
+    states.last().map(|LeaderAndIsr(_, isr)| isr)
 }
 
 fn leaders(states: &[LeaderAndIsr]) -> Vec<Option<i32>> {

@@ -9,6 +9,7 @@
 //! | `distribution.rs` | [`Distribution`]: Java and Kafka's jars |
 //! | `network.rs` | [`Network`]: addresses, namespaces and partitions |
 //! | `node.rs` | the files and the process of one node |
+//! | `server_log.rs` | what only the log output of a node shows |
 //! | `world.rs` | the nodes and clients, as the director controls them |
 //! | `metadata.rs` | follows the metadata log |
 //! | `logs.rs` | reads the leaders' logs |
@@ -18,9 +19,11 @@
 //! | `simulated.rs` | [`Simulations`]: the runs that start as the real one did |
 //! | `measure/` | derives what is compared from the events of either kind of run |
 //! | `compare.rs` | [`compare`], with the tolerances |
+//! | `limits.rs` | [`compare_limits`]: the limits of `[expect]` |
 
 mod compare;
 mod distribution;
+mod limits;
 mod logs;
 mod measure;
 mod metadata;
@@ -28,6 +31,7 @@ mod network;
 mod node;
 mod real;
 mod restarts;
+mod server_log;
 mod simulated;
 mod topics;
 mod unsupported;
@@ -35,9 +39,10 @@ mod world;
 
 pub use compare::compare;
 pub use distribution::Distribution;
+pub use limits::{compare_limits, limits_of};
 pub use network::{Network, enter_namespace};
 pub use real::{RealOptions, run_on_kafka};
-pub use simulated::{SimulatedRun, Simulations, scenario_digest, without_expectations};
+pub use simulated::{SimulatedRun, Simulations, observe, scenario_digest, without_expectations};
 pub use unsupported::unsupported;
 
 /// The reason why a plan could not be run on Kafka.

@@ -16,6 +16,7 @@ use nix::unistd::Pid;
 use scenarios::model::ConfigMap;
 
 use super::network::LISTENERS;
+use super::server_log::ServerLog;
 use super::{ConfirmError, Distribution, Network, failed_to};
 use crate::plan::{HostId, Plan};
 use crate::trace::{HostState, StopKind, WorldEvent};
@@ -45,6 +46,8 @@ pub(super) struct Node {
     pub has_exited: bool,
     /// The signal that has ended one of its servers. The scenario has not sent it.
     pub killed_by: Option<i32>,
+    /// The output of all its processes.
+    pub log: ServerLog,
     name: String,
     folder: PathBuf,
     config: ConfigMap,
@@ -73,12 +76,16 @@ impl Node {
     ) -> Result<Node, ConfirmError> {
         let name = plan.host_name(host).to_owned();
         let listener = SocketAddr::from((network.ip(host), Listener::Controller.port()));
+        let folder = work.join(&name);
+        write(&folder.join(LOG), "")?;
+        let log = File::open(folder.join(LOG)).map_err(failed_to("open a node's log"))?;
         let mut node = Node {
             state: HostState::Down,
             is_restart_requested: false,
             has_exited: false,
             killed_by: None,
-            folder: work.join(&name),
+            log: ServerLog::new(log),
+            folder,
             name,
             config: config(plan, host),
             jvm: [network.command_prefix(host), kafka.jvm(&work.join("hosts"))].concat(),
@@ -93,7 +100,6 @@ impl Node {
         let escaped = |value: &str| value.replace('\\', "\\\\").replace('\n', "\\n").replace('\r', "\\r");
         let lines = node.config.iter().map(|(name, value)| format!("{name}={}\n", escaped(value)));
         write(&node.folder.join(PROPERTIES), &String::from_iter(lines))?;
-        write(&node.folder.join(LOG), "")?;
         node.format(&format_options(plan, plan.voters().contains(&host)))?;
         Ok(node)
     }

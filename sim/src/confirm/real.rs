@@ -8,8 +8,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant as Wall;
 
+use broker::config::ThrottleSide;
 use broker::ids::TopicPartition;
 use broker::time::{Duration, Instant};
+use broker::trace::{ConfigResource, MetadataEvent, Observation};
 use broker::wire::messages::TopicName;
 use reports::json::Document;
 use reports::model::RealRun;
@@ -19,6 +21,7 @@ use super::logs::LogReader;
 use super::measure::{Measurement, running_leader};
 use super::metadata::MetadataReader;
 use super::restarts::Restarts;
+use super::server_log::LogEvent;
 use super::simulated::{run_name, schedule};
 use super::topics::InitialTopics;
 use super::world::RealWorld;
@@ -73,6 +76,7 @@ pub fn run_on_kafka(
         restarts: Restarts::default(),
         clock: (client_time(), Wall::now()),
         last_fault: String::new(),
+        max_load_percent: 0,
         plan,
         options,
     };
@@ -88,9 +92,18 @@ pub fn run_on_kafka(
         kafka: options.kafka.version.clone(),
         assignment,
         restarts_ms: run.restarts.times_ms,
+        max_load_percent: Some(run.max_load_percent),
         inconclusive,
         observed: run.measurement.finish(&run.view, &logs, run.world.now),
     })
+}
+
+/// Returns the load average of the last minute, in percent of the cores.
+fn load_percent() -> Option<u64> {
+    let text = std::fs::read_to_string("/proc/loadavg").ok()?;
+    // It has two decimals.
+    let hundredths: u64 = text.split(' ').next()?.replace('.', "").parse().ok()?;
+    Some(hundredths / std::thread::available_parallelism().ok()?.get() as u64)
 }
 
 struct Run<'a> {
@@ -106,6 +119,7 @@ struct Run<'a> {
     /// One reading of the clients' clock, and when it was taken.
     clock: (Instant, Wall),
     last_fault: String,
+    max_load_percent: u64,
 }
 
 impl Run<'_> {
@@ -197,6 +211,7 @@ impl Run<'_> {
                 next_poll = self.world.now + POLL_INTERVAL;
                 let [now, end] = [self.world.now, end].map(|time| rounded_seconds(time.0));
                 (self.options.show_status)(&format!("{now} of about {end} on Kafka{}", self.last_fault));
+                self.max_load_percent = self.max_load_percent.max(load_percent().unwrap_or(0));
                 if self.director.is_settling() {
                     self.logs.read_offsets(&mut self.view.state);
                 }
@@ -220,13 +235,47 @@ impl Run<'_> {
         if self.options.interrupted.load(Ordering::Relaxed) {
             return Err(ConfirmError::Interrupted);
         }
+        self.read_server_logs();
         for (host, event) in self.metadata.take_events()? {
+            self.note_throttle(&event);
             self.record(Some(host), &EventData::Node(event));
         }
         for (host, event) in self.world.step(self.client_time())? {
             self.record(Some(host), &event);
         }
         Ok(())
+    }
+
+    fn read_server_logs(&mut self) {
+        let mut events = Vec::new();
+        for (host, node) in &mut self.world.nodes {
+            events.extend(node.log.take_events().into_iter().map(|event| (*host, event)));
+        }
+        for (host, event) in events {
+            match event {
+                LogEvent::AwaitsOldSession => self.restarts.complete(host, self.world.now),
+                LogEvent::RegistrationLost => {
+                    self.record(Some(host), &EventData::Node(Observation::BrokerReplaced))
+                }
+            }
+        }
+    }
+
+    /// Lets the settle phase remove a replication throttle, as it does in a simulation. Whether a real broker has
+    /// applied a throttle cannot be seen, so each one that is set counts.
+    fn note_throttle(&mut self, event: &Observation) {
+        let Observation::MetadataCommitted { record, .. } = event else { return };
+        let MetadataEvent::ConfigChanged { resource, name, value: Some(rate) } = record else { return };
+        let is_rate = ThrottleSide::ALL.iter().any(|side| side.rate_config() == name);
+        if !is_rate || rate.parse() == Ok(i64::MAX) {
+            return;
+        }
+        for host in self.plan.brokers() {
+            let own = self.plan.node_id(host).map(ConfigResource::Broker);
+            if *resource == ConfigResource::Brokers || Some(resource) == own.as_ref() {
+                *self.view.state.throttled.entry(host).or_default() += 1;
+            }
+        }
     }
 
     fn step_director(&mut self, mut change: StateChanges) -> Result<(), ConfirmError> {

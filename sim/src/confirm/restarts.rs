@@ -8,7 +8,8 @@ use broker::trace::{MetadataEvent, Observation};
 use crate::plan::{HostId, Plan};
 use crate::trace::{EventData, WorldEvent};
 
-/// The restarts of a run. A broker has restarted when it registers, and any other node when it listens.
+/// The restarts of a run. A broker has restarted when the controller first answers its registration, and any
+/// other node when it listens.
 #[derive(Default)]
 pub(super) struct Restarts {
     /// The duration of each restart that has completed, in milliseconds.
@@ -55,7 +56,8 @@ impl Restarts {
         }
     }
 
-    fn complete(&mut self, host: HostId, now: Instant) {
+    /// Ends the restart of a host, if it has one.
+    pub fn complete(&mut self, host: HostId, now: Instant) {
         if let Some(restart) = self.pending.remove(&host) {
             self.times_ms.push(restart.duration_ms(self.elected, now));
         }

@@ -5,7 +5,7 @@ use std::sync::mpsc::{Sender, channel};
 
 use broker::config::Delay;
 use broker::time::Instant;
-use reports::model::{Observed, ObservedVerdict, RealRun, Verdict, scenario_key};
+use reports::model::{Observed, ObservedVerdict, Quantity, RealRun, Verdict, scenario_key};
 use scenarios::draft::Draft;
 use scenarios::model::{Expect, PhaseKind};
 
@@ -17,7 +17,8 @@ use crate::history::UnansweredRequest;
 use crate::plan::{HostId, Plan};
 use crate::report::{ScenarioSource, report};
 use crate::run::{
-    BranchPoint, FinalState, KafkaChecker, RunChecker, RunOptions, RunOutcome, RunSetup, Until, simulate,
+    BranchPoint, FinalState, KafkaChecker, KafkaPrograms, ProgramFactory, RunChecker, RunOptions, RunOutcome,
+    RunSetup, Until, simulate,
 };
 use crate::seed::Seed;
 use crate::state::run_state::ClusterState;
@@ -70,6 +71,8 @@ pub struct Simulations<'a> {
     topics: InitialTopics,
     controller: Option<i32>,
     restart_time: Option<Delay>,
+    /// Whether the real run has measured the order of keys.
+    has_key_order: bool,
 }
 
 impl<'a> Simulations<'a> {
@@ -88,7 +91,14 @@ impl<'a> Simulations<'a> {
         let restart_time = real
             .restart_range_ms()
             .map(|(min, max)| Delay(min.saturating_mul(1000), max.saturating_mul(1000)));
-        Some(Simulations { plan, source, topics, controller: real.observed.controller, restart_time })
+        Some(Simulations {
+            plan,
+            source,
+            topics,
+            controller: real.observed.controller,
+            restart_time,
+            has_key_order: !real.is_partial(),
+        })
     }
 
     /// Runs the simulation with this number.
@@ -98,7 +108,10 @@ impl<'a> Simulations<'a> {
             self.simulate(*seed, Some(Until::Time(Self::ELECTED))).1.controller == self.controller
         };
         let seed = (0..Self::ATTEMPTS).map(seed_of).find(elects_same).unwrap_or(seed_of(0));
-        let (outcome, observed) = self.simulate(seed, None);
+        let (outcome, mut observed) = self.simulate(seed, None);
+        for values in observed.measures.values_mut() {
+            values.retain(|quantity, _| self.has_key_order || *quantity != Quantity::KeyMoved);
+        }
         let report = report(&outcome, self.source);
         let verdict = match report.verdict {
             Verdict::Violation => ObservedVerdict::Fail,
@@ -112,24 +125,34 @@ impl<'a> Simulations<'a> {
     }
 
     fn simulate(&self, seed: Seed, until: Option<Until>) -> (RunOutcome, Observed) {
-        let (sender, result) = channel();
-        let checker = |plan: &Plan| -> Box<dyn RunChecker> {
-            Box::new(MeasuringChecker {
-                checker: KafkaChecker::boxed(plan),
-                state: ClusterState::new(plan),
-                measurement: Measurement::new(plan),
-                result: sender.clone(),
-            })
-        };
         let branch_point = Some(BranchPoint { after: 0, seed });
-        let setup = RunSetup { factory: &self.topics, checker: &checker };
-        let outcome = simulate(
-            self.plan,
-            &setup,
-            RunOptions { branch_point, until, restart_time: self.restart_time, ..RunOptions::default() },
-        );
-        (outcome, result.try_recv().unwrap_or_default())
+        let options =
+            RunOptions { branch_point, until, restart_time: self.restart_time, ..RunOptions::default() };
+        simulate_and_measure(self.plan, &self.topics, options)
     }
+}
+
+/// Measures the run that `kafkasim run` makes of a plan.
+pub fn observe(plan: &Plan) -> Observed {
+    simulate_and_measure(plan, &KafkaPrograms, RunOptions::default()).1
+}
+
+fn simulate_and_measure(
+    plan: &Plan,
+    factory: &dyn ProgramFactory,
+    options: RunOptions,
+) -> (RunOutcome, Observed) {
+    let (sender, result) = channel();
+    let checker = |plan: &Plan| -> Box<dyn RunChecker> {
+        Box::new(MeasuringChecker {
+            checker: KafkaChecker::boxed(plan),
+            state: ClusterState::new(plan),
+            measurement: Measurement::new(plan),
+            result: sender.clone(),
+        })
+    };
+    let outcome = simulate(plan, &RunSetup { factory, checker: &checker }, options);
+    (outcome, result.try_recv().unwrap_or_default())
 }
 
 /// The standard checker, beside the measurement of a real run.

@@ -13,6 +13,7 @@
 //! | `librdkafka.rs` | librdkafka's names for the configs and errors that a report mentions |
 //! | `reruns.rs` | [`Reruns`]: tests the advised changes |
 //! | `comparison.rs` | compares a rerun with the original run |
+//! | `scope.rs` | the limits of the simulation on which a scenario depends |
 //! | `warnings.rs` | warnings for the user |
 
 mod comparison;
@@ -22,6 +23,7 @@ mod findings;
 mod librdkafka;
 mod origin;
 mod reruns;
+mod scope;
 mod trace;
 mod warnings;
 

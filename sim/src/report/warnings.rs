@@ -20,6 +20,8 @@ pub(super) fn of(outcome: &RunOutcome, origin: &ScenarioSource) -> Vec<String> {
     );
     let mut warnings: Vec<String> = of_file.collect();
     warnings.extend(sql_notes(outcome));
+    let limits: VecSet<String> = outcome.plan.clusters().flat_map(super::scope::warnings).collect();
+    warnings.extend(limits);
     warnings.extend(outcome.warnings.iter().cloned());
     warnings.extend(outcome.failure.clone());
     let is_listed = |host: &String| outcome.operations.exits.iter().any(|exit| exit.host == *host);

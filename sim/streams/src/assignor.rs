@@ -4,8 +4,7 @@
 //! to restore, the task stays on an instance that has the state while the other warms up, and a later
 //! rebalance moves it.
 //!
-//! Differs from Kafka (affects results): an instance has no rack, and a standby task is placed directly on
-//! its final instance.
+//! Limit (simulation): an instance has no rack, and a standby task is placed directly on its final instance.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -10,9 +10,8 @@
 //! | [`ConsumerGroup::assign`] | the target assignment, if any of the above changed |
 //! | [`ConsumerGroup::reconcile`] | this member's next assignment |
 //!
-//! Differs from Kafka (affects results): each step of a ConsumerGroupHeartbeat is written as its own batch,
-//! whereas Kafka writes one batch for all. If a crash leaves only some of them, the next heartbeat continues
-//! from that state.
+//! Differs from Kafka: each step of a ConsumerGroupHeartbeat is written as its own batch, whereas Kafka writes
+//! one batch for all. If a crash leaves only some of them, the next heartbeat continues from that state.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -257,8 +256,8 @@ impl ConsumerGroup {
     /// `topics_version`: the metadata offset at which a topic was last created or deleted. With `access`,
     /// only topics that the member may describe match, and results are also refreshed every ten minutes.
     ///
-    /// Differs from Kafka (affects results): the regular expression of a subscription is resolved at once.
-    /// Kafka resolves it on another thread, so a member can get its partitions one heartbeat later.
+    /// Differs from Kafka: the regular expression of a subscription is resolved at once. Kafka resolves it on
+    /// another thread, so a member can get its partitions one heartbeat later.
     pub fn resolve_regexes(
         &self,
         image: &MetadataImage,

@@ -16,8 +16,7 @@
 //! As in Kafka 4.4, there are no warm-up tasks and no regular expressions for source topics, and a group's
 //! topology cannot change.
 //!
-//! Differs from Kafka (affects results): in a streams group, racks and client tags do not affect the
-//! placement of standby tasks.
+//! Limit (simulation): in a streams group, racks and client tags do not affect the placement of standby tasks.
 
 mod assignor;
 mod configured_topology;

@@ -18,9 +18,8 @@
 //! | `extents.rs` | offset ranges of cleaned segments; recovery from an interrupted pass |
 //! | `summaries.rs` | record summaries for events |
 //!
-//! Differs from Kafka (affects results): the cleaner's offset map holds all keys of the dirty segments (no
-//! `log.cleaner.dedupe.buffer.size`), and cleaned segments are deleted immediately (no
-//! `file.delete.delay.ms`).
+//! Limit (simulation): the cleaner's offset map holds all keys of the dirty segments (no
+//! `log.cleaner.dedupe.buffer.size`), and cleaned segments are deleted immediately (no `file.delete.delay.ms`).
 
 mod dirty_range;
 mod extents;

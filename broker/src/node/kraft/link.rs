@@ -100,7 +100,7 @@ impl BrokerLink {
 
     /// Asks to be unfenced if the logs are recovered and the metadata is recent.
     fn unfence_if_ready(&mut self, broker: &BrokerRole, now: Instant, out: &mut Outbox) {
-        if broker.is_recovered() {
+        if broker.is_recovered() && !broker.replica.is_reporting_log_dirs() {
             self.lifecycle.metadata_applied(broker.image.applied_offset, now, out);
         }
     }
@@ -151,6 +151,7 @@ impl BrokerLink {
             self.start_replicas(broker, now, out);
         }
         broker.handle_timer(now, disk, out);
+        self.unfence_if_ready(broker, now, out);
         if self.lifecycle.next_deadline().is_some_and(|at| at <= now) {
             self.report_log_dirs(broker, now);
         }

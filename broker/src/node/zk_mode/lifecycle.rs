@@ -223,8 +223,8 @@ impl Lifecycle {
 
     /// Starts to read the cluster id. If ZooKeeper has none, the broker proposes a new one.
     ///
-    /// Differs from Kafka (affects results): if ZooKeeper has no cluster id, a broker with a new disk
-    /// proposes the configured one, not a random one.
+    /// Differs from Kafka: if ZooKeeper has no cluster id, a broker with a new disk proposes the configured
+    /// one, not a random one.
     fn join(&self, broker: &BrokerRole, cx: &Context<'_>) -> State {
         let proposed = match stored_cluster_id(cx) {
             Some(_) => broker.incarnation_id.simple().to_string(),

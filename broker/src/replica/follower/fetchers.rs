@@ -348,8 +348,8 @@ impl ReplicaFetcherManager {
 
 /// Pauses a lagging partition if `follower.replication.throttled.rate` is exceeded (KIP-73).
 ///
-/// Differs from Kafka (affects results): a throttled follower pauses a partition for
-/// `replica.fetch.backoff.ms` even if other partitions are fetched meanwhile.
+/// Differs from Kafka: a throttled follower pauses a partition for `replica.fetch.backoff.ms` even if other
+/// partitions are fetched meanwhile.
 fn apply_throttle(
     partitions: &mut Partitions,
     key: PartitionKey,

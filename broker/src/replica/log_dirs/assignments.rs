@@ -6,6 +6,7 @@ use crate::ids::{NodeId, TopicId, Uuid};
 use crate::io::Listener;
 use crate::metadata::MetadataImage;
 use crate::release::Coordination;
+use crate::replica::PartitionKey;
 use crate::replica::Scope;
 use crate::replica::partitions::Partitions;
 use crate::rpc::{Call, Caller};
@@ -13,6 +14,8 @@ use crate::time::{Duration, Instant};
 use crate::wire::messages::assign_replicas_to_dirs_request::{DirectoryData, PartitionData, TopicData};
 use crate::wire::messages::{AssignReplicasToDirsRequest, BrokerId};
 
+/// The time for which a broker collects assignments before it sends them (`AssignmentsManager.STANDARD_BACKOFF`).
+const LINGER: Duration = Duration::from_millis(100);
 /// Time to wait after a response for the metadata to catch up before checking again. Not taken from Kafka.
 const RECHECK_DELAY: Duration = Duration::from_millis(250);
 
@@ -23,6 +26,8 @@ pub(in crate::replica) struct AssignmentsManager {
     /// Whether the metadata records log directories, which it does only with KRaft.
     is_enabled: bool,
     is_in_flight: bool,
+    /// Whether the start of the broker lasts until the next response.
+    pub delays_start: bool,
     next: Option<Instant>,
 }
 
@@ -31,10 +36,37 @@ impl AssignmentsManager {
         AssignmentsManager { is_enabled: coordination == Coordination::KRaft, ..Self::default() }
     }
 
-    /// Schedules a comparison of the replicas' actual log directories with those in the metadata.
-    pub fn schedule_check(&mut self, partitions: &Partitions, now: Instant) {
-        if self.is_enabled && partitions.log_dirs().is_jbod() {
-            self.next.get_or_insert(now);
+    /// Schedules a request if the log directory of one of these replicas differs from that in the metadata.
+    pub fn check(
+        &mut self,
+        keys: impl IntoIterator<Item = PartitionKey>,
+        partitions: &Partitions,
+        scope: &Scope<'_>,
+    ) {
+        if self.is_enabled
+            && self.next.is_none()
+            && keys.into_iter().any(|key| correction(&key, partitions, scope.image).is_some())
+        {
+            self.next = Some(scope.now + LINGER);
+        }
+    }
+
+    /// Like [`AssignmentsManager::check`], for all replicas.
+    pub fn check_all(&mut self, partitions: &Partitions, scope: &Scope<'_>) {
+        self.check(scope.image.partitions().map(|(topic, number, _)| (topic.id, number)), partitions, scope);
+    }
+
+    /// Like [`AssignmentsManager::check_all`], for a broker that is about to ask for its unfencing.
+    ///
+    /// Whether the rest of its start takes longer than [`LINGER`] is a race, which the seed decides. If it does not, a
+    /// replica on a new disk is unfenced before it can lead, and waits for the next periodic election. Source: Kafka
+    /// 4.4.0, where the unfencing came first in 7 of 7 starts on an idle machine, and in 1 of 5 on a busy one.
+    pub fn check_at_start(&mut self, partitions: &Partitions, scope: &Scope<'_>) {
+        self.check_all(partitions, scope);
+        let is_start_slow = partitions.timing.random("directory assignment").is_none_or(|coin| coin % 2 == 0);
+        if is_start_slow && self.next.is_some() {
+            self.next = Some(scope.now);
+            self.delays_start = true;
         }
     }
 
@@ -51,10 +83,13 @@ impl AssignmentsManager {
         let Some(to) = self.controller else { return };
         let directories = corrections(partitions, scope.image);
         (self.next, self.is_in_flight) = (None, !directories.is_empty());
+        self.delays_start &= self.is_in_flight;
         if self.is_in_flight {
+            // The epoch is that of the previous process until this one has registered.
+            let registration = scope.image.broker(partitions.rules().me);
             let request = AssignReplicasToDirsRequest::default()
                 .with_broker_id(BrokerId(partitions.rules().me.0))
-                .with_broker_epoch(partitions.broker_epoch())
+                .with_broker_epoch(registration.map_or(-1, |broker| broker.broker_epoch))
                 .with_directories(directories)
                 .into();
             let timeout = partitions.config().session_timeout / 2;
@@ -72,15 +107,23 @@ impl AssignmentsManager {
     /// Handles the completion of the AssignReplicasToDirs request, successful or not, and schedules another
     /// check.
     pub fn on_response(&mut self, now: Instant) {
-        (self.is_in_flight, self.next) = (false, Some(now + RECHECK_DELAY));
+        self.is_in_flight = false;
+        self.delays_start = false;
+        self.next = Some(now + RECHECK_DELAY);
     }
+}
+
+/// Returns the log directory of a replica on this broker, if the metadata has another.
+fn correction(key: &PartitionKey, partitions: &Partitions, image: &MetadataImage) -> Option<Uuid> {
+    let me = partitions.rules().me;
+    let registration = image.partition(&key.0, key.1).filter(|state| state.replicas.contains(&me))?;
+    partitions.directory_id(key).filter(|id| *id != registration.directory(me) && image.assigns_directories())
 }
 
 fn corrections(partitions: &Partitions, image: &MetadataImage) -> Vec<DirectoryData> {
     let mut wrong: VecMap<Uuid, VecMap<TopicId, Vec<PartitionData>>> = VecMap::new();
-    for (topic, number, registration) in image.partitions() {
-        let known = registration.directory(partitions.rules().me);
-        if let Some(actual) = partitions.directory_id(&(topic.id, number)).filter(|id| *id != known) {
+    for (topic, number, _) in image.partitions() {
+        if let Some(actual) = correction(&(topic.id, number), partitions, image) {
             wrong
                 .entry(actual)
                 .or_default()

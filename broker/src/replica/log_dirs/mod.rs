@@ -8,8 +8,7 @@
 //! | `moves.rs` | AlterReplicaLogDirs |
 //! | `describe.rs` | DescribeLogDirs |
 //!
-//! Differs from Kafka (affects results): a broker with one log directory reports no directory ids to the
-//! controller, and `metadata.log.dir` is always the first directory.
+//! Differs from Kafka: `metadata.log.dir` is always the first directory.
 
 mod assignments;
 mod describe;
@@ -29,7 +28,7 @@ use crate::raft::directory::Directory;
 /// The ids of a broker's log directories, as reported to the controller.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LogDirIds {
-    /// The online directories. Empty if the broker has only one.
+    /// The online directories.
     pub online: Vec<Uuid>,
     /// The directories that have failed since boot.
     pub offline: Vec<Uuid>,
@@ -79,9 +78,13 @@ impl LogDirs {
         seed: u64,
         disk: &mut dyn Disk,
     ) -> Result<(), DiskError> {
-        if self.is_jbod() {
-            self.0[log_dir.0 as usize].id = Directory::open_in(log_dir, seed, disk)?.id;
-        }
+        // With one directory only KRaft needs an id, and has just written it.
+        let id = if self.is_jbod() {
+            Some(Directory::open_in(log_dir, seed, disk)?.id)
+        } else {
+            Directory::stored_id(log_dir, disk)?
+        };
+        self.0[log_dir.0 as usize].id = id.unwrap_or(LOST_DIR);
         Ok(())
     }
 

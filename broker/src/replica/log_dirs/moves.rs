@@ -1,13 +1,13 @@
 //! AlterReplicaLogDirs: schedules and throttles log moves between directories (KIP-113). `log/future.rs` does
 //! the copying.
 //!
-//! Differs from Kafka (affects results): the controller is notified when a move between log directories is
-//! complete, not just before.
+//! Differs from Kafka: the controller is notified when a move between log directories is complete, not just
+//! before.
 
 use crate::collections::VecMap;
 use crate::ids::TopicPartition;
 use crate::io::{Disk, DiskError, SyncToken};
-use crate::log::{FutureLog, LogDir, MoveStatus, has_leftover, remove_leftover};
+use crate::log::{FutureLog, LogDir, MoveStatus, has_leftover, is_unfinished_copy, remove_leftover};
 use crate::replica::partitions::Partitions;
 use crate::replica::{PartitionKey, Scope};
 use crate::rpc::Outbox;
@@ -42,7 +42,8 @@ pub(in crate::replica) struct LogDirMoves {
 }
 
 impl LogDirMoves {
-    /// Creates the state at boot, and schedules the deletion of files left by moves before the restart.
+    /// Creates the state at boot, schedules the deletion of files left by moves before the restart, and resumes
+    /// the moves that it has interrupted (`LogManager.loadLog`).
     pub fn boot(partitions: &mut Partitions, disk: &mut dyn Disk, out: &mut Outbox) -> LogDirMoves {
         let mut moves = LogDirMoves::default();
         let online: Vec<LogDir> = partitions.log_dirs().online().map(|dir| dir.log_dir).collect();
@@ -50,6 +51,11 @@ impl LogDirMoves {
             for log_dir in online.iter().copied() {
                 if log_dir == log.log_dir() || !has_leftover(log_dir, log.id(), disk) {
                     continue;
+                }
+                if is_unfinished_copy(log_dir, &log.id().partition, disk)
+                    && let Ok(future) = FutureLog::begin(log, log_dir, disk)
+                {
+                    moves.futures.insert(*key, future);
                 }
                 match log.write_partition_metadata(disk) {
                     Ok(after) => moves.leftovers.push(Leftover {
@@ -195,19 +201,31 @@ impl LogDirMoves {
         }
     }
 
-    /// Cancels the moves whose source or destination directory matches the predicate.
-    pub fn cancel_where(
+    /// Stops all moves for a shutdown. Their copies stay, so the next boot resumes them.
+    pub fn suspend(&mut self, partitions: &mut Partitions, disk: &mut dyn Disk) {
+        for (key, _) in std::mem::take(&mut self.futures) {
+            if let Some(log) = partitions.log_mut(&key) {
+                log.stop_moving(disk);
+            }
+        }
+    }
+
+    /// Cancels the moves from or to a log directory.
+    pub fn cancel_in(
         &mut self,
         partitions: &mut Partitions,
-        predicate: impl Fn(LogDir) -> bool,
+        log_dir: LogDir,
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) {
-        let concerned = self
-            .futures
-            .iter()
-            .filter(|(key, future)| predicate(future.log_dir()) || predicate(partitions[key].log.log_dir()));
-        for key in concerned.map(|(key, _)| *key).collect::<Vec<_>>() {
+        let mut concerned = Vec::new();
+        for (key, log) in partitions.logs() {
+            if self.future(key).is_some_and(|future| future.log_dir() == log_dir || log.log_dir() == log_dir)
+            {
+                concerned.push(*key);
+            }
+        }
+        for key in concerned {
             self.cancel(partitions, &key, disk, out);
         }
     }

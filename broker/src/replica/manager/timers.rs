@@ -35,7 +35,7 @@ pub(super) enum Timer {
 
 /// Returns the first run of each periodic task of a broker that boots at `now`.
 ///
-/// Differs from Kafka (affects results): the first retention check after a restart comes after at most
+/// Differs from Kafka: the first retention check after a restart comes after at most
 /// `log.retention.check.interval.ms`, even if `log.initial.task.delay.ms` is longer.
 pub(super) fn periodic_tasks(node: &NodeConfig, now: Instant) -> TimerQueue<Timer> {
     let config = &node.broker;
@@ -156,7 +156,7 @@ impl ReplicaManager {
             self.cleaner.run(&mut self.partitions, &mut self.flushing, scope);
         }
         if self.moves.run(&mut self.partitions, scope) {
-            self.assignments.schedule_check(&self.partitions, scope.now);
+            self.assignments.check_all(&self.partitions, scope);
         }
         self.assignments.send(&self.partitions, scope);
         if self.remote_deadline().is_some_and(|at| at <= scope.now) {

@@ -283,8 +283,8 @@ impl LeaderTasks {
 
     /// Advances the log start offset, and returns the job that deletes the segments below it.
     ///
-    /// Differs from Kafka (affects results): the leader of a tiered partition looks for its first remote
-    /// segment not only at its election, but also after deletions, which a stale leader may have made.
+    /// Differs from Kafka: the leader of a tiered partition looks for its first remote segment not only at its
+    /// election, but also after deletions, which a stale leader may have made.
     fn next_deletion(
         &mut self,
         key: PartitionKey,

@@ -62,8 +62,7 @@ pub(super) fn retained_from(remote: RemoteLog<'_>, now: Instant) -> Offset {
 /// Returns the first offset and size of each segment that counts for `retention.bytes`: the valid remote ones, and
 /// the local ones above them.
 ///
-/// Differs from Kafka (affects results): of two remote segments that overlap, only the first counts towards
-/// `retention.bytes`.
+/// Differs from Kafka: of two remote segments that overlap, only the first counts towards `retention.bytes`.
 fn sizes(RemoteLog { log, segments }: RemoteLog<'_>, valid: &[&Arc<RemoteSegment>]) -> Vec<(Offset, u64)> {
     let (mut sizes, mut end, defects) = (Vec::new(), 0, &log.settings().defects);
     for segment in valid {

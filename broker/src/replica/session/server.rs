@@ -116,9 +116,9 @@ impl FetchSession {
 
     /// Adds a partition or updates its fetch parameters. Returns true if it is new to the session.
     ///
-    /// Differs from Kafka (affects results): after a leader epoch change, a fetch session sends the
-    /// partition's high watermark again. A follower that discarded a response which raced with the election
-    /// would otherwise miss it until the next one.
+    /// Differs from Kafka: after a leader epoch change, a fetch session sends the partition's high watermark
+    /// again. A follower that discarded a response which raced with the election would otherwise miss it until
+    /// the next one.
     pub(super) fn update_partition(&mut self, key: PartitionKey, requested: FetchPartition) -> bool {
         if let Some(cached) = self.partitions.get_mut(&key) {
             if cached.requested.current_leader_epoch != requested.current_leader_epoch {

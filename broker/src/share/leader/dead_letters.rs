@@ -101,8 +101,7 @@ impl Destination {
 
 /// Reads the batches with the records of a span, as far as they are still in the log.
 ///
-/// Differs from Kafka (affects results): reading the source of a dead letter from the object store takes no
-/// time.
+/// Differs from Kafka: reading the source of a dead letter from the object store takes no time.
 fn read_source(key: &ShareKey, span: Span, context: &LeaderContext<'_>) -> Vec<Batch> {
     let Ok(leader) = context.leader(&key.partition) else { return Vec::new() };
     let (mut read, mut next) = (Vec::new(), span.first.max(leader.log.log_start_offset()));

@@ -10,8 +10,8 @@
 //! | `window.rs`, `acquire.rs` | the record states of one share-partition |
 //! | `dead_letters.rs` | builds dead letters |
 //!
-//! Differs from Kafka (affects results): fetch quotas do not apply to share groups, and a ShareFetch does not
-//! stop at the end of a segment. A ShareFetch of a deleted topic fails at once.
+//! Limit (simulation): fetch quotas do not apply to share groups, and a ShareFetch does not stop at the end of
+//! a segment. A ShareFetch of a deleted topic fails at once.
 
 mod acquire;
 mod dead_letters;

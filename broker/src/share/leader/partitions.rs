@@ -119,8 +119,7 @@ fn report(
 /// Applies `share.auto.offset.reset`. The result is not stored before the first write, so until then every load resolves
 /// it again, as in Kafka. Fails with OFFSET_NOT_AVAILABLE if no record is young enough.
 ///
-/// Differs from Kafka (affects results): the search of the object store for a share group's `by_duration`
-/// takes no time.
+/// Differs from Kafka: the search of the object store for a share group's `by_duration` takes no time.
 fn reset_offset(
     key: &PartitionKey,
     reset: OffsetReset,

@@ -1,7 +1,7 @@
 //! The reads from the object store that a ShareFetch request waits for (KAFKA-19019, KAFKA-19291).
 //!
-//! Differs from Kafka (affects results): the remote reads of ShareFetch requests do not share their threads
-//! with those of Fetch requests.
+//! Differs from Kafka: the remote reads of ShareFetch requests do not share their threads with those of Fetch
+//! requests.
 
 use bytes::Bytes;
 

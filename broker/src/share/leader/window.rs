@@ -142,8 +142,9 @@ pub(super) struct Window {
 impl Window {
     /// Creates the window of a stored state.
     ///
-    /// Differs from Kafka (affects results): after a share-partition was loaded with a gap in its stored state, its start
-    /// offset passes completed records at once. Kafka's stays at the last acquired batch until the gap has been acquired.
+    /// Differs from Kafka: after a share-partition was loaded with a gap in its stored state, its start offset
+    /// passes completed records at once. Kafka's stays at the last acquired batch until the gap has been
+    /// acquired.
     pub fn load(start: Offset, stored: &[StateBatch], defects: &DefectSet) -> Window {
         let mut window = Window { start, unread: start, runs: BTreeMap::new(), defects: defects.clone() };
         for batch in stored.iter().filter(|batch| batch.last_offset >= start) {

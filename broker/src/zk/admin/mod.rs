@@ -1,9 +1,9 @@
 //! The admin requests that write to ZooKeeper directly, and that the controller learns of through its watches
 //! (`ZkAdminManager`): topics, partitions, configs and quotas.
 //!
-//! Differs from Kafka (affects results): in ZooKeeper mode, admin requests are validated as with KRaft, so an
-//! explicit assignment can name only registered brokers. They are handled one at a time, and config changes
-//! too are forwarded to the controller's broker.
+//! Differs from Kafka: in ZooKeeper mode, admin requests are validated as with KRaft, so an explicit assignment
+//! can name only registered brokers. They are handled one at a time, and config changes too are forwarded to
+//! the controller's broker.
 
 mod writes;
 
@@ -107,7 +107,12 @@ impl AdminManager {
         image: &MetadataImage,
         now: Instant,
     ) {
-        let context = ControllerContext { image, settings: &config.broker, defects: &config.defects };
+        let context = ControllerContext {
+            image,
+            node_id: Some(config.node_id),
+            settings: &config.broker,
+            defects: &config.defects,
+        };
         let result =
             evaluate_admin_request(context, Placer::ZooKeeper, &mut self.rng, to.api_version, &request);
         let Some(ControllerResult { records, response }) = result else { return };

@@ -144,9 +144,9 @@ pub(super) async fn apply(zk: Zk, writes: Vec<Write>, is_migrating: bool) -> Exi
 /// Fails unless `/controller` names a broker, because the copy of the metadata could miss a later config
 /// (`KafkaZkClient.setOrCreateEntityConfigs`). A takeover between this read and the write is not detected.
 ///
-/// Differs from Kafka (affects results): only a broker in migration mode checks that the controller is a
-/// broker before it writes a config. It responds with NOT_CONTROLLER instead of STALE_CONTROLLER_EPOCH, so
-/// that the admin client retries.
+/// Differs from Kafka: only a broker in migration mode checks that the controller is a broker before it writes
+/// a config. It responds with NOT_CONTROLLER instead of STALE_CONTROLLER_EPOCH, so that the admin client
+/// retries.
 async fn check_controller_is_broker(zk: &Zk) -> ZkResult<()> {
     let data = zk.data(znodes::CONTROLLER, false).await?;
     let controller: Option<ControllerInfo> = data.and_then(|(data, _)| znodes::decode(&data));
@@ -171,8 +171,8 @@ async fn create_topic(
 
 /// Adds partitions to a topic's assignment.
 ///
-/// Differs from Kafka (affects results): adding partitions is a conditional write to ZooKeeper, so it cannot
-/// overwrite a reassignment.
+/// Differs from Kafka: adding partitions is a conditional write to ZooKeeper, so it cannot overwrite a
+/// reassignment.
 async fn add_partitions(zk: &Zk, name: &str, replicas: Replicas) -> ZkResult<()> {
     let path = znodes::topic(name);
     while let Some((data, stat)) = zk.data(&path, false).await?

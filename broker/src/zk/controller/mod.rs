@@ -20,12 +20,12 @@
 //! | `notify.rs` | turns the context into the partition states of requests |
 //! | `batch.rs`, `channels.rs` | build and deliver requests; independent of where the metadata is kept |
 //!
-//! Differs from Kafka (affects results): the znodes `/admin/reassign_partitions`,
-//! `/admin/preferred_replica_election`, `/isr_change_notification` and `/feature` are not used,
-//! `delete.topic.enable` is always true, and a broker's endpoints do not change while it is registered.
+//! Limit (simulation): the znodes `/admin/reassign_partitions`, `/admin/preferred_replica_election`,
+//! `/isr_change_notification` and `/feature` are not used, `delete.topic.enable` is always true, and a broker's
+//! endpoints do not change while it is registered.
 //!
-//! Differs from Kafka (affects results): the controller's reads and writes of ZooKeeper take network round
-//! trips and disk syncs, but no CPU time. A real controller with many partitions is slower.
+//! Limit (simulation): the controller's reads and writes of ZooKeeper take network round trips and disk syncs,
+//! but no CPU time. A real controller with many partitions is slower.
 
 mod alter_partition;
 pub(crate) mod batch;

@@ -121,8 +121,8 @@ impl ZkController {
     /// Queues an AlterPartition, ControlledShutdown, ElectLeaders, AlterPartitionReassignments,
     /// ListPartitionReassignments or AllocateProducerIds request.
     ///
-    /// Differs from Kafka (affects results): a request that the ZooKeeper controller fails to handle always
-    /// gets NOT_CONTROLLER. Kafka sends UNKNOWN_SERVER_ERROR or no response for some of them.
+    /// Differs from Kafka: a request that the ZooKeeper controller fails to handle always gets NOT_CONTROLLER.
+    /// Kafka sends UNKNOWN_SERVER_ERROR or no response for some of them.
     pub fn handle_request(&mut self, to: ReplyTo, request: Request, out: &mut Outbox) {
         let rejection = match request {
             Request::ControlledShutdown(_) => {

@@ -135,8 +135,8 @@ impl MigrationDriver {
 
     /// Abandons the current term. A write that it has already made may still reach ZooKeeper.
     ///
-    /// Differs from Kafka (affects results): when the migration driver loses leadership, it drops the
-    /// requests that are queued for brokers.
+    /// Differs from Kafka: when the migration driver loses leadership, it drops the requests that are queued
+    /// for brokers.
     fn change_term(&mut self, controller: &Controller, out: &mut Outbox) {
         if self.epoch.is_some() {
             self.channels.remove_all(out);

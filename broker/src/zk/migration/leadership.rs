@@ -1,8 +1,8 @@
 //! A KRaft controller's role as the controller in ZooKeeper (`ZkMigrationLeadershipState`): the takeover,
 //! `/migration`, and the two version checks that fence each write.
 //!
-//! Differs from Kafka (affects results): the migration driver repeats a request whose ZooKeeper session has
-//! expired in the next session, and a takeover that was applied and then sent again counts as successful.
+//! Differs from Kafka: the migration driver repeats a request whose ZooKeeper session has expired in the next
+//! session, and a takeover that was applied and then sent again counts as successful.
 
 use bytes::Bytes;
 

@@ -169,8 +169,8 @@ impl Term {
 
     /// Waits for a batch, and applies all that are queued.
     ///
-    /// Differs from Kafka (affects results): a dual write that has to be repeated waits for the next metadata
-    /// batch, not for a backoff.
+    /// Differs from Kafka: a dual write that has to be repeated waits for the next metadata batch, not for a
+    /// backoff.
     async fn catch_up(&mut self) {
         let batch = self.next_batch().await;
         self.apply(&batch);

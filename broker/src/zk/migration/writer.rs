@@ -1,7 +1,7 @@
 //! Writes a change of the metadata to ZooKeeper (`KRaftMigrationZkWriter`).
 //!
-//! Differs from Kafka (affects results): a dual write sets a znode, or creates it if it is missing, so a
-//! write that is sent again is harmless. A config without values is emptied instead of deleted.
+//! Differs from Kafka: a dual write sets a znode, or creates it if it is missing, so a write that is sent again
+//! is harmless. A config without values is emptied instead of deleted.
 
 use std::collections::BTreeMap;
 

@@ -231,7 +231,7 @@ impl Model {
             }
             InFlight::Request(origin, Request::Fetch(request)) => {
                 let to = self.calls.accept(origin, ApiKey::Fetch, 17, Listener::Replication);
-                self.act(origin.target, |b, scope| b.fetch(to, "client", *request, scope));
+                self.act(origin.target, |b, scope| b.fetch(to, Default::default(), *request, scope));
             }
             InFlight::Request(_, other) => panic!("unexpected request {other:?}"),
             InFlight::Response(CallOrigin { node, caller, id, target: requested, .. }, result) => {

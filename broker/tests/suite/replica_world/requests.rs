@@ -82,14 +82,14 @@ impl World {
             .with_replica_epoch(args.or("broker", i64::from(follower) + 100));
         let request = self.fetch_request(args, 2).with_replica_state(state);
         let to = self.reply_to(ApiKey::Fetch, 17, Listener::Replication);
-        self.with(out, |b, scope| b.fetch(to, "client", request, scope));
+        self.with(out, |b, scope| b.fetch(to, Default::default(), request, scope));
     }
 
     pub(super) fn consume(&mut self, args: &Args, out: &mut Outbox) {
         let rack = args.value("rack").unwrap_or_default();
         let request = self.fetch_request(args, 1).with_rack_id(text(rack));
         let to = self.reply_to(ApiKey::Fetch, args.or("version", 17), Listener::Client);
-        self.with(out, |b, scope| b.fetch(to, "client", request, scope));
+        self.with(out, |b, scope| b.fetch(to, Default::default(), request, scope));
     }
 
     pub(super) fn offsets(&mut self, args: &Args, out: &mut Outbox) {

@@ -58,7 +58,7 @@ impl Node {
     /// Returns a table row for each batch on disk.
     pub fn batches(&self) -> Vec<String> {
         let (disk, mut rows) = (self.cluster.disk(NODE), Vec::new());
-        for name in disk.list(&format!("{TOPIC}-0")).iter().filter(|name| name.contains(".log")) {
+        for name in disk.list(&format!("{TOPIC}-0")).iter().filter(|name| name.ends_with(".log")) {
             let base: i64 = name.trim_end_matches(".log").parse().expect("Kafka's name of a segment");
             let bytes = disk.read_file(&format!("{TOPIC}-0/{name}")).ok().flatten().expect("it was listed");
             if bytes.is_empty() {

@@ -31,6 +31,7 @@ impl Program for NodeProgram {
         let config = NodeConfig {
             timing: Default::default(),
             wall_clock_lag: boot.wall_clock_lag,
+            is_restart: false,
             delays: Default::default(),
             data: None,
             security: None,

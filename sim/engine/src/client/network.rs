@@ -6,8 +6,8 @@
 //!
 //! After a response with a throttle time, no request goes to that node until the time has passed (KIP-219).
 //!
-//! Differs from Kafka (affects results): clients send no ApiVersions request, so a connection is ready one
-//! round trip earlier. Each request has a fixed version, which all brokers of a run support.
+//! Differs from Kafka: clients send no ApiVersions request, so a connection is ready one round trip earlier.
+//! Each request has a fixed version, which all brokers of a run support.
 
 use std::collections::VecDeque;
 
@@ -33,8 +33,8 @@ const SETUP_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 /// librdkafka's longest reconnect backoff while no broker is connected. It then starts over from
 /// `bootstrap.servers` without a backoff (`rd_kafka_rebootstrap`).
 ///
-/// Differs from Kafka (affects results): while no broker is connected, a librdkafka client uses a fixed
-/// reconnect backoff. A real one tries a broker every 50 ms.
+/// Differs from Kafka: while no broker is connected, a librdkafka client uses a fixed reconnect backoff. A real
+/// one tries a broker every 50 ms.
 const ALL_DOWN_BACKOFF: Duration = Duration::from_millis(400);
 /// The number of failures after which librdkafka's default backoff reaches [`ALL_DOWN_BACKOFF`].
 const ALL_DOWN_FAILURES: u32 = 3;

@@ -3,9 +3,9 @@
 //! An application with checkpoints commits in two steps, as Flink's Kafka sink does (FLIP-319): it flushes the
 //! transaction and stores its producer id and epoch, and commits later, if necessary after a restart.
 //!
-//! Differs from Kafka (affects results): while an application with checkpoints commits, its next records
-//! wait. Flink writes them under another `transactional.id` meanwhile. Records that were aborted before a
-//! checkpoint count as replayed by the source, and are not sent again.
+//! Limit (simulation): while an application with checkpoints commits, its next records wait. Flink writes them
+//! under another `transactional.id` meanwhile. Records that were aborted before a checkpoint count as replayed
+//! by the source, and are not sent again.
 
 use std::sync::{Arc, Mutex, PoisonError};
 

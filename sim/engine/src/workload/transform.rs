@@ -1,7 +1,7 @@
 //! A workload that writes one output record for each input record, exactly once (KIP-98, KIP-447).
 //!
-//! Differs from Kafka (affects results): a `[[transform]]` with librdkafka has no limit on the number of
-//! queued records, and blocks at the limit on their size.
+//! Differs from Kafka: a `[[transform]]` with librdkafka has no limit on the number of queued records, and
+//! blocks at the limit on their size.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -7,8 +7,8 @@
 //! Under steady load, there is no such time. The producers are then made to hold their records, and to send those of
 //! an interval together. That leaves a quiet cluster between two batches.
 //!
-//! Differs from Kafka (affects results): the metadata log lacks the no-op records of skipped quiet periods.
-//! Its offsets are lower, and it has fewer snapshots and segments.
+//! Differs from Kafka: the metadata log lacks the no-op records of skipped quiet periods. Its offsets are
+//! lower, and it has fewer snapshots and segments.
 
 use broker::IdleTimers;
 use broker::collections::{VecMap, sort};

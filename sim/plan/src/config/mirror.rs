@@ -352,7 +352,7 @@ impl MirrorConfig {
 
     /// Returns the topic of stored positions.
     ///
-    /// Differs from Kafka (affects results): MirrorMaker's topic of stored positions has one partition, not
+    /// Differs from Kafka: MirrorMaker's topic of stored positions has one partition, not
     /// `offset.storage.partitions` (25).
     pub fn positions_topic(&self, source_alias: &str) -> MirrorTopic {
         let name = format!("mm2-offsets.{source_alias}.internal");
@@ -379,8 +379,8 @@ impl MirrorConfig {
 
     /// Returns the topic of heartbeats.
     ///
-    /// Differs from Kafka (affects results): only the source has the topic `heartbeats`. MirrorMaker in
-    /// dedicated mode also writes heartbeats to the target.
+    /// Differs from Kafka: only the source has the topic `heartbeats`. MirrorMaker in dedicated mode also
+    /// writes heartbeats to the target.
     pub fn heartbeats_topic(&self) -> MirrorTopic {
         MirrorTopic::compacted(
             true,

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use broker::ids::{LogId, TopicPartition};
 use broker::time::Instant;
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot};
-use reports::model::{LeaderAndIsr, Observed, Quantity};
+use reports::model::{InjectedFault, LeaderAndIsr, Observed, Quantity};
 use scenarios::model::PhaseKind;
 
 use self::reads::Reads;
@@ -25,6 +25,14 @@ pub(super) fn running_leader(state: &ClusterState, partition: &TopicPartition) -
     state
         .host_of(state.partition(partition)?.leader?)
         .filter(|host| state.cluster.state(*host) == HostState::Up)
+}
+
+/// Returns whether a topic is read, and all its producers choose partitions by key.
+fn needs_key_order(plan: &Plan, topic: &str) -> bool {
+    let has_consumer = plan.consumers.iter().any(|consumer| !consumer.is_verifier && consumer.topic == topic);
+    let has_group = plan.members.iter().any(|member| member.topics.iter().any(|own| own == topic));
+    let mut producers = plan.producers.iter().filter(|producer| producer.topic == topic);
+    (has_consumer || has_group) && producers.all(|producer| producer.config.typed().key_hash().is_some())
 }
 
 fn topic_subject(topic: &str) -> String {
@@ -109,8 +117,14 @@ impl Measurement {
                 self.has_started |=
                     self.plan.phases.iter().any(|phase| phase.name == *name && phase.kind == PhaseKind::Run);
             }
-            (EventData::World(WorldEvent::FaultFired { .. }), _) => {
-                _ = self.totals.waits_from.get_or_insert(at)
+            (EventData::World(WorldEvent::FaultFired { id, targets, .. }), _) => {
+                self.totals.waits_from.get_or_insert(at);
+                let targets = targets.iter().map(|host| self.plan.host_name(*host).to_owned()).collect();
+                self.totals.observed.faults.push(InjectedFault {
+                    id: id.clone(),
+                    at_ms: at.0 / 1000,
+                    targets,
+                });
             }
             (EventData::World(WorldEvent::BufferLost { values }), _) => {
                 self.writes.on_buffer_lost(values, &mut self.totals)
@@ -119,6 +133,7 @@ impl Measurement {
             (EventData::World(WorldEvent::Stopped { kind }), Some(host)) => {
                 self.writes.on_stopped(at, host, &mut self.totals);
                 if kind.is_error_exit() {
+                    self.totals.observed.client_exits += u64::from(!self.plan.is_server(host));
                     // Which member gets a partition is a matter of chance.
                     let group = self.plan.group_of(host).map(|group| format!("group {group}"));
                     *self
@@ -167,6 +182,12 @@ impl Measurement {
                 };
                 let readable = self.writes.finish(&log, &mut self.totals);
                 self.reads.finish(&log, &readable, &mut self.totals);
+            }
+        }
+        for topic in &self.plan.topics {
+            let added = TopicPartition::new(topic.name.as_str(), topic.partitions as i32);
+            if state.partition(&added).is_some() && needs_key_order(&self.plan, &topic.name) {
+                self.writes.count_moved_keys(&topic.name, logs, &mut self.totals);
             }
         }
         std::mem::take(&mut self.totals.observed)

@@ -10,7 +10,7 @@ use reports::model::Quantity;
 use super::{Totals, topic_subject};
 use crate::history::{HistoryEvent, Value};
 use crate::plan::HostId;
-use crate::state::FinalLog;
+use crate::state::{FinalLog, FinalLogs};
 
 /// The log of a partition at the end of a run.
 pub(super) struct LeaderLog<'a> {
@@ -180,6 +180,26 @@ impl Writes {
             }
         }
         readable
+    }
+
+    /// Counts the records of a topic that are in another partition than the first one of their key and producer.
+    pub fn count_moved_keys(&self, topic: &str, logs: &FinalLogs, totals: &mut Totals) {
+        let mut in_send_order = BTreeMap::new();
+        for (partition, log) in logs.iter().filter(|(partition, _)| *partition.topic == *topic) {
+            for record in log.iter() {
+                if let Some(key) = record.key
+                    && self.sent.get(&record.value).is_some_and(|sent| sent.is_committed)
+                {
+                    in_send_order.insert(record.value, (key, partition.partition));
+                }
+            }
+        }
+        let mut first_partitions = BTreeMap::new();
+        for (value, (key, partition)) in in_send_order {
+            if *first_partitions.entry((value.producer(), key)).or_insert(partition) != partition {
+                totals.count(&topic_subject(topic), Quantity::KeyMoved);
+            }
+        }
     }
 }
 

@@ -69,6 +69,9 @@ impl Model {
             MetadataEvent::BrokerUnfenced { broker } => {
                 let is_kraft = !self.cluster.is_zookeeper_mode();
                 step.started_serving = is_kraft.then_some(*broker);
+                for log in &mut self.logs {
+                    log.has_changed_without_leader = false;
+                }
                 let state = if is_kraft { "is unfenced" } else { "is registered in ZooKeeper" };
                 self.record_evidence(event, None, format!("broker {broker} {state}"));
             }
@@ -129,6 +132,9 @@ impl Model {
         let log = &mut self.logs[index];
         let (before, last_leader) = (log.update_registration(state.clone()), log.last_leader);
         log.changed_at = event.at;
+        let had_no_leader = before.as_ref().is_some_and(|before| before.leader.is_none());
+        log.has_changed_without_leader =
+            had_no_leader && state.leader.is_none() && !self.cluster.is_zookeeper_mode();
         if !state.isr.is_empty() {
             log.leaderless = None;
         }

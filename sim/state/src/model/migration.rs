@@ -13,6 +13,7 @@ use plan::trace::{EventData, MigrationStep, TraceEvent, WorldEvent};
 use scenarios::model::FaultType;
 
 use super::{ContributingEvent, LogModel, Model, ModelStep};
+use crate::partitions::possible_leaders;
 
 /// The reason why the controller does not elect a leader for a partition, or remove a failed follower.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,6 +28,9 @@ pub enum ElectionBlock {
     /// elects one only when it next unfences a broker, or in a preferred leader election. Source:
     /// `ReplicationControlManager.handleBrokerUnfenced`.
     UnfencedBeforeCopy,
+    /// A candidate of a partition without a leader was unfenced before it could lead, because its new disk was not
+    /// reported yet or it was no replica yet. The next election is a periodic one, or that at another unfencing.
+    UnfencedTooEarly,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -179,9 +183,15 @@ impl Model {
         self.migration.stale_requests.get(&broker).is_some_and(|event| *event > after)
     }
 
-    /// Returns why the controller does not react to the failure of a partition's replica, if the migration is
-    /// the reason.
+    /// Returns why the controller does not elect a leader for a partition, or react to the failure of a replica.
     pub fn election_block(&self, log: &LogModel) -> Option<ElectionBlock> {
+        let is_unfenced = |node: NodeId| self.cluster.is_fenced(node) == Some(false);
+        if log.has_changed_without_leader
+            && let Some(state) = &log.partition
+            && possible_leaders(state, self.elects_uncleanly_at_once(log)).any(is_unfenced)
+        {
+            return Some(ElectionBlock::UnfencedTooEarly);
+        }
         if self.migration.handovers == 0 {
             return None;
         }
@@ -196,8 +206,7 @@ impl Model {
         }
         if self.migration.copied_without_leader.contains(&log.id) {
             let candidates = if self.elects_uncleanly_at_once(log) { &state.replicas } else { &state.isr };
-            let is_unfenced = |node: &NodeId| self.cluster.is_fenced(*node) == Some(false);
-            return if candidates.iter().any(is_unfenced) {
+            return if candidates.iter().copied().any(is_unfenced) {
                 Some(ElectionBlock::UnfencedBeforeCopy)
             } else {
                 None
@@ -249,6 +258,7 @@ impl ElectionBlock {
                 "the migration copied an ISR with a broker that was already fenced"
             }
             ElectionBlock::UnfencedBeforeCopy => "the migration copied the partition without a leader",
+            ElectionBlock::UnfencedTooEarly => "a new disk or replica waits for the next periodic election",
         }
     }
 }

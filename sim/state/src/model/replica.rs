@@ -229,6 +229,8 @@ pub struct LogModel {
     pub start: Offset,
     /// The newest committed partition registration; `None` for the metadata log.
     pub partition: Option<PartitionSnapshot>,
+    /// Whether KRaft has changed the partition while it had no leader, and has unfenced no broker since.
+    pub has_changed_without_leader: bool,
     /// Whether a coordinator has ended a transaction without writing its marker to this log (KAFKA-20734).
     pub has_skipped_marker: bool,
     /// How many copies of the committed records there must be.
@@ -295,6 +297,7 @@ impl LogModel {
             committed: HashChain::default(),
             max_high_watermark: 0,
             start: 0,
+            has_changed_without_leader: false,
             has_skipped_marker: false,
 
             partition: None,

@@ -111,12 +111,12 @@ impl Settings {
             self.applied.entry(host).or_default();
             let file = self.upgraded.get(&host).unwrap_or(planned.config.typed());
             let shared = file.with_overrides(self.values.get(&ConfigResource::Brokers));
+            let own = shared.with_overrides(self.values.get(&ConfigResource::Broker(node_id)));
             if is_broker {
-                let own = shared.with_overrides(self.values.get(&ConfigResource::Broker(node_id)));
-                self.nodes.entry((host, Role::Broker)).or_default().set(own, self.changes.len());
+                self.nodes.entry((host, Role::Broker)).or_default().set(own.clone(), self.changes.len());
             }
             if is_controller || plan.is_zookeeper_mode() {
-                self.nodes.entry((host, Role::Controller)).or_default().set(shared, self.changes.len());
+                self.nodes.entry((host, Role::Controller)).or_default().set(own, self.changes.len());
             }
         }
         for topic in Vec::from_iter(self.values.keys().filter_map(ConfigResource::topic).map(str::to_owned)) {

@@ -123,7 +123,7 @@ impl ClusterState {
                 let partitions =
                     self.expected.keys().filter(|partition| reads.iter().any(|topic| **topic == *partition.topic));
                 partitions.filter_map(move |partition| {
-                    let lag = self.partition_lag(group, partition).filter(|lag| *lag > 0)?;
+                    let lag = self.unread_offsets(group, partition).filter(|lag| *lag > 0)?;
                     Some(match committing_group.is_none() && planned.group == planned.name {
                         true => format!(
                             "application {group} has committed no offset of {partition}, which has {lag} to read"

@@ -175,15 +175,22 @@ impl ClusterState {
 
     /// Returns the number of offsets from a group's committed offset, or from 0, to the last committed record of
     /// a partition; `None` while the partition has no leader.
-    ///
-    /// Differs from Kafka (affects results): a group's lag ends at the last committed record. Kafka's tools
-    /// also count transaction markers and aborted records at the end of the log.
-    pub fn partition_lag(&self, id: &str, partition: &TopicPartition) -> Option<u64> {
+    pub fn unread_offsets(&self, id: &str, partition: &TopicPartition) -> Option<u64> {
         let ends = self.group_states.as_ref()?.ends.get(partition);
         let last = ends.into_iter().flat_map(|ends| ends.values()).map(|end| end.last).max().unwrap_or(0);
         let end = self.leader_replica(partition)?.high_watermark.min(last);
+        Some(self.offsets_until(id, partition, end))
+    }
+
+    /// Returns a group's lag as `kafka-consumer-groups.sh` does: up to the high watermark, so with the transaction
+    /// markers and aborted records at the end of the log. `None` while the partition has no leader.
+    pub fn partition_lag(&self, id: &str, partition: &TopicPartition) -> Option<u64> {
+        Some(self.offsets_until(id, partition, self.leader_replica(partition)?.high_watermark))
+    }
+
+    fn offsets_until(&self, id: &str, partition: &TopicPartition, end: Offset) -> u64 {
         let committed = self.group(id).and_then(|group| group.offsets.get(partition));
-        Some(end.saturating_sub(committed.copied().unwrap_or(0)).max(0) as u64)
+        end.saturating_sub(committed.copied().unwrap_or(0)).max(0) as u64
     }
 
     /// Returns the sum of a group's [lags](Self::partition_lag); `None` if it has no partitions, or one has no

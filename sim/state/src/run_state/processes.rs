@@ -55,6 +55,15 @@ impl ClusterState {
         (!self.is_ready(host)).then(|| "it has not joined its group".to_owned())
     }
 
+    /// Returns whether a partition has no leader although an unfenced broker could lead it.
+    pub fn awaits_election(&self) -> bool {
+        let is_unfenced = |node| self.cluster.is_fenced(node) == Some(false);
+        let mut states = self.partitions.values().map(|partition| &partition.state);
+        states.any(|state| {
+            state.leader.is_none() && crate::partitions::possible_leaders(state, false).any(is_unfenced)
+        })
+    }
+
     /// Returns a partition whose ISR would be too small without this broker, although it has replicas to spare.
     /// Source: Strimzi's `KafkaAvailability`.
     pub fn partition_needing(&self, host: HostId) -> Option<&TopicPartition> {

@@ -23,8 +23,8 @@ impl ProcessorContext<'_> {
 
     /// Joins a stream record with the row that the instance's copy of a global table has (`KStreamGlobalKTableJoin`).
     ///
-    /// Differs from Kafka (affects results): of a key that is in several partitions of a global table, the
-    /// row with the highest timestamp counts, not the one that was read last.
+    /// Differs from Kafka: of a key that is in several partitions of a global table, the row with the highest
+    /// timestamp counts, not the one that was read last.
     pub(super) fn look_up_globally(&mut self, join: &Join, record: Record) {
         let rows =
             self.global_stores.get(&join.with).into_iter().flatten().map(|store| store.get(&record.key));

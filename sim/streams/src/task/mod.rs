@@ -29,8 +29,8 @@ use crate::value::{Millis, Position, Record, Value};
 
 /// The assumed size of a cached row.
 ///
-/// Differs from Kafka (affects results): the record cache assumes a fixed size for each row. Kafka measures
-/// rows, and has one budget for all stores.
+/// Differs from Kafka: the record cache assumes a fixed size for each row. Kafka measures rows, and has one
+/// budget for all stores.
 pub const CACHED_ROW_BYTES: u64 = 128;
 
 /// An instance's copy of each global table, with one store for each partition.

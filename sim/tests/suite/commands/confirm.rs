@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use reports::model::{Confirmation, RealRun};
+use reports::model::{Confirmation, Quantity, RealRun};
 use tempfile::TempDir;
 
 use crate::support::{CommandOutput, TINY, assert_has, command, directory, ends, execute, read, root};
@@ -169,6 +169,49 @@ fn a_recorded_run_is_refused_after_its_scenario_has_changed() {
     }
     let reworded = execute(&root(), &Vec::from_iter(line.split(' ').chain(["--set", "about='other'"])));
     assert_has(&reworded.out, &["1 real run, 1 simulated"]);
+}
+
+/// Compares the quickstart with its recorded run, after a change to that run.
+fn confirm_changed(options: &str, code: i32, change: impl FnOnce(&mut RealRun)) -> String {
+    let mut real: RealRun = serde_json::from_str(&read(&recorded(), "quickstart.json")).unwrap();
+    change(&mut real);
+    let dir = directory(&[("run.json", &serde_json::to_string(&real).unwrap())]);
+    let out =
+        ends(dir.path(), &format!("confirm quickstart --runs 2 --recorded run.json {options}"), code).out;
+    out.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn a_real_cluster_that_never_recovers_is_a_difference() {
+    let out =
+        confirm_changed("-v", 1, |real| _ = real.observed.partitions.get_mut("orders/0").unwrap().pop());
+    assert_has(&out, &["1 difference", "! orders/0", "faults on Kafka"]);
+}
+
+#[test]
+fn a_fault_with_another_target_is_named() {
+    let out = confirm_changed("-v", 0, |real| real.observed.faults[0].targets = vec!["broker-9".to_owned()]);
+    assert_has(&out, &["broker-9 (other targets in every simulation)"]);
+}
+
+#[test]
+fn a_limit_that_only_kafka_exceeds_is_a_difference() {
+    let set_outage = |real: &mut RealRun| {
+        real.observed.measures.get_mut("topic orders").unwrap().insert(Quantity::NoWritesMs, 14_000);
+    };
+    let out = confirm_changed("--set expect.max_unavailable=13500ms", 1, set_outage);
+    assert_has(&out, &["! limit max_unavailable exceeded held in `run`"]);
+    let out = confirm_changed("--set expect.max_unavailable=20s --set expect.max_stuck=0", 0, |_| {});
+    assert_has(&out, &["max_unavailable held held in `run`", "max_stuck - not measurable"]);
+}
+
+#[test]
+fn recorded_runs_that_were_once_judged_unfairly_are_confirmed() {
+    for file in runs_in("fairness") {
+        let result = compare(&file, 30);
+        let output = reports::render::confirmation(&result, &Default::default());
+        assert!(result.differences() == 0 && result.real.inconclusive.is_empty(), "{output}");
+    }
 }
 
 #[test]

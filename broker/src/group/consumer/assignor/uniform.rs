@@ -12,9 +12,9 @@ use crate::replica::PartitionKey;
 /// could take a subscribed partition from a member with at least two more, and members with identical
 /// subscriptions differ by at most one.
 ///
-/// Differs from Kafka (affects results): the `uniform` assignor visits members and topics in a random order of
-/// its own, not in hash table order. With different subscriptions the assignment is equally balanced but not
-/// identical to Kafka's.
+/// Differs from Kafka: the `uniform` assignor visits members and topics in a random order of its own, not in
+/// hash table order. With different subscriptions the assignment is equally balanced but not identical to
+/// Kafka's.
 pub fn assign<'a>(members: &[MemberSpec<'a>]) -> Vec<MemberTarget<'a>> {
     let mut builder = AssignmentBuilder::retained(members);
     let mut topics = topics(members);

@@ -174,7 +174,10 @@ fn check_successor(model: &Model, change: &PartitionStep, current: &PartitionSna
     for &member in &current.isr {
         let is_active =
             model.cluster().broker(member).is_some_and(|it| !it.is_fenced && !it.is_shutting_down);
-        if member != removed && is_active && !model.is_offline(model.log(change.log), member) {
+        // The model knows the log directories of the current process only.
+        let is_online = !model.cluster().has_stale_registration(member)
+            && !model.is_offline(model.log(change.log), member);
+        if member != removed && is_active && is_online {
             return Some(format!(
                 "leader {removed} has no successor, expected broker {member}, which is in the ISR and unfenced"
             ));

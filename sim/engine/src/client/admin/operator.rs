@@ -88,9 +88,9 @@ const DELETION_RETRIES: u32 = 10;
 
 /// An admin client that executes operator tasks and records the outcome of each in the history.
 ///
-/// Differs from Kafka (affects results): unlike Kafka's tools, the operator retries transient errors
-/// indefinitely, and switches to another broker when one does not respond or reports that the operation is
-/// not complete. A reassignment that did not produce the target replicas is resubmitted.
+/// Limit (simulation): unlike Kafka's tools, the operator retries transient errors indefinitely, and switches
+/// to another broker when one does not respond or reports that the operation is not complete. A reassignment
+/// that did not produce the target replicas is resubmitted.
 pub struct Operator {
     cluster: ClusterClient<()>,
     declared: VecMap<Arc<str>, NewTopic>,

@@ -1,9 +1,9 @@
 //! A minimal admin client that creates topics and waits until metadata shows them (`KafkaAdminClient`).
 //! It then commits the offsets with which groups start.
 //!
-//! Differs from Kafka (affects results): the client that creates a scenario's topics retries every error
-//! except TOPIC_ALREADY_EXISTS indefinitely. It first waits for all brokers to register, because replicas are
-//! placed only on registered brokers.
+//! Differs from Kafka: the client that creates a scenario's topics retries every error except
+//! TOPIC_ALREADY_EXISTS indefinitely. It first waits for all brokers to register, because replicas are placed
+//! only on registered brokers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

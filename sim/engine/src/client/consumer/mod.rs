@@ -12,11 +12,11 @@
 //! | `prefetch.rs` | librdkafka's queue of fetched records |
 //! | `reader.rs` | decodes record batches into delivered records |
 //!
-//! Differs from Kafka (affects results): a consumer sends `last_fetched_epoch`, so that a leader can report a
-//! divergence immediately. The Java client does not.
+//! Differs from Kafka: a consumer sends `last_fetched_epoch`, so that a leader can report a divergence
+//! immediately. The Java client does not.
 //!
-//! Differs from Kafka (affects results): fetched records are delivered on arrival unless the application
-//! polls for them, as it does in groups.
+//! Differs from Kafka: fetched records are delivered on arrival unless the application polls for them, as it
+//! does in groups.
 
 mod assignment;
 mod delivery;

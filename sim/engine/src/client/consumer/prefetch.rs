@@ -2,9 +2,9 @@
 //! application polls (`rd_kafka_toppar_fetch_decide`). Java fetches a partition again only when its last
 //! records are delivered.
 //!
-//! Differs from Kafka (affects results): each partition of a topic has an equal share of the limits of
-//! librdkafka's prefetch queue. A leader change discards the partition's queue, and `auto.offset.reset`
-//! applies only when the queue is empty.
+//! Differs from Kafka: each partition of a topic has an equal share of the limits of librdkafka's prefetch
+//! queue. A leader change discards the partition's queue, and `auto.offset.reset` applies only when the queue
+//! is empty.
 
 use broker::ids::{LeaderEpoch, Offset};
 use broker::log::batches;

@@ -123,12 +123,9 @@ fn the_first_position_comes_from_the_reset_policy() {
 }
 
 #[test]
-fn without_a_policy_the_application_starts_at_zero_and_stops_out_of_range() {
+fn without_a_policy_a_consumer_gets_no_position_and_fetches_nothing() {
     let mut cluster = fake(&[("auto.offset.reset", "none")]);
-    assert_eq!(positioned(&cluster), [(0, PositionReason::Start)]);
-    let received = cluster.next();
-    assert_eq!(fetch(&received).fetch_offset, 0);
-    refuse(&mut cluster, &received, ErrorCode::OffsetOutOfRange);
+    assert_eq!(positioned(&cluster), []);
     cluster.advance_ms(10_000);
     assert!(cluster.received.is_empty());
 }

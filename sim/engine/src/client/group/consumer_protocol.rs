@@ -8,9 +8,9 @@
 //!             │ fenced: all lost    └────────── every group.consumer.heartbeat.interval.ms ◀─┘
 //! ```
 //!
-//! Differs from Kafka (affects results): with the consumer protocol, a member sends its full state to every
-//! newly discovered coordinator. The Java client sends it after a failed heartbeat, but not when a commit
-//! revealed the loss of the coordinator.
+//! Differs from Kafka: with the consumer protocol, a member sends its full state to every newly discovered
+//! coordinator. The Java client sends it after a failed heartbeat, but not when a commit revealed the loss of
+//! the coordinator.
 
 use std::sync::Arc;
 

@@ -28,13 +28,12 @@
 //! With `group.protocol=consumer` (KIP-848) the coordinator computes assignments and `consumer_protocol.rs`
 //! replaces JoinGroup and SyncGroup; the rest is the same.
 //!
-//! Differs from Kafka (affects results): a group member has separate connections for each topic.
+//! Differs from Kafka: a group member has separate connections for each topic.
 //!
-//! Differs from Kafka (affects results): a joining member claims its partitions with the generation in which
-//! they were assigned, not with the last generation that it joined.
+//! Differs from Kafka: a joining member claims its partitions with the generation in which they were assigned,
+//! not with the last generation that it joined.
 //!
-//! Differs from Kafka (affects results): a librdkafka member gives up the partitions of a deleted topic at
-//! once, as in Java.
+//! Differs from Kafka: a librdkafka member gives up the partitions of a deleted topic at once, as in Java.
 
 mod assignor;
 mod consumer;

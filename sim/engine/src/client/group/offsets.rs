@@ -23,8 +23,7 @@ pub(super) type OffsetAndEpoch = (Offset, LeaderEpoch);
 
 /// The committed and pending offsets of one member's assignment.
 ///
-/// Differs from Kafka (affects results): only one offset commit is in flight at a time. Later commits are
-/// merged and wait for it.
+/// Differs from Kafka: only one offset commit is in flight at a time. Later commits are merged and wait for it.
 #[derive(Debug, Default)]
 pub(super) struct Offsets {
     /// The group's committed offsets, as far as this member knows.

@@ -1,8 +1,8 @@
 //! Sticky assignment: members keep their partitions as far as the assignment stays balanced
 //! (`AbstractStickyAssignor`, KIP-54, KIP-429).
 //!
-//! Differs from Kafka (affects results): the sticky assignors use one algorithm for homogeneous and
-//! heterogeneous subscriptions, and do not consider racks.
+//! Limit (simulation): the sticky assignors use one algorithm for homogeneous and heterogeneous subscriptions,
+//! and do not consider racks.
 
 use std::sync::Arc;
 

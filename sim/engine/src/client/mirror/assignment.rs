@@ -1,10 +1,10 @@
 //! Decides which node runs which connector and task (KIP-415).
 //!
-//! Differs from Kafka (affects results): there are no config and status topics. What the connectors have
-//! found travels in JoinGroup and SyncGroup.
+//! Differs from Kafka: there are no config and status topics. What the connectors have found travels in
+//! JoinGroup and SyncGroup.
 //!
-//! Differs from Kafka (affects results): tasks are dealt round robin to the nodes in an order that is fixed
-//! for a run, so more of them may move.
+//! Differs from Kafka: tasks are dealt round robin to the nodes in an order that is fixed for a run, so more of
+//! them may move.
 
 use broker::collections::sort_by_key;
 use broker::time::Duration;

@@ -179,8 +179,8 @@ async fn read_stores(context: Context, groups: Vec<String>, stores: Shared<Store
 
 /// Commits the last checkpoints on the target at each interval. The source is not needed for that.
 ///
-/// Differs from Kafka (affects results): the offsets of a group that cannot be described on the target are
-/// synced at the next interval. Kafka commits all its checkpoints.
+/// Differs from Kafka: the offsets of a group that cannot be described on the target are synced at the next
+/// interval. Kafka commits all its checkpoints.
 async fn sync_groups(context: Context, groups: Vec<String>, stores: Shared<Stores>) {
     let (mut target, mut due) = (AdminClient::new(&context, &context.target), context.now());
     loop {

@@ -64,7 +64,7 @@ pub(super) async fn create(context: &Context, topic: &MirrorTopic) {
 
 /// Writes a record to the topic `heartbeats` at each interval (`MirrorHeartbeatTask`).
 ///
-/// Differs from Kafka (affects results): no heartbeat is written while the last one is unacknowledged.
+/// Differs from Kafka: no heartbeat is written while the last one is unacknowledged.
 pub(super) async fn emit_heartbeats(context: &Context) {
     let topic = context.config.heartbeats_topic();
     create(context, &topic).await;

@@ -13,7 +13,7 @@
 //! | `internal_topics.rs` | reads and writes MirrorMaker's own topics |
 //! | `admin.rs` | admin requests and their retries |
 //!
-//! Differs from Kafka (affects results): a node runs one flow, and copies no ACLs.
+//! Limit (simulation): a node runs one flow, and copies no ACLs.
 
 mod admin;
 mod assignment;

@@ -1,8 +1,7 @@
 //! Copies the records of some partitions, and stores the last copied offsets (`MirrorSourceTask` within
 //! `WorkerSourceTask` or `ExactlyOnceWorkerSourceTask`).
 //!
-//! Differs from Kafka (affects results): a source task has one consumer for each topic, and
-//! `max.poll.records` applies to each.
+//! Differs from Kafka: a source task has one consumer for each topic, and `max.poll.records` applies to each.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -368,8 +368,8 @@ impl Producer {
 
     /// Checks that librdkafka's queue can accept another record. Source: `rd_kafka_curr_msgs_add`.
     ///
-    /// Differs from Kafka (affects results): keys and record headers count towards the size of librdkafka's
-    /// queue, and one record may exceed the limit.
+    /// Differs from Kafka: keys and record headers count towards the size of librdkafka's queue, and one record
+    /// may exceed the limit.
     ///
     /// # Errors
     ///

@@ -37,8 +37,8 @@ pub(super) struct Assignment {
     /// Whether the instance rejoins at once, to get tasks that their owners must revoke first
     /// (`nextRebalanceMs`).
     ///
-    /// Differs from Kafka (affects results): only static instances are told to rejoin at once for tasks that
-    /// their owners must revoke first. Dynamic owners always cause that rebalance themselves.
+    /// Differs from Kafka: only static instances are told to rejoin at once for tasks that their owners must
+    /// revoke first. Dynamic owners always cause that rebalance themselves.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rejoins: bool,
     /// Why the application cannot run.

@@ -21,11 +21,8 @@ pub(super) struct RecordCollector {
     pub producer: Producer,
     /// The buffered records, each with its partition unless the producer chooses it.
     waiting: VecDeque<(Option<i32>, TaskOutput)>,
-    /// Since when the first buffered record has lacked metadata because the producer knows no broker.
-    ///
-    /// Differs from Kafka (affects results): a send to a missing topic, or into a full buffer, blocks a
-    /// stream thread without a limit. An application does not re-create the topics that it writes.
-    pub lacks_brokers_since: Option<Instant>,
+    /// Since when the first buffered record has waited for metadata or for room in the buffer.
+    pub blocked_since: Option<Instant>,
     next_id: Value,
 }
 
@@ -48,7 +45,7 @@ impl RecordCollector {
         RecordCollector {
             producer,
             waiting: VecDeque::new(),
-            lacks_brokers_since: None,
+            blocked_since: None,
             next_id: Value::new(number, 0),
         }
     }
@@ -80,7 +77,7 @@ impl RecordCollector {
     /// Drops the buffered records.
     pub fn clear(&mut self) {
         self.waiting.clear();
-        self.lacks_brokers_since = None;
+        self.blocked_since = None;
     }
 
     /// Passes the buffered records to the producer, beginning a transaction if needed.
@@ -112,9 +109,8 @@ impl RecordCollector {
                 record,
                 out,
             );
-            let is_cut_off = sent == Err(SendError::NoMetadata) && !self.producer.knows_brokers();
-            self.lacks_brokers_since =
-                if is_cut_off { Some(self.lacks_brokers_since.unwrap_or(now)) } else { None };
+            let is_blocked = matches!(sent, Err(SendError::NoMetadata | SendError::BufferFull));
+            self.blocked_since = is_blocked.then(|| self.blocked_since.unwrap_or(now));
             if let Err(error) = sent {
                 result = Err(error);
                 break;

@@ -18,8 +18,8 @@ pub struct Application {
     pub bootstrap: Vec<Address>,
     /// All brokers, through which the clients that restore state connect.
     ///
-    /// Differs from Kafka (affects results): the clients that restore state know all brokers. In Kafka they
-    /// use `bootstrap.servers` too.
+    /// Differs from Kafka: the clients that restore state know all brokers. In Kafka they use
+    /// `bootstrap.servers` too.
     pub brokers: Vec<Address>,
     pub config: StreamsConfig,
     pub consumer: ConsumerConfig,
@@ -34,8 +34,8 @@ pub struct Application {
     pub is_static: bool,
     /// Ranks the names of the instances, in place of their random process ids. It is the same on all instances.
     ///
-    /// Differs from Kafka (affects results): an instance keeps its place among the instances when it restarts
-    /// without a state directory. In Kafka it gets a new random process id.
+    /// Differs from Kafka: an instance keeps its place among the instances when it restarts without a state
+    /// directory. In Kafka it gets a new random process id.
     pub instance_order: ProcessTiming,
     /// The time that records take; `None`: none.
     pub processing: Option<scenarios::model::Processing>,

@@ -1,8 +1,8 @@
 //! An instance of a streams application (`KafkaStreams`): a process whose threads share a state directory and the
 //! global tables.
 //!
-//! Differs from Kafka (affects results): when a thread fails and is not replaced, the process exits at once.
-//! Kafka Streams lets the other threads commit first.
+//! Differs from Kafka: when a thread fails and is not replaced, the process exits at once. Kafka Streams lets
+//! the other threads commit first.
 
 use std::sync::Arc;
 

@@ -23,8 +23,8 @@
 //! changelogs are only compacted, and repartition topics are not purged. An offset reset therefore replays
 //! all their old records.
 //!
-//! Differs from Kafka (affects results): after any failure but a timeout, a thread drops all tasks and
-//! rejoins, as after a `TaskMigratedException`.
+//! Differs from Kafka: after any failure but a timeout, a thread drops all tasks and rejoins, as after a
+//! `TaskMigratedException`.
 //!
 //! Differs from Kafka (affects results): checkpoints work as in the releases before KIP-1035.
 

@@ -4,8 +4,8 @@
 //! records the changelog offsets that the stores correspond to. With exactly-once there is no checkpoint
 //! while a task runs, and stores without one are wiped (KIP-129).
 //!
-//! Differs from Kafka (affects results): a task's state is one file of record batches instead of RocksDB and
-//! a checkpoint file, and it is never synced.
+//! Limit (simulation): a task's state is one file of record batches instead of RocksDB and a checkpoint file,
+//! and it is never synced.
 
 use std::collections::BTreeMap;
 

@@ -34,8 +34,8 @@ pub(super) const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The time between two attempts to lock a task's state.
 ///
-/// Differs from Kafka (affects results): the time between two attempts to lock a task's state is constant. In
-/// Kafka it grows to 10 s (`TaskManager.BackoffRecord`).
+/// Differs from Kafka: the time between two attempts to lock a task's state is constant. In Kafka it grows to
+/// 10 s (`TaskManager.BackoffRecord`).
 const LOCK_BACKOFF: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy, PartialEq)]

@@ -28,8 +28,8 @@ use crate::host::Outputs;
 
 /// How long a new instance waits for its topics before it joins the group, where a missing source topic is fatal.
 ///
-/// Differs from Kafka (affects results): a new instance waits for its topics before it joins the group,
-/// because brokers may not know the scenario's topics yet. Kafka Streams joins at once.
+/// Differs from Kafka: a new instance waits for its topics before it joins the group, because brokers may not
+/// know the scenario's topics yet. Kafka Streams joins at once.
 const TOPICS_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The errors of an offset commit that say nothing about membership, and so end the thread
@@ -234,8 +234,8 @@ impl StreamThread {
             {
                 // A checkpoint after a failed commit would skip what the task's next owner has written.
                 //
-                // Differs from Kafka (affects results): no checkpoint is written if the last commit of a
-                // shutdown fails. Kafka's `TaskManager` does write one.
+                // Differs from Kafka: no checkpoint is written if the last commit of a shutdown fails. Kafka's
+                // `TaskManager` does write one.
                 match self.consumer.take_commit_failure() {
                     Some(ClientError::Code(error)) if FATAL_COMMIT_ERRORS.contains(&error) => {
                         self.shutdown_reason = Some(ExitReason::client(error));

@@ -16,8 +16,8 @@ impl TaskTimer {
     /// Sets the call that the task is waiting for, with its timeout. Returns the call if an attempt has timed
     /// out now. Any other call than before means that the previous one has succeeded.
     ///
-    /// Differs from Kafka (affects results): the tasks of a thread wait for their blocking calls
-    /// concurrently. In Kafka a thread makes some of these calls for one task at a time.
+    /// Differs from Kafka: the tasks of a thread wait for their blocking calls concurrently. In Kafka a thread
+    /// makes some of these calls for one task at a time.
     pub fn wait_for(&mut self, call: Option<(BlockingCall, Duration)>, now: Instant) -> Option<BlockingCall> {
         let attempt = call.map(|(call, timeout)| (call, now + timeout));
         if self.awaited.map(|(call, _)| call) != call.map(|(call, _)| call) {

@@ -3,8 +3,8 @@
 use broker::CONTROLLED_SHUTDOWN_TIMEOUT;
 use broker::io::Input;
 use broker::time::{Duration, Instant};
-use plan::HostId;
 use plan::trace::{HostFailure, WorldEvent};
+use plan::{HostId, Plan};
 use scenarios::model::{FaultAction, Heal, PhaseKind};
 
 use super::Director;
@@ -104,6 +104,7 @@ impl Director {
     pub(super) fn follow_data_work(&mut self, view: &ClusterView, now: Instant, control: &mut dyn Control) {
         self.settle.note_loading(view.cluster.loads().next().is_some(), now);
         if self.settle_start().is_some() {
+            self.settle.note_awaited_election(view.awaits_election(), now);
             self.throttle_removal.run(&self.plan, view, control);
         }
     }
@@ -134,7 +135,12 @@ impl Director {
 
     /// Returns when the settle phase that began at `start` gives up: once nothing has advanced for the settle timeout.
     pub(super) fn settle_deadline(&self, start: Instant) -> Instant {
-        self.last_activity(start) + self.settle_timeout()
+        let controller = self.plan.first_controller_config();
+        let interval = controller.leader_imbalance_check_interval;
+        let is_election_due =
+            self.settle.awaits_election && controller.auto_leader_rebalance && Plan::awaits(interval);
+        let election_time = if is_election_due { interval } else { Duration::ZERO };
+        self.last_activity(start) + self.settle_timeout() + election_time
     }
 
     /// Returns the last time at which a record has advanced, or a process was starting, stopping or working.

@@ -18,6 +18,8 @@ pub(super) struct SettleProgress {
     max_delivery_timeout: Duration,
     /// Whether a producer has records in flight during the final recovery phase.
     pub(super) is_delivering: bool,
+    /// Whether a partition waits for the controller's next preferred leader election.
+    pub(super) awaits_election: bool,
     /// The last value of the counter of client and replication progress.
     progress_count: u64,
     /// The time at which that counter last increased.
@@ -46,6 +48,7 @@ impl SettleProgress {
                 .max()
                 .unwrap_or_default(),
             is_delivering: false,
+            awaits_election: false,
             progress_count: 0,
             progressed_at: Instant::ZERO,
             is_loading: false,
@@ -60,6 +63,14 @@ impl SettleProgress {
         if count > self.progress_count {
             (self.progress_count, self.progressed_at) = (count, now);
         }
+    }
+
+    /// Notes whether a partition waits for a periodic election. The end of that wait is progress.
+    pub(super) fn note_awaited_election(&mut self, is_awaited: bool, now: Instant) {
+        if self.awaits_election && !is_awaited {
+            self.progressed_at = now;
+        }
+        self.awaits_election = is_awaited;
     }
 
     /// Notes whether any broker is recovering logs or loading a coordinator partition.

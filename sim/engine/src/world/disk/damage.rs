@@ -31,8 +31,9 @@ struct BatchLocation {
 impl BatchLocation {
     /// Returns the bytes of the batch that may be corrupted; `None` if there are none.
     ///
-    /// Differs from Kafka (affects results): outside the active segment, a disk fault corrupts only the records of
-    /// an application. A corrupt header, transaction marker or internal topic that Kafka does not detect is not simulated.
+    /// Limit (simulation): outside the active segment, a disk fault corrupts only the records of an
+    /// application. A corrupt header, transaction marker or internal topic that Kafka does not detect is not
+    /// simulated.
     fn corruptible(&self) -> Option<Range<usize>> {
         let is_internal = self.batch.header.is_control() || self.log.partition.topic.starts_with("__");
         let from = match self.is_in_open_segment {

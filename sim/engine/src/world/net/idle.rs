@@ -4,9 +4,9 @@
 //! A request that awaits its response does not keep a connection open. Source:
 //! `Selector.maybeCloseOldestConnection`; `rd_kafka_broker_idle_check`.
 //!
-//! Differs from Kafka (affects results): idle connections are closed on time, and the client notices a
-//! broker's close at once. The Java client closes them when it next polls, up to `request.timeout.ms` later,
-//! and librdkafka up to 2 s earlier.
+//! Differs from Kafka: idle connections are closed on time, and the client notices a broker's close at once.
+//! The Java client closes them when it next polls, up to `request.timeout.ms` later, and librdkafka up to 2 s
+//! earlier.
 
 use broker::io::ConnectionId;
 use broker::time::Duration;

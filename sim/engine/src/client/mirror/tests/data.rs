@@ -81,9 +81,10 @@ fn a_frozen_node_repeats_records_unless_it_is_fenced() {
     }
 }
 
+/// Without its coordinator the node revokes its tasks (`WorkerCoordinator.poll`), which then start at their stored offsets.
 #[test]
 fn a_node_waits_for_a_cluster_that_is_down() {
-    for configs in ["", EXACTLY_ONCE] {
+    for (configs, expected) in [("", vec![(0, 9), (0, 19)]), (EXACTLY_ONCE, vec![(0, 19)])] {
         let mut sites = Sites::new(configs, "", "");
         sites.write(0..10);
         sites.bench.crash(A);
@@ -96,7 +97,7 @@ fn a_node_waits_for_a_cluster_that_is_down() {
         sites.pass(130);
         sites.bench.boot(B);
         sites.pass(20);
-        assert_eq!((sites.copy(0), sites.failures().len()), (vec![(0, 19)], 0), "{configs}");
+        assert_eq!((sites.copy(0), sites.failures().len()), (expected, 0), "{configs}");
     }
 }
 

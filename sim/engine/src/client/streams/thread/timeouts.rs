@@ -24,7 +24,7 @@ impl StreamThread {
             Stage::Committing(since) if config.is_exactly_once => Some(since + max_block),
             Stage::Committing(since) => Some(since + config.api_timeout),
             Stage::Closing { .. } => None,
-            _ => self.collector.lacks_brokers_since.map(|since| since + max_block),
+            _ => self.collector.blocked_since.map(|since| since + max_block),
         }
     }
 
@@ -85,9 +85,8 @@ impl StreamThread {
     /// Drops the uncommitted work, and restores the active tasks without leaving the group
     /// (`TaskCorruptedException`). That resets their timers.
     ///
-    /// Differs from Kafka (affects results): after a send has timed out, all active tasks are revived, not
-    /// only the one whose record failed, and a transactional producer is replaced instead of retrying its
-    /// commit.
+    /// Differs from Kafka: after a send has timed out, all active tasks are revived, not only the one whose
+    /// record failed, and a transactional producer is replaced instead of retrying its commit.
     pub(super) fn revive_tasks(&mut self, shared: &mut Shared<'_>, out: &mut Outputs) {
         self.collector.clear();
         if self.tasks.active().next().is_some() {
