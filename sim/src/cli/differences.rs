@@ -88,13 +88,14 @@ mod tests {
 
     #[test]
     fn every_response_that_the_comparison_with_kafka_accepts_quotes_one_difference() {
-        let all = all();
+        let mut all: Vec<String> = all().into_iter().map(|listed| listed.difference).collect();
+        all.extend(crate::cli::reference::LIMIT_COMMENTS.iter().map(|(.., text)| text.to_string()));
         for line in include_str!("../../interop/kafka/accepted.tsv").lines() {
             if let Some((quote, _)) = line.split_once('\t')
                 && !line.starts_with('#')
             {
-                let count = all.iter().filter(|listed| listed.difference.contains(quote)).count();
-                assert_eq!(count, 1, "the number of differences that contain `{quote}`");
+                let count = all.iter().filter(|listed| listed.contains(quote)).count();
+                assert_eq!(count, 1, "the number of differences and limits that contain `{quote}`");
             }
         }
     }

@@ -402,7 +402,7 @@ What kafkasim does not simulate, check, measure or run. Other pages list the [di
 ";
 
 /// The file, the subject and the text of each comment that states a limit. `build.rs` collects them.
-const LIMIT_COMMENTS: &[(&str, &str, &str)] = include!(concat!(env!("OUT_DIR"), "/limits.rs"));
+pub(super) const LIMIT_COMMENTS: &[(&str, &str, &str)] = include!(concat!(env!("OUT_DIR"), "/limits.rs"));
 
 /// The subjects that a limit may name, each with the title of its section.
 const LIMIT_SUBJECTS: [(&str, &str); 7] = [

@@ -1,6 +1,6 @@
 //! Compares the limits of a scenario on Kafka with the result that `kafkasim run` gives.
 
-use reports::model::{ComparedLimit, Observed, Quantity, RealRun, WITHIN_LIMITS};
+use reports::model::{ComparedLimit, Observed, Quantity, RealRun};
 use scenarios::model::{Bound, Micros};
 
 use crate::plan::Plan;
@@ -8,9 +8,9 @@ use crate::plan::Plan;
 /// Returns the limits of `[expect]` in a plan, in microseconds or as counts.
 pub fn limits_of(plan: &Plan) -> Vec<(String, u64)> {
     let mut limits = Vec::new();
-    for (name, bound) in plan.checks.bounds.get(WITHIN_LIMITS).into_iter().flatten() {
+    for (name, bound) in plan.expect.limits() {
         let (Bound::Duration(Micros(value)) | Bound::Count(value)) = bound;
-        limits.push((name.clone(), *value));
+        limits.push((name.to_owned(), value));
     }
     limits
 }

@@ -206,7 +206,7 @@ fn a_limit_that_only_kafka_exceeds_is_a_difference() {
 }
 
 #[test]
-fn recorded_runs_that_were_once_judged_unfairly_are_confirmed() {
+fn recorded_runs_that_need_the_same_operator_and_measurements_are_confirmed() {
     for file in runs_in("fairness") {
         let result = compare(&file, 30);
         let output = reports::render::confirmation(&result, &Default::default());

@@ -18,13 +18,17 @@ use crate::{Check, Findings, Interest};
 /// Under one coordinator, a transaction goes through its states in order, its producer epoch never decreases,
 /// and its transactional id expires only after `transactional.id.expiration.ms` without a change. No producer
 /// is given the epoch in which the coordinator aborted a transaction to fence its producer (KAFKA-6119). That
-/// is checked only below `transaction.version` 2, from which on the producer may continue in that epoch.
+/// is checked only until `transaction.version` has been 2, at which a producer continues in that epoch. It still does after
+/// a downgrade, until it has learned of it.
 ///
 /// Only changes that one broker commits in one coordinator epoch are compared, so the property also holds for
 /// a stale coordinator and after lost state. Source: TXN-1, TXN-3; KIP-98,
 /// `TransactionState.validPreviousStates`.
 #[derive(Debug, Default)]
-pub struct TransactionStates(VecMap<(HostId, Arc<str>), Reported>);
+pub struct TransactionStates {
+    reported: VecMap<(HostId, Arc<str>), Reported>,
+    has_had_version_2: bool,
+}
 
 /// What one broker last reported of a transactional id.
 #[derive(Debug, Clone, Copy)]
@@ -54,10 +58,9 @@ fn is_valid_transition(before: TransactionState, state: TransactionState) -> boo
 }
 
 /// Returns whether a change aborts an open transaction in an epoch that its producer did not request.
-fn is_fencing_abort(before: &Reported, after: &Reported, model: &Model) -> bool {
+fn is_fencing_abort(before: &Reported, after: &Reported) -> bool {
     (before.state, after.state) == (TransactionState::Ongoing, TransactionState::PrepareAbort)
         && before.producer != after.producer
-        && model.cluster().feature(TRANSACTION_VERSION) < Some(2)
 }
 
 /// Returns why a state change that is being committed to `__transaction_state` is illegal, if it is.
@@ -106,10 +109,11 @@ impl Check for TransactionStates {
 
     fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         let (Some(host), EventData::Node(data)) = (event.host, &event.data) else { return };
+        self.has_had_version_2 |= model.cluster().feature(TRANSACTION_VERSION) >= Some(2);
         match data {
             // A broker that restarts can load the log again in the same epoch.
             Observation::BecameLeader { log, .. } if *log.partition.topic == *TRANSACTION_STATE_TOPIC => {
-                self.0.retain(|(other, _), _| *other != host);
+                self.reported.retain(|(other, _), _| *other != host);
             }
             &Observation::TransactionChanged {
                 ref transactional_id,
@@ -120,7 +124,8 @@ impl Check for TransactionStates {
                 ..
             } => {
                 let key = (host, transactional_id.clone());
-                let before = self.0.get(&key).filter(|before| before.coordinator_epoch == coordinator_epoch);
+                let before =
+                    self.reported.get(&key).filter(|before| before.coordinator_epoch == coordinator_epoch);
                 let mut after = Reported {
                     coordinator_epoch,
                     producer: (producer_id, producer_epoch),
@@ -132,14 +137,14 @@ impl Check for TransactionStates {
                 if let Some(before) = before {
                     findings.count_comparison(1);
                     after.is_fencing_epoch = before.is_fencing_epoch && before.producer == after.producer
-                        || is_fencing_abort(before, &after, model);
+                        || !self.has_had_version_2 && is_fencing_abort(before, &after);
                     if let Some(problem) = check_transition(transactional_id, before, &after, model) {
                         let log = model.transaction_log(transactional_id);
                         let summary = format!("transactional id {transactional_id} {problem}");
                         findings.report(event, model, log, summary);
                     }
                 }
-                self.0.insert(key, after);
+                self.reported.insert(key, after);
             }
             _ => {}
         }
