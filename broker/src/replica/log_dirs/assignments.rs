@@ -60,7 +60,7 @@ impl AssignmentsManager {
     ///
     /// Whether the rest of its start takes longer than [`LINGER`] is a race, which the seed decides. If it does not, a
     /// replica on a new disk is unfenced before it can lead, and waits for the next periodic election. Source: Kafka
-    /// 4.4.0, where the unfencing came first in 7 of 7 starts on an idle machine, and in 1 of 5 on a busy one.
+    /// 4.4.0, where the unfencing came first in 7 of 7 starts on an idle machine, and in 1 of 5 other runs.
     pub fn check_at_start(&mut self, partitions: &Partitions, scope: &Scope<'_>) {
         self.check_all(partitions, scope);
         let is_start_slow = partitions.timing.random("directory assignment").is_none_or(|coin| coin % 2 == 0);

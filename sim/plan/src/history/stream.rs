@@ -125,7 +125,7 @@ pub enum BlockingCall {
     EndOffsets,
     /// `Producer.initTransactions`.
     InitTransactions,
-    /// `Producer.send`, while it waits for metadata or for room in the buffer.
+    /// `Producer.send`, while it waits for metadata or for buffer space.
     Metadata,
     /// The delivery of a record that was sent.
     Delivery,

@@ -21,7 +21,7 @@ pub(super) struct RecordCollector {
     pub producer: Producer,
     /// The buffered records, each with its partition unless the producer chooses it.
     waiting: VecDeque<(Option<i32>, TaskOutput)>,
-    /// Since when the first buffered record has waited for metadata or for room in the buffer.
+    /// Since when the first buffered record has waited for metadata or for buffer space.
     pub blocked_since: Option<Instant>,
     next_id: Value,
 }
