@@ -188,6 +188,11 @@ impl Metadata {
         std::mem::take(&mut self.needs_update)
     }
 
+    /// Returns whether a refresh has been requested.
+    pub fn needs_update(&self) -> bool {
+        self.needs_update
+    }
+
     /// Returns the number of Metadata responses applied so far.
     pub fn version(&self) -> u64 {
         self.version

@@ -376,6 +376,17 @@ impl Consumer {
         self.cluster.send(node, request, RequestTag::OffsetForLeaderEpoch(requested), now, out);
     }
 
+    /// Returns whether a step or a poll does nothing until a response arrives or the next deadline is reached.
+    pub fn is_waiting(&self) -> bool {
+        let metadata = self.cluster.metadata();
+        let has_applied_metadata = self.version == metadata.version() && !metadata.needs_update();
+        let has_result = !self.fetched.is_empty() || self.exception.is_some() || self.lacks_offset();
+        has_applied_metadata
+            && !has_result
+            && self.changed.is_empty()
+            && self.fetch_states.values().all(NodeFetchState::is_waiting)
+    }
+
     /// Returns when the consumer next needs `Input::TimerDue`.
     pub fn next_deadline(&self) -> Option<Instant> {
         let retry = self.retries.first().map(|(at, _)| *at).filter(|at| *at > self.now);

@@ -29,6 +29,11 @@ pub(super) struct NodeFetchState {
 }
 
 impl NodeFetchState {
+    /// Returns whether no fetch is to be sent: one is in flight, or there is nothing to fetch.
+    pub fn is_waiting(&self) -> bool {
+        self.is_fetching || (self.changed.is_empty() && self.session.is_idle())
+    }
+
     /// Sets a partition's entry for the next fetch; `None` removes the partition.
     fn set_entry(&mut self, number: i32, requested: Option<(TopicId, RequestedPosition, FetchPartition)>) {
         let topic_id = requested.as_ref().map(|(topic_id, ..)| *topic_id);

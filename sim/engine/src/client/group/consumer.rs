@@ -20,13 +20,12 @@ use super::coordinator::{Coordinator, RequestTag};
 use super::membership::{Membership, Stage};
 use super::metadata::GroupMetadata;
 use super::offsets::Offsets;
+use super::readers::Readers;
 use crate::client::cluster::ClientResponse;
 use crate::client::consumer::{Consumer, Polled};
 use crate::client::reactions::exit;
 use crate::host::Outputs;
 
-/// The size of the range of connection ids that is reserved for each subscribed topic.
-const CONNECTIONS: u64 = 1 << 32;
 /// How long [`GroupConsumer::close`] may take (`DEFAULT_CLOSE_TIMEOUT_MS`).
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -65,7 +64,7 @@ pub struct GroupConsumer {
     pub(super) coordinator: Coordinator,
     pub(super) membership: Membership,
     offsets: Offsets,
-    pub(super) readers: VecMap<Arc<str>, Consumer>,
+    pub(super) readers: Readers,
     /// The partitions that the member owns.
     owned: VecSet<TopicPartition>,
     /// The owned partitions that the application has given up ahead of their revocation.
@@ -101,15 +100,14 @@ pub struct GroupConsumer {
 impl GroupConsumer {
     /// Creates a consumer that connects through `bootstrap` and joins its group when it is polled.
     pub fn new(member: GroupMember, config: ConsumerConfig, bootstrap: &[Address], seed: u64) -> Self {
-        let reader = |(n, topic): (usize, &Arc<str>)| {
+        let reader = |topic: &Arc<str>| {
             let (config, name) = (config.clone(), &member.client_id);
             let mut reader = Consumer::new(config, name, bootstrap, topic.clone(), Some(Vec::new()), seed);
-            reader.set_first_connection_id((n as u64 + 1) * CONNECTIONS);
             reader.deliver_on_poll();
             reader.library = member.library;
             reader.use_external_metadata();
             reader.enable_defects(&member.defects);
-            (topic.clone(), reader)
+            reader
         };
         // A classic group's offsets expire only after its last member has left, however old they are
         // (KIP-211).
@@ -123,7 +121,7 @@ impl GroupConsumer {
                 instance_id: member.instance_id.clone(),
             },
             group: member.group.clone(),
-            readers: member.topics.iter().enumerate().map(reader).collect(),
+            readers: Readers::new(&member.topics, reader),
             coordinator: Coordinator::new(&member, &config, bootstrap, seed),
             membership: Membership::new(member, config.clone(), seed),
             config,
@@ -149,21 +147,19 @@ impl GroupConsumer {
     pub fn set_timing(&mut self, timing: ProcessTiming) {
         self.membership.timing = timing;
         self.coordinator.set_timing(timing);
-        for reader in self.readers.values_mut() {
+        for (_, reader) in self.readers.all_mut() {
             reader.set_timing(timing);
         }
     }
 
     /// Handles one input and sends heartbeats, regardless of whether the application polls.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Outputs) {
-        for reader in self.readers.values_mut() {
-            reader.step(now, input.clone(), out);
-        }
+        self.readers.step(now, &input, out);
         for completed in self.coordinator.step(now, input, out) {
             self.on_response(completed, now, out);
         }
         if let Some(response) = self.coordinator.take_metadata_response() {
-            for (topic, reader) in &mut self.readers {
+            for (topic, reader) in self.readers.all_mut() {
                 let before = reader.topic_id();
                 reader.update_metadata(&response, now, out);
                 if reader.topic_id() != before {
@@ -196,13 +192,13 @@ impl GroupConsumer {
         if is_member && self.poll_deadline().is_some_and(|until| until <= now) {
             self.membership.on_poll_timeout(&mut self.coordinator, now, out);
         }
-        let needs = self.readers.values_mut().map(Consumer::take_update_request);
+        let needs = self.readers.due(now).map(Consumer::take_update_request);
         if needs.filter(|is_needed| *is_needed).count() > 0 {
             self.coordinator.request_update();
         }
         self.coordinator.pump(self.membership.response_timeout(), now, out);
         if !self.coordinator.knows_brokers() {
-            for reader in self.readers.values_mut() {
+            for (_, reader) in self.readers.all_mut() {
                 reader.forget_brokers();
             }
         }
@@ -223,7 +219,7 @@ impl GroupConsumer {
             self.auto_commit(now, out);
         }
         self.offsets.pump(&self.membership, &mut self.coordinator, now, out);
-        for reader in self.readers.values_mut() {
+        for reader in self.readers.due(now) {
             reader.pump(now, out);
         }
     }
@@ -241,7 +237,7 @@ impl GroupConsumer {
 
     /// Returns whether some broker leads none of the partitions whose records are being processed or wait for a poll.
     fn has_broker_without_records(&self) -> bool {
-        let waiting = self.readers.values().flat_map(Consumer::partitions_with_records);
+        let waiting = self.readers.active().flat_map(Consumer::partitions_with_records);
         let metadata = self.coordinator.metadata();
         let mut leaders = VecSet::new();
         for partition in waiting.chain(self.last_polled.iter().cloned()) {
@@ -314,7 +310,7 @@ impl GroupConsumer {
         self.restore_released();
         self.auto_commit(now, out);
         let is_librdkafka = self.membership.member.library.is_librdkafka();
-        if !is_librdkafka && self.readers.values().any(Consumer::lacks_offset) {
+        if !is_librdkafka && self.readers.active().any(Consumer::lacks_offset) {
             self.pump(now, out);
             return Vec::new();
         }
@@ -323,7 +319,7 @@ impl GroupConsumer {
         let reads_on = !is_librdkafka && self.config.is_cooperative()
             || self.membership.member.defects.has(Defect::ReadsAfterLastCommit);
         if self.final_commit_deadline.is_none() || reads_on {
-            for reader in self.readers.values_mut() {
+            for reader in self.readers.due(now) {
                 let some = reader.poll(left, now, out);
                 left -= some.iter().map(|records| records.count).sum::<usize>();
                 polled.extend(some);
@@ -341,15 +337,13 @@ impl GroupConsumer {
             self.auto_commit(now, out);
         }
         self.pump(now, out);
-        for reader in self.readers.values_mut() {
-            reader.fetch(now, out);
-        }
+        self.readers.fetch(now, out);
         polled
     }
 
     /// Returns the exception that a poll without records throws.
     pub fn exception(&self) -> Option<ClientError> {
-        self.readers.values().find_map(Consumer::exception)
+        self.readers.active().find_map(Consumer::exception)
     }
 
     /// Makes the pending commit one of Java's `commitSync`, which fails after `default.api.timeout.ms`.
@@ -674,7 +668,7 @@ impl GroupConsumer {
             .iter()
             .filter(move |_| !is_automatic)
             .map(|(partition, position)| (partition.clone(), *position));
-        let positions = self.readers.values().filter(move |_| is_automatic).flat_map(Consumer::positions);
+        let positions = self.readers.all().filter(move |_| is_automatic).flat_map(Consumer::positions);
         let positions = positions.filter(|(partition, ..)| !self.unconsumed.contains(partition));
         stored.chain(positions.map(|(partition, offset, epoch)| (partition, (offset, epoch))))
     }
@@ -699,7 +693,7 @@ impl GroupConsumer {
             self.final_commit_deadline,
         ];
         let own = own.into_iter().flatten().filter(|at| *at > self.now).min();
-        let readers = self.readers.values().map(Consumer::next_deadline).fold(None, earliest);
+        let readers = self.readers.next_deadline();
         earliest(
             earliest(own, readers),
             self.coordinator.next_deadline(self.membership.response_timeout(), self.now),
@@ -708,7 +702,7 @@ impl GroupConsumer {
 
     /// Returns the highest lag after a poll since the last call.
     pub fn take_fetch_lag(&mut self) -> crate::world::FetchLag {
-        self.readers.values_mut().filter_map(|reader| reader.fetch_lag.take()).max()
+        self.readers.all_mut().filter_map(|(_, reader)| reader.fetch_lag.take()).max()
     }
 
     /// Lists the heartbeats and fetches of a stable member, and its automatic commit if no offset has changed.
@@ -726,7 +720,7 @@ impl GroupConsumer {
         });
         self.commit_at = commit_at;
         self.coordinator.idle_timers(idle);
-        for reader in self.readers.values_mut() {
+        for (_, reader) in self.readers.all_mut() {
             reader.idle_timers(self.busy_since.is_some(), idle);
         }
     }

@@ -76,6 +76,8 @@ pub(super) struct Membership {
     pub has_new_assignment: bool,
     /// The partition counts used when this member computed the assignment; `None` if it was not the leader.
     pub assigned_partition_counts: Option<VecMap<Arc<str>, i32>>,
+    /// The version of the metadata with which they were last compared.
+    pub compared_metadata_version: Option<u64>,
     /// The JoinGroup response, kept while this member, as group leader, waits for topic metadata.
     pub deferred_assignment: Option<DeferredAssignment>,
     pub attempt: u64,
@@ -106,6 +108,7 @@ impl Membership {
             last_assignment: MemberAssignment::empty(),
             has_new_assignment: false,
             assigned_partition_counts: None,
+            compared_metadata_version: None,
             deferred_assignment: None,
             attempt: 0,
             heartbeat_at: Instant::ZERO,
@@ -122,22 +125,29 @@ impl Membership {
     /// since it assigned (`rejoinNeededOrPending`); that decision stands even if a lagging broker later
     /// reports the old counts.
     pub fn needs_rejoin(&mut self, coordinator: &Coordinator) -> bool {
-        let is_outdated = || {
-            let Some(assigned) = &self.assigned_partition_counts else { return false };
-            let counts = coordinator.partition_counts();
-            if self.member.library.behaviour().watches_partitions {
-                return *assigned != counts;
-            }
-            counts.keys().any(|topic| !assigned.contains_key(topic))
-        };
         match self.stage {
             Stage::Unjoined => true,
             Stage::Stable => {
-                self.must_join = self.must_join || is_outdated();
+                self.must_join = self.must_join || self.have_partitions_changed(coordinator);
                 self.must_join
             }
             Stage::Joining | Stage::Syncing | Stage::Leaving | Stage::Closed => false,
         }
+    }
+
+    /// Compares the partition counts of the assignment with the metadata, if that is new or has been discarded.
+    fn have_partitions_changed(&mut self, coordinator: &Coordinator) -> bool {
+        let Some(assigned) = &self.assigned_partition_counts else { return false };
+        let version = coordinator.metadata_version();
+        if self.compared_metadata_version == Some(version) && coordinator.knows_brokers() {
+            return false;
+        }
+        self.compared_metadata_version = Some(version);
+        let counts = coordinator.partition_counts();
+        if self.member.library.behaviour().watches_partitions {
+            return *assigned != counts;
+        }
+        counts.keys().any(|topic| !assigned.contains_key(topic))
     }
 
     fn is_in_generation(&self) -> bool {

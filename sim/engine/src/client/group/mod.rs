@@ -22,6 +22,7 @@
 //! | `custom_assignor.rs` | membership with assignment by the application |
 //! | `metadata.rs` | [`GroupMetadata`]: a member's identity, for transactional commits |
 //! | `offsets.rs` | committing and fetching offsets |
+//! | `readers.rs` | the reader of each subscribed topic |
 //! | `subscription.rs` | encoding of subscriptions, assignments and ownership claims |
 //! | `assignor.rs`, `sticky.rs` | [`Assignor`]: the client-side assignors |
 //!
@@ -43,6 +44,7 @@ mod custom_assignor;
 mod membership;
 mod metadata;
 mod offsets;
+mod readers;
 mod responses;
 mod sticky;
 mod streams_protocol;

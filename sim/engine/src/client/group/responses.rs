@@ -109,6 +109,7 @@ impl Membership {
         coordinator.on_success(now);
         self.member_id = Arc::from(response.member_id.as_str());
         self.generation = response.generation_id;
+        self.compared_metadata_version = None;
         if let Some(assignor) = response.protocol_name.as_deref().and_then(Assignor::find) {
             let others = response.members.iter().flat_map(|member| subscriber(assignor, member).topics);
             let topics: VecSet<_> = others.chain(self.member.topics.iter().cloned()).collect();
