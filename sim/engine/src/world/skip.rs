@@ -153,6 +153,10 @@ impl Core {
             self.resume_idle_timers(end);
         } else {
             self.skipper.back_off(now);
+            if end < now + MIN_SKIP_US {
+                // Another attempt before this work would find it again, and each attempt visits every host.
+                self.skipper.next_attempt = self.skipper.next_attempt.max(end);
+            }
             self.resume_idle_timers(now);
         }
     }
