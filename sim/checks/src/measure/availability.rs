@@ -170,11 +170,7 @@ impl AvailabilityTracker {
     /// The producer or its transaction coordinator may have been unavailable until `blocked_until`.
     pub fn close_if_idle(&mut self, now: Instant, blocked_until: Instant) {
         let end = self.recovery().max(blocked_until);
-        if self.failed.is_some()
-            && self.is_served()
-            && now >= end + IDLE_TIME
-            && self.waiting.values().all(InFlightRecords::is_empty)
-        {
+        if self.failed.is_some() && now >= end + IDLE_TIME && self.is_served_and_idle() {
             self.detect_stall(self.failed_at, self.failed);
             self.close(end, self.failed);
             self.failed = None;
@@ -341,6 +337,11 @@ impl AvailabilityTracker {
     fn is_served(&self) -> bool {
         let has_isr = !self.is_below_min_isr || !self.needs_isr;
         self.leaderless.is_none() && self.active_epoch == self.registered_epoch && has_isr
+    }
+
+    /// Returns whether the partition can accept writes, and no record waits for a response.
+    pub fn is_served_and_idle(&self) -> bool {
+        self.is_served() && self.waiting.values().all(InFlightRecords::is_empty)
     }
 
     /// Starts an interruption at the last successful write, if records have waited too long since then. One that

@@ -337,6 +337,10 @@ impl Meter {
         let epoch =
             if proves_availability { newest.and_then(|newest| tracker.serving_epoch(newest)) } else { None };
         let Some(epoch) = epoch else {
+            // The previous leader has appended these records, and the current one has committed them.
+            if acks == Acks::All && tracker.is_served_and_idle() && is_on_leader() {
+                return tracker.succeeded(now, waited_since);
+            }
             let is_counted = acks == Acks::All || acks == Acks::Leader && !is_on_leader();
             return tracker.on_unproven_ack(now, if is_counted { sent_at } else { None });
         };
