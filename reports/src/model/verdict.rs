@@ -78,6 +78,13 @@ impl fmt::Display for Outcome {
     }
 }
 
+impl EndReason {
+    /// Returns whether the machine's memory or speed has ended the run, so that it may end otherwise on another one.
+    pub fn is_machine_limit(self) -> bool {
+        matches!(self, EndReason::WallWatchdog | EndReason::MemoryBudget)
+    }
+}
+
 impl fmt::Display for EndReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {

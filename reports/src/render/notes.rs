@@ -120,11 +120,14 @@ fn fixes(report: &Report) -> Vec<&'static str> {
         EndReason::Settled | EndReason::Panic | EndReason::StopRequested | EndReason::Fatal => None,
         EndReason::TimeLimit => Some("raise time_limit, or find out what keeps the cluster from settling"),
         EndReason::EventBudget => Some("raise event_budget, shorten the run, or look for a livelock"),
-        EndReason::MemoryBudget => {
-            Some("lower the rates, shorten the run, use fewer workers (-j), or raise KAFKASIM_MEMORY_MB")
-        }
+        EndReason::MemoryBudget => Some(
+            "reduce the partitions, clients, rates, duration or workers (-j), or raise KAFKASIM_MEMORY_MB",
+        ),
         EndReason::WallWatchdog => Some("try again on an idle machine"),
     };
+    if report.run.end_reason.is_machine_limit() {
+        return cut_short.into_iter().collect();
+    }
     let cut =
         if report.run.expected.accepts_unfired { None } else { report.run.operations.cut_short.first() };
     let cut = cut.map(|_| match report.run.operations.never_ready.is_empty() {

@@ -143,6 +143,12 @@ pub fn planned_length(plan: &Plan) -> Duration {
 
 /// Describes the progress, and estimates the remaining real time from the speed so far.
 fn describe(simulated: Duration, length: Duration, may_end_earlier: bool, elapsed: Duration) -> String {
+    if simulated > length {
+        return format!(
+            "{}s simulated, waiting for faults to end and clients to finish",
+            simulated.as_secs()
+        );
+    }
     let (bound, estimate) = if may_end_earlier { ("at most ", "up to") } else { ("", "about") };
     let done = format!("{}s of {bound}{}s simulated", simulated.as_secs(), length.as_secs());
     let rest = length.saturating_sub(simulated).as_millis() * elapsed.as_millis();
@@ -206,6 +212,9 @@ mod tests {
             describe(Duration::from_secs(simulated), Duration::from_secs(600), false, Duration::from_secs(10))
         };
         assert_eq!(after(150), "150s of 600s simulated, about 30 seconds left");
-        assert_eq!([after(0), after(603)], ["0s of 600s simulated", "603s of 600s simulated"]);
+        assert_eq!(
+            [after(0), after(603)],
+            ["0s of 600s simulated", "603s simulated, waiting for faults to end and clients to finish"]
+        );
     }
 }

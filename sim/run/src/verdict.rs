@@ -155,6 +155,10 @@ fn missing(evidence: &Evidence<'_>) -> Vec<String> {
     if evidence.end_reason == EndReason::StopRequested {
         return vec!["the run was stopped early on request".to_owned()];
     }
+    // Whatever else is missing follows from that.
+    if evidence.end_reason.is_machine_limit() {
+        return vec![format!("the run did not complete: {}", evidence.end_reason)];
+    }
     let mut missing = Vec::new();
     if !evidence.expect.accepts_unfired {
         for fault in evidence.unfired {

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use reports::model::{EndReason, Host, Report, RunMeta};
+use reports::model::{Host, Report, RunMeta};
 use reports::page::Recording;
 use reports::write;
 
@@ -140,7 +140,7 @@ impl Batch<'_> {
         let (_, digest) = write::write_document(&dir, &report)?;
         write::write_document(&dir, &self.meta(&clock))?;
         let mut kept = crate::suite::item(&item.origin.parsed, &outcome, &report, digest);
-        let hit_budget = matches!(report.run.end_reason, EndReason::WallWatchdog | EndReason::MemoryBudget);
+        let hit_budget = report.run.end_reason.is_machine_limit();
         kept.input_digest = if hit_budget { None } else { item.input_digest.clone() };
         let entry = Entry { item: kept, wall_us: Some(clock.wall_us()) };
         if let Some(journal) = self.journal {

@@ -100,9 +100,12 @@ pub fn init(args: &InitArgs, screen: &Screen) -> Result<Exit, Failure> {
     if let Some(report) = report {
         if !render::is_pass(&report) {
             let summary = render::run(&report, &screen.style(false));
-            screen.print(&format!(
-                "{out}\nWith these settings, the scenario does not pass even without faults:\n\n{summary}"
-            ))?;
+            let problem = if report.run.end_reason.is_machine_limit() {
+                "The scenario is too large for this machine"
+            } else {
+                "With these settings, the scenario does not pass even without faults"
+            };
+            screen.print(&format!("{out}\n{problem}:\n\n{summary}"))?;
             return Ok(Exit::Unexpected.and(Exit::from_code(report.exit_code.into())));
         }
         out += "\nThe scenario passes without faults.\n";
