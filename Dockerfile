@@ -5,7 +5,7 @@
 FROM rust:1.95.0-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN cargo install --locked --path sim --root /opt/kafkasim
+RUN cargo install --locked --path sim/cli --root /opt/kafkasim
 
 FROM debian:bookworm-slim
 COPY --from=build /opt/kafkasim/bin/kafkasim /usr/local/bin/kafkasim

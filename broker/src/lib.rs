@@ -23,8 +23,8 @@
 //! | `records` | schemas and encoding of metadata, group and transaction records |
 //! | [`metadata`] | metadata records and the metadata image built from them |
 //! | `controller` | the quorum controller: broker registration, topics, leader election |
-//! | [`zookeeper`] | ZooKeeper's protocol and client |
-//! | [`zk`] | ZooKeeper mode: registration, the ZooKeeper controller and its requests |
+//! | [`zookeeper_client`] | ZooKeeper's protocol and client |
+//! | [`zookeeper_controller`] | ZooKeeper mode: registration, the ZooKeeper controller and its requests |
 //! | `coordinator` | a replicated state machine per partition of an internal topic |
 //! | [`group`] | the group coordinator: membership and committed offsets |
 //! | `transaction` | the transaction coordinator: fencing, transaction state, markers |
@@ -95,8 +95,8 @@ pub mod timing;
 pub mod trace;
 mod transaction;
 pub mod wire;
-pub mod zk;
-pub mod zookeeper;
+pub mod zookeeper_client;
+pub mod zookeeper_controller;
 
 pub use controller::{MAX_PARTITIONS_PER_REQUEST, apply_committed};
 pub use disk::{LostData, MemoryDisk, UnsyncedData};

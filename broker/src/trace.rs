@@ -607,9 +607,9 @@ pub enum Observation {
 
     // ---- ZooKeeper mode ----
     /// An event of a ZooKeeper server or client.
-    ZooKeeper(crate::zookeeper::ZooKeeperEvent),
+    ZooKeeper(crate::zookeeper_client::ZooKeeperEvent),
     /// An event of a broker or the controller in ZooKeeper mode.
-    ZkMode(crate::zk::ZkModeEvent),
+    ZkMode(crate::zookeeper_controller::ZkModeEvent),
 
     // ---- external clients ----
     /// The leader has set the timestamp in the header of a client's batch, which changes its CRC. Directly

@@ -1,5 +1,5 @@
 //! The rules that the quorum controller follows during a migration from ZooKeeper (KIP-866). The driver that
-//! copies and writes ZooKeeper's metadata is in [`crate::zk::migration`].
+//! copies and writes ZooKeeper's metadata is in [`crate::zookeeper_controller::migration`].
 
 use crate::config::NodeConfig;
 use crate::metadata::{

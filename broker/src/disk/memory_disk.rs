@@ -83,7 +83,7 @@ pub struct MemoryDisk {
     /// Whether [`MemoryDisk::start_packing`] was called.
     is_in_long_run: bool,
     /// The object store that the machine can reach.
-    pub object_store: Option<crate::zk::Shared<super::MemoryStore>>,
+    pub object_store: Option<crate::zookeeper_controller::Shared<super::MemoryStore>>,
 }
 
 /// The [`MemoryDisk::appended`] from which older appends are packed. Shorter runs are faster without that.

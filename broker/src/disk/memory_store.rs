@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::tiered::{ObjectStore, StoreError, StoreOperation};
 use crate::time::Duration;
-use crate::zk::Shared;
+use crate::zookeeper_controller::Shared;
 
 /// The content and the faults of an object store in memory.
 #[derive(Debug, Default)]

@@ -13,7 +13,7 @@ use crate::wire::control::{
     StopReplicaPartition, StopReplicaPartitionError, StopReplicaRequest, StopReplicaResponse,
 };
 use crate::wire::{ErrorCode, NO_ERROR};
-use crate::zk::ZkModeEvent;
+use crate::zookeeper_controller::ZkModeEvent;
 
 /// The topic id of each log on this broker, by name.
 type LogIds = VecMap<TopicPartition, TopicId>;

@@ -7,8 +7,8 @@ use std::collections::VecDeque;
 
 use broker::collections::{VecMap, VecSet};
 use broker::io::ConnectionId;
-use broker::zookeeper::wire::{ConnectRequest, ConnectResponse, Packet, Reply, SetWatches};
-use broker::zookeeper::{
+use broker::zookeeper_client::wire::{ConnectRequest, ConnectResponse, Packet, Reply, SetWatches};
+use broker::zookeeper_client::{
     KeeperError, Request, Response, SessionId, WatchKind, WatchedEvent, Xid, ZooKeeperEvent, Zxid,
 };
 use bytes::Bytes;

@@ -3,7 +3,7 @@
 use broker::io::{ConnectionId, Disk, DiskError, Effect, Effects};
 use broker::time::Instant;
 use broker::trace::Observation;
-use broker::zookeeper::ZooKeeperEvent;
+use broker::zookeeper_client::ZooKeeperEvent;
 use bytes::Bytes;
 
 use crate::config::ServerConfig;

@@ -9,9 +9,9 @@ use std::collections::VecDeque;
 use broker::defects::Defect;
 use broker::io::{Disk, DiskError, Effects};
 use broker::time::Duration;
-use broker::zookeeper::jute::{Jute, get};
-use broker::zookeeper::wire::Packet;
-use broker::zookeeper::{SyncMode, ZooKeeperEvent, Zxid};
+use broker::zookeeper_client::jute::{Jute, get};
+use broker::zookeeper_client::wire::Packet;
+use broker::zookeeper_client::{SyncMode, ZooKeeperEvent, Zxid};
 
 use crate::clients::Clients;
 use crate::context::{Context, Stop};

@@ -7,7 +7,7 @@
 use broker::collections::VecMap;
 use broker::io::ConnectionId;
 use broker::time::{Duration, Instant};
-use broker::zookeeper::ServerRole;
+use broker::zookeeper_client::ServerRole;
 
 use crate::context::Context;
 use crate::message::{Message, Notification, Vote};

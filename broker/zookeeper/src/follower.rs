@@ -3,7 +3,7 @@
 use broker::collections::VecSet;
 use broker::io::ConnectionId;
 use broker::time::{Duration, Instant};
-use broker::zookeeper::{ServerRole, SessionId, ZooKeeperEvent, Zxid};
+use broker::zookeeper_client::{ServerRole, SessionId, ZooKeeperEvent, Zxid};
 
 use crate::clients::Clients;
 use crate::context::{Context, Stop};

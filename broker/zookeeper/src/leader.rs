@@ -7,8 +7,8 @@ use broker::collections::{VecMap, VecSet, sort};
 use broker::io::ConnectionId;
 use broker::time::Instant;
 use broker::timing::Periodic;
-use broker::zookeeper::wire::Packet;
-use broker::zookeeper::{ServerRole, SessionId, Xid, ZooKeeperEvent, Zxid};
+use broker::zookeeper_client::wire::Packet;
+use broker::zookeeper_client::{ServerRole, SessionId, Xid, ZooKeeperEvent, Zxid};
 
 use crate::clients::Clients;
 use crate::context::{Context, Stop};

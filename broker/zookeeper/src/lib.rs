@@ -1,5 +1,5 @@
 //! A ZooKeeper server as a pure state machine, with the inputs, effects and disk of [`broker::io`]. It knows
-//! nothing about Kafka. Its client protocol is [`broker::zookeeper`]. Source: ZooKeeper 3.8.4; Junqueira,
+//! nothing about Kafka. Its client protocol is [`broker::zookeeper_client`]. Source: ZooKeeper 3.8.4; Junqueira,
 //! Reed and Serafini, "Zab: High-performance broadcast for primary-backup systems" (2011).
 //!
 //! | file | responsibility |

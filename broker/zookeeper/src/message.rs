@@ -1,8 +1,8 @@
 //! Transactions, and the messages between servers.
 
-use broker::zookeeper::jute::{Jute, Malformed, frame, get, unframe};
-use broker::zookeeper::wire::Packet;
-use broker::zookeeper::{KeeperError, ServerRole, SessionId, Xid, Zxid};
+use broker::zookeeper_client::jute::{Jute, Malformed, frame, get, unframe};
+use broker::zookeeper_client::wire::Packet;
+use broker::zookeeper_client::{KeeperError, ServerRole, SessionId, Xid, Zxid};
 use bytes::Bytes;
 
 /// The number of a leadership.

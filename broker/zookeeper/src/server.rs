@@ -3,7 +3,7 @@
 use broker::collections::VecSet;
 use broker::io::{ConnectionId, Disk, Effect, Effects, ExitReason, Input, Listener};
 use broker::time::Instant;
-use broker::zookeeper::{ServerRole, SessionId, ZooKeeperEvent};
+use broker::zookeeper_client::{ServerRole, SessionId, ZooKeeperEvent};
 use bytes::Bytes;
 
 use crate::clients::Clients;

@@ -3,7 +3,7 @@
 use broker::collections::VecMap;
 use broker::time::{Duration, Instant};
 use broker::timing::{Periodic, ProcessTiming};
-use broker::zookeeper::{KeeperError, SessionId, ZooKeeperEvent};
+use broker::zookeeper_client::{KeeperError, SessionId, ZooKeeperEvent};
 
 use crate::config::ServerConfig;
 use crate::context::Context;

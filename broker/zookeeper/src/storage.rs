@@ -7,8 +7,8 @@
 use std::collections::VecDeque;
 
 use broker::io::{Disk, DiskError, FileId, SyncToken};
-use broker::zookeeper::Zxid;
-use broker::zookeeper::jute::{Jute, Malformed, frame, get};
+use broker::zookeeper_client::Zxid;
+use broker::zookeeper_client::jute::{Jute, Malformed, frame, get};
 use bytes::Bytes;
 
 use crate::message::{Epoch, Txn};

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::collections::VecMap;
-use broker::zookeeper::jute::{Jute, Malformed, get};
-use broker::zookeeper::wire::Packet;
-use broker::zookeeper::{
+use broker::zookeeper_client::jute::{Jute, Malformed, get};
+use broker::zookeeper_client::wire::Packet;
+use broker::zookeeper_client::{
     ANY_VERSION, CreateMode, KeeperError, Op, OpResult, Request, Response, SessionId, Stat, Version, Zxid,
 };
 use bytes::Bytes;

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use kafkasim::cli::Exit;
+use kafkasim::commands::Exit;
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
 use kafkasim::report::{ScenarioSource, report};
@@ -176,7 +176,7 @@ impl Test {
             return Exit::Usage;
         };
         RunSetup::install(Box::leak(Box::new(self.programs)));
-        let exit = kafkasim::cli::execute(["kafkasim".to_owned()].into_iter().chain(arguments));
+        let exit = kafkasim::commands::execute(["kafkasim".to_owned()].into_iter().chain(arguments));
         eprintln!("Where a command above is `kafkasim ARGUMENTS`, run: {}", shell_line("ARGUMENTS"));
         exit
     }

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use kafkasim::cli::args::Jobs;
-use kafkasim::cli::screen::Screen;
-use kafkasim::cli::{Exit, Failure, findings, interrupt, select};
+use kafkasim::commands::args::Jobs;
+use kafkasim::commands::screen::Screen;
+use kafkasim::commands::{Exit, Failure, findings, interrupt, select};
+use kafkasim::random_scenarios::{self, Kind};
 use kafkasim::run::{RunOptions, RunOutcome, RunSetup, simulate, suite};
-use kafkasim::soak::{self, Kind};
 use scenarios::Overrides;
 use scenarios::shipped::ScenarioFile;
 
@@ -41,7 +41,7 @@ pub fn baseline(args: &BaselineArgs, screen: &Screen) -> Result<Exit, Failure> {
     for seed in 1..=args.generate {
         findings::prepare(&args.directory)?;
         let path = args.directory.join(format!("mixed-{seed}.toml"));
-        std::fs::write(&path, soak::file(Kind::Mixed, seed))
+        std::fs::write(&path, random_scenarios::file(Kind::Mixed, seed))
             .map_err(|error| Failure::new(Exit::Io, format!("cannot write {}: {error}", path.display())))?;
     }
     let mut files = select::files(&args.directory)?;

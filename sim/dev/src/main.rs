@@ -10,8 +10,8 @@ mod skipping;
 use std::process::ExitCode;
 
 use clap::Parser;
-use kafkasim::cli::Exit;
-use kafkasim::cli::screen::{Colour, Screen};
+use kafkasim::commands::Exit;
+use kafkasim::commands::screen::{Colour, Screen};
 
 /// The allocator of the installed binary, so that campaigns run at its speed.
 #[global_allocator]

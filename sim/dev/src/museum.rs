@@ -11,10 +11,10 @@ use reports::model::{DefectResult, ExploreResult, MuseumReport, Outcome};
 use scenarios::Overrides;
 use scenarios::shipped::ScenarioFile;
 
-use kafkasim::cli::Stopwatch;
-use kafkasim::cli::args::{Format, Jobs, SeedRange};
-use kafkasim::cli::screen::Screen;
-use kafkasim::cli::{Exit, Failure, interrupt, select};
+use kafkasim::commands::Stopwatch;
+use kafkasim::commands::args::{Format, Jobs, SeedRange};
+use kafkasim::commands::screen::Screen;
+use kafkasim::commands::{Exit, Failure, interrupt, select};
 use kafkasim::explore::{BranchMode, SearchResult, SearchSpace, WorkerPool, search_for_defect};
 use kafkasim::plan::Plan;
 use kafkasim::report::ScenarioSource;

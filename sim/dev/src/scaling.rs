@@ -6,8 +6,8 @@ use std::io;
 use std::path::Path;
 use std::process::Command;
 
-use kafkasim::cli::screen::Screen;
-use kafkasim::cli::{Exit, Failure};
+use kafkasim::commands::screen::Screen;
+use kafkasim::commands::{Exit, Failure};
 use reports::model::Report;
 
 use crate::bench::binaries::{current_binary, run};

@@ -6,7 +6,7 @@
 //! reproducible. It records a client history and a trace of node events. It does not check them: the checkers
 //! are in a separate crate.
 //!
-//! Each module may use only the modules to its left; `sim/tests/suite/repository/architecture.rs` enforces the order.
+//! Each module may use only the modules to its left; `sim/cli/tests/suite/repository/architecture.rs` enforces the order.
 //!
 //! `world < host < client < workload < nemesis`
 //!

@@ -31,7 +31,7 @@ use crate::raft::{Raft, RaftEvent};
 use crate::rpc::{Caller, Outbox, Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
 use crate::wire::{Component, Request};
-use crate::zk::migration::MigrationDriver;
+use crate::zookeeper_controller::migration::MigrationDriver;
 use link::BrokerLink;
 
 impl MetadataLog for Raft {

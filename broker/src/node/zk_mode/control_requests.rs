@@ -19,7 +19,7 @@ use crate::wire::control::{
     UpdateMetadataRequest, UpdateMetadataResponse,
 };
 use crate::wire::{ErrorCode, NO_ERROR, Request, Response};
-use crate::zk::{ConfigWatcher, Entity, ZkModeEvent};
+use crate::zookeeper_controller::{ConfigWatcher, Entity, ZkModeEvent};
 
 /// The sender and the addressee of a control request.
 #[derive(Clone, Copy)]

@@ -21,9 +21,9 @@ use crate::rpc::{CallResult, Outbox};
 use crate::time::Instant;
 use crate::trace::Observation;
 use crate::wire::ClientError;
-use crate::zk::znodes::BrokerInfo;
-use crate::zk::{Task, Zk, ZkModeEvent, ZkResult, join_cluster, register};
-use crate::zookeeper::{KeeperError, SessionId};
+use crate::zookeeper_client::{KeeperError, SessionId};
+use crate::zookeeper_controller::znodes::BrokerInfo;
+use crate::zookeeper_controller::{Task, Zk, ZkModeEvent, ZkResult, join_cluster, register};
 
 /// The file in which a broker keeps the cluster id. Kafka uses `meta.properties`.
 const CLUSTER_ID_FILE: &str = "cluster.id";

@@ -33,9 +33,11 @@ use crate::metrics::{Metric, Scrape};
 use crate::rpc::{Caller, Outbox, Outgoing, ReplyTo};
 use crate::time::{Instant, earliest};
 use crate::wire::{ApiKey, Component, Request};
-use crate::zk::znodes::{self, LogDirEvent};
-use crate::zk::{AdminManager, ConfigWatcher, Session, SessionEvent, Task, Zk, ZkController};
-use crate::zookeeper::CreateMode;
+use crate::zookeeper_client::CreateMode;
+use crate::zookeeper_controller::znodes::{self, LogDirEvent};
+use crate::zookeeper_controller::{
+    AdminManager, ConfigWatcher, Session, SessionEvent, Task, Zk, ZkController,
+};
 use control_requests::{BrokerEpochs, ControlRequests, KnownController};
 use lifecycle::Lifecycle;
 use quorum_link::QuorumLink;

@@ -12,7 +12,7 @@ use crate::raft::{Raft, RaftError, RaftEvent};
 use crate::rpc::{Caller, Outbox};
 use crate::time::{Instant, earliest};
 use crate::trace::Observation;
-use crate::zk::ZkModeEvent;
+use crate::zookeeper_controller::ZkModeEvent;
 
 /// A Raft observer, and the broker's registration and heartbeats.
 pub(super) struct QuorumLink {

@@ -20,7 +20,7 @@ use kafkasim_broker::wire::messages::metadata_request::MetadataRequestTopic;
 use kafkasim_broker::wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafkasim_broker::wire::messages::*;
 use kafkasim_broker::wire::{self, Request, Response, StrBytes};
-use kafkasim_broker::zk::Shared;
+use kafkasim_broker::zookeeper_controller::Shared;
 
 use crate::harness::Machine;
 

@@ -2,7 +2,7 @@
 
 use broker::io::DiskError;
 use broker::time::Duration;
-use broker::zookeeper::*;
+use broker::zookeeper_client::*;
 use bytes::Bytes;
 
 use super::world::{SESSION_TIMEOUT, World};

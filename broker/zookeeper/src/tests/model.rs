@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use broker::time::Duration;
-use broker::zookeeper::*;
+use broker::zookeeper_client::*;
 use bytes::Bytes;
 use rand::Rng;
 

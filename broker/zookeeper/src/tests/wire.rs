@@ -1,7 +1,7 @@
 //! Compares frames with the bytes that the classes of ZooKeeper 3.8.4 write.
 
-use broker::zookeeper::wire::*;
-use broker::zookeeper::*;
+use broker::zookeeper_client::wire::*;
+use broker::zookeeper_client::*;
 use bytes::Bytes;
 
 const MULTI: &str = "\

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use broker::io::{Address, ConnectionId, Effect, Effects, Input, Listener, SyncToken};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use broker::zookeeper::{Client, Request, ServerRole, Xid, ZooKeeperEvent};
+use broker::zookeeper_client::{Client, Request, ServerRole, Xid, ZooKeeperEvent};
 use broker::{MemoryDisk, UnsyncedData};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker::collections::VecSet;
 use broker::trace::Observation;
-use broker::zk::ZkModeEvent;
+use broker::zookeeper_controller::ZkModeEvent;
 use plan::trace::EventData;
 use reports::model::CauseKind;
 use state::{EndOfRun, Model};

@@ -18,8 +18,8 @@ use std::path::Path;
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use kafkasim::cli::screen::Screen;
-use kafkasim::cli::{Exit, Failure};
+use kafkasim::commands::screen::Screen;
+use kafkasim::commands::{Exit, Failure};
 
 use rows::ROWS;
 

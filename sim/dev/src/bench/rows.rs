@@ -54,8 +54,8 @@ impl Row {
 #[cfg(test)]
 mod tests {
     use clap::{CommandFactory, FromArgMatches};
-    use kafkasim::cli::args::Selection;
-    use kafkasim::cli::{Cli, Failure, select};
+    use kafkasim::commands::args::Selection;
+    use kafkasim::commands::{Cli, Failure, select};
     use kafkasim::console::capture;
 
     use super::*;

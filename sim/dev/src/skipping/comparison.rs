@@ -12,9 +12,9 @@ use broker::trace::{Observation, TransactionState};
 
 use kafkasim::checks::CheckResults;
 use kafkasim::plan::Plan;
+use kafkasim::random_scenarios::permitted;
 use kafkasim::run::{BranchPoint, RunOptions, RunOutcome, RunSetup, simulate};
 use kafkasim::seed::Seed;
-use kafkasim::soak::permitted;
 use kafkasim::trace::{EventData, TraceEvent};
 
 /// The number of reruns without skipping that keep the heartbeat intervals.

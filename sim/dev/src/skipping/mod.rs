@@ -10,15 +10,15 @@ use std::path::PathBuf;
 use clap::Args;
 use reports::render::counted;
 
-use kafkasim::cli::args::Jobs;
-use kafkasim::cli::progress::Progress;
-use kafkasim::cli::screen::Screen;
-use kafkasim::cli::{Exit, Failure, findings, interrupt};
+use kafkasim::commands::args::Jobs;
+use kafkasim::commands::progress::Progress;
+use kafkasim::commands::screen::Screen;
+use kafkasim::commands::{Exit, Failure, findings, interrupt};
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
+use kafkasim::random_scenarios::Problem;
 use kafkasim::run::suite;
 use kafkasim::seed::Seed;
-use kafkasim::soak::Problem;
 
 use comparison::{Comparison, Distance, QUANTITIES, compare};
 

@@ -9,7 +9,7 @@ use broker::ids::{LogId, NodeId};
 use broker::log::Codec;
 use broker::time::{Duration, Instant};
 use broker::trace::{MetadataEvent, Observation};
-use broker::zk::ZkModeEvent;
+use broker::zookeeper_controller::ZkModeEvent;
 use checks::causes::outages::running_voters;
 use checks::measure::micros;
 use plan::trace::{EventData, StopKind, TraceEvent, WorldEvent};

@@ -2,8 +2,8 @@
 
 use broker::time::Instant;
 use broker::trace::Observation;
-use broker::zk::ZkModeEvent;
-use broker::zk::migration::MigrationEvent;
+use broker::zookeeper_controller::ZkModeEvent;
+use broker::zookeeper_controller::migration::MigrationEvent;
 use plan::trace::{EventData, TraceEvent};
 use reports::model::{Notice, NoticeKind};
 use reports::time::seconds;

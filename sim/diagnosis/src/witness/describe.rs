@@ -2,7 +2,7 @@
 
 use broker::ids::{LeaderEpoch, NodeId, Offset};
 use broker::trace::{Election, MetadataEvent, Observation, PartitionSnapshot, QuorumRole, TruncationReason};
-use broker::zookeeper::ZooKeeperEvent;
+use broker::zookeeper_client::ZooKeeperEvent;
 use plan::Plan;
 use plan::history::{Acks, ExternalEvent, HistoryEvent, Value};
 

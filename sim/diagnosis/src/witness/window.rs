@@ -3,7 +3,7 @@
 use broker::collections::{VecSet, sort};
 use broker::ids::{Offset, TopicPartition};
 use broker::trace::{AppendRole, Observation};
-use broker::zookeeper::ZooKeeperEvent;
+use broker::zookeeper_client::ZooKeeperEvent;
 use checks::EvidenceKind;
 use plan::HostId;
 use plan::history::{ExternalEvent, HistoryEvent};

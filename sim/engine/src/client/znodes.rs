@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 
 use broker::io::{Address, ConnectionId, Input};
 use broker::time::{Duration, Instant};
-use broker::zk::znodes::{CONTROLLER, CONTROLLER_EPOCH, MIGRATION};
-use broker::zookeeper::{ANY_VERSION, Client, ClientEvent, KeeperError, Op, Request, Response};
+use broker::zookeeper_client::{ANY_VERSION, Client, ClientEvent, KeeperError, Op, Request, Response};
+use broker::zookeeper_controller::znodes::{CONTROLLER, CONTROLLER_EPOCH, MIGRATION};
 use bytes::Bytes;
 use plan::history::HistoryEvent;
 use scenarios::model::DeletedZnode;
@@ -147,7 +147,7 @@ impl ZooKeeperShell {
 
 #[cfg(test)]
 mod tests {
-    use broker::zookeeper::{OpResult, Stat};
+    use broker::zookeeper_client::{OpResult, Stat};
 
     use super::*;
 

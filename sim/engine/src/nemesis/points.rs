@@ -3,9 +3,9 @@
 use broker::ids::{LogId, NodeId};
 use broker::metadata::ZkMigrationState;
 use broker::trace::{AppendRole, CleaningStep, Election, MetadataEvent, Observation, QuorumRole};
-use broker::zk::ZkModeEvent;
-use broker::zk::migration::{DriverState, MigrationEvent};
-use broker::zookeeper::{ServerRole, ZooKeeperEvent};
+use broker::zookeeper_client::{ServerRole, ZooKeeperEvent};
+use broker::zookeeper_controller::ZkModeEvent;
+use broker::zookeeper_controller::migration::{DriverState, MigrationEvent};
 use plan::trace::{EventData, MigrationStep, WorldEvent};
 use plan::{HostId, Plan, PlannedPoint};
 use scenarios::model::{MIGRATION_POINT_PREFIX, PartitionIndex, PartitionRef, Target};

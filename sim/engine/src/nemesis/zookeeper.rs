@@ -1,7 +1,7 @@
 //! Faults of ZooKeeper mode: the expiry of sessions, edits of znodes, and the backup and restore of servers.
 
 use broker::io::{ConnectionId, Input};
-use broker::zookeeper::SessionId;
+use broker::zookeeper_client::SessionId;
 use bytes::Bytes;
 use plan::HostId;
 use scenarios::model::{DeletedZnode, Target, ZnodeEdit};

@@ -18,9 +18,11 @@ use broker::ids::{LogId, NodeId, TopicPartition};
 use broker::metadata::ResourceType;
 use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, GROUP_VERSION, STREAMS_VERSION, TRANSACTION_VERSION};
 use broker::trace::{ConfigResource, Election, MetadataEvent, PartitionSnapshot};
-use broker::zk::Entity;
-use broker::zk::znodes::{self, EntityConfig, NO_LEADER, PartitionState, ProducerIdBlock, TopicAssignment};
-use broker::zookeeper::{Stat, Zxid};
+use broker::zookeeper_client::{Stat, Zxid};
+use broker::zookeeper_controller::Entity;
+use broker::zookeeper_controller::znodes::{
+    self, EntityConfig, NO_LEADER, PartitionState, ProducerIdBlock, TopicAssignment,
+};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use zookeeper::{DataTree, ZnodeChange};

@@ -3,7 +3,7 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::ids::Offset;
-use broker::zookeeper::{ServerRole, SessionId, ZooKeeperEvent, Zxid};
+use broker::zookeeper_client::{ServerRole, SessionId, ZooKeeperEvent, Zxid};
 use plan::HostId;
 
 /// Returns the offset of the first committed metadata record of a ZooKeeper transaction. Offsets are unique

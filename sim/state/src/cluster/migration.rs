@@ -5,9 +5,9 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicId};
 use broker::metadata::ZkMigrationState;
 use broker::trace::{MetadataEvent, Observation};
-use broker::zk::migration::{Failure, MigrationEvent};
-use broker::zk::{ZkModeEvent, ZnodeWrite};
-use broker::zookeeper::Zxid;
+use broker::zookeeper_client::Zxid;
+use broker::zookeeper_controller::migration::{Failure, MigrationEvent};
+use broker::zookeeper_controller::{ZkModeEvent, ZnodeWrite};
 use plan::trace::{EventData, MigrationStep, WorldEvent};
 use plan::{HostId, NodeMode};
 

@@ -18,8 +18,8 @@ use broker::ids::{LeaderEpoch, LogId, NodeId, Offset};
 use broker::metadata::{ELIGIBLE_LEADER_REPLICAS, METADATA_VERSION};
 use broker::release::Release;
 use broker::trace::{Load, MetadataEvent, Observation};
-use broker::zk::ZkModeEvent;
-use broker::zk::migration::MigrationEvent;
+use broker::zookeeper_controller::ZkModeEvent;
+use broker::zookeeper_controller::migration::MigrationEvent;
 use plan::trace::{CrashMode, EventData, HostState, MigrationStep, StopKind, WorldEvent};
 use plan::{HostId, HostKind, MetadataQuorum, NodeMode};
 

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use broker::collections::{VecMap, VecSet};
 use broker::ids::{LogId, NodeId, TopicId};
 use broker::trace::Observation;
-use broker::zk::ZkModeEvent;
+use broker::zookeeper_controller::ZkModeEvent;
 use plan::HostId;
 use plan::trace::TraceEvent;
 

@@ -8,8 +8,8 @@ use broker::collections::VecMap;
 use broker::ids::{NodeId, PartitionEpoch, TopicPartition};
 use broker::time::Instant;
 use broker::trace::Observation;
-use broker::zk::ZkModeEvent;
-use broker::zookeeper::ZooKeeperEvent;
+use broker::zookeeper_client::ZooKeeperEvent;
+use broker::zookeeper_controller::ZkModeEvent;
 use plan::HostId;
 use plan::trace::TraceEvent;
 

@@ -6,8 +6,8 @@
 use broker::collections::VecSet;
 use broker::ids::LogId;
 use broker::trace::Observation;
-use broker::zk::ZkModeEvent;
-use broker::zk::migration::{DriverState, MigrationEvent};
+use broker::zookeeper_controller::ZkModeEvent;
+use broker::zookeeper_controller::migration::{DriverState, MigrationEvent};
 use plan::HostId;
 use plan::trace::TraceEvent;
 

@@ -5,7 +5,7 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{BrokerEpoch, LeaderEpoch, NodeId, Offset};
 use broker::time::{Duration, Instant};
 use broker::trace::{AppendRole, Election, MetadataEvent, Observation};
-use broker::zk::ZkModeEvent;
+use broker::zookeeper_controller::ZkModeEvent;
 use plan::HostId;
 use plan::trace::TraceEvent;
 

@@ -4,8 +4,8 @@ use broker::collections::VecMap;
 use broker::ids::NodeId;
 use broker::metadata::ZkMigrationState;
 use broker::trace::Observation;
-use broker::zk::ZkModeEvent;
-use broker::zk::migration::{DriverState, MigrationEvent};
+use broker::zookeeper_controller::ZkModeEvent;
+use broker::zookeeper_controller::migration::{DriverState, MigrationEvent};
 use plan::trace::{EventData, StopKind, WorldEvent};
 use plan::{HostId, Plan};
 

@@ -42,8 +42,8 @@ use broker::ids::{LogId, Offset, TopicPartition};
 use broker::metadata::ELIGIBLE_LEADER_REPLICAS;
 use broker::tiered::{RemoteSegments, TieredChange};
 use broker::trace::{MetadataEvent, Observation, PartitionSnapshot, QuorumRole};
-use broker::zk::ZkModeEvent;
-use broker::zookeeper::ZooKeeperEvent;
+use broker::zookeeper_client::ZooKeeperEvent;
+use broker::zookeeper_controller::ZkModeEvent;
 use scenarios::model::FaultType;
 
 use crate::cluster::ReplicaOffsets;

@@ -5,7 +5,7 @@ use broker::collections::{VecMap, VecSet};
 use broker::ids::{NodeId, Offset};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use broker::zookeeper::ZooKeeperEvent;
+use broker::zookeeper_client::ZooKeeperEvent;
 use plan::trace::{EventData, HostState, TraceEvent, WorldEvent};
 use state::{LogModel, Model, ModelStep};
 

@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, NodeId, TopicPartition};
 use broker::trace::Observation;
-use broker::zk::ZnodeWrite;
-use broker::zk::znodes::{NO_LEADER, PartitionState};
+use broker::zookeeper_controller::ZnodeWrite;
+use broker::zookeeper_controller::znodes::{NO_LEADER, PartitionState};
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};
 

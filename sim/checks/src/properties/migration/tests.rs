@@ -5,10 +5,10 @@ use broker::metadata::ZkMigrationState::{self, Migration, PostMigration, PreMigr
 use broker::trace::{
     AppendRole, ConfigResource, Election, MetadataEvent, Observation, PartitionSnapshot, QuorumRole,
 };
-use broker::zk::migration::{DriverState, Failure, MigrationEvent};
-use broker::zk::znodes::{MigrationProgress, PartitionState};
-use broker::zk::{ZkModeEvent, ZnodeWrite};
-use broker::zookeeper::{ServerRole, ZooKeeperEvent};
+use broker::zookeeper_client::{ServerRole, ZooKeeperEvent};
+use broker::zookeeper_controller::migration::{DriverState, Failure, MigrationEvent};
+use broker::zookeeper_controller::znodes::{MigrationProgress, PartitionState};
+use broker::zookeeper_controller::{ZkModeEvent, ZnodeWrite};
 use plan::trace::{CrashMode, EventData, MigrationStep, WorldEvent};
 use plan::{HostKind, NodeMode};
 use scenarios::model::FaultType;

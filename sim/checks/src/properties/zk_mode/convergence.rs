@@ -5,7 +5,7 @@ use broker::collections::VecMap;
 use broker::ids::{LeaderEpoch, LogId, PartitionEpoch};
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use broker::zk::ZkModeEvent;
+use broker::zookeeper_controller::ZkModeEvent;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{LogModel, Model, ModelStep};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker::collections::VecSet;
 use broker::ids::{NodeId, TopicPartition};
-use broker::zk::{ZkModeEvent, ZnodeWrite};
+use broker::zookeeper_controller::{ZkModeEvent, ZnodeWrite};
 use plan::trace::TraceEvent;
 use state::{Model, ModelStep};
 

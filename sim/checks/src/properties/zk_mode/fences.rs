@@ -3,7 +3,7 @@
 use broker::collections::VecMap;
 use broker::ids::BrokerEpoch;
 use broker::trace::Observation;
-use broker::zk::{ZkModeEvent, ZnodeWrite};
+use broker::zookeeper_controller::{ZkModeEvent, ZnodeWrite};
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 use state::{Model, ModelStep};

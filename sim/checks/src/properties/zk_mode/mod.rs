@@ -25,8 +25,8 @@ pub use fences::{ControlRequestsFenced, ControllerEpochsFenced};
 pub use partitions::{HighWatermarkFollowsShrink, PartitionWritesLegal};
 
 use broker::trace::Observation;
-use broker::zk::{ZkModeEvent, ZnodeWrite};
-use broker::zookeeper::Zxid;
+use broker::zookeeper_client::Zxid;
+use broker::zookeeper_controller::{ZkModeEvent, ZnodeWrite};
 use plan::trace::{EventData, TraceEvent};
 use state::{CheckerConfig, Model, ModelStep};
 

@@ -2,9 +2,9 @@
 
 use broker::ids::{NodeId, TopicPartition};
 use broker::trace::{AppendRole, Observation};
-use broker::zk::znodes::PartitionState;
-use broker::zk::{ZkModeEvent, ZnodeWrite};
-use broker::zookeeper::{ServerRole, ZooKeeperEvent};
+use broker::zookeeper_client::{ServerRole, ZooKeeperEvent};
+use broker::zookeeper_controller::znodes::PartitionState;
+use broker::zookeeper_controller::{ZkModeEvent, ZnodeWrite};
 use plan::HostKind;
 use plan::trace::WorldEvent;
 use scenarios::model::CrashMode;

@@ -2,7 +2,7 @@
 //! it. Source: Junqueira, Reed and Serafini, "Zab: High-performance broadcast for primary-backup systems".
 
 use broker::collections::VecMap;
-use broker::zookeeper::{ServerRole, SyncMode, ZooKeeperEvent, Zxid};
+use broker::zookeeper_client::{ServerRole, SyncMode, ZooKeeperEvent, Zxid};
 use plan::HostId;
 use state::Model;
 

@@ -12,7 +12,7 @@ mod tests;
 
 use broker::ids::LogId;
 use broker::trace::Observation;
-use broker::zookeeper::ZooKeeperEvent;
+use broker::zookeeper_client::ZooKeeperEvent;
 use plan::HostId;
 use plan::trace::{EventData, TraceEvent};
 

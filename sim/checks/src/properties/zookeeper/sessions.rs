@@ -3,7 +3,7 @@
 
 use broker::collections::{VecMap, VecSet};
 use broker::time::{Duration, Instant};
-use broker::zookeeper::{SessionId, ZooKeeperEvent, Zxid};
+use broker::zookeeper_client::{SessionId, ZooKeeperEvent, Zxid};
 use plan::HostId;
 use state::Model;
 

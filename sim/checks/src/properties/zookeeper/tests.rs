@@ -1,7 +1,7 @@
 use broker::time::{Duration, Instant};
 use broker::trace::Observation;
-use broker::zookeeper::ZooKeeperEvent::*;
-use broker::zookeeper::{ServerRole, SyncMode, ZooKeeperEvent, Zxid};
+use broker::zookeeper_client::ZooKeeperEvent::*;
+use broker::zookeeper_client::{ServerRole, SyncMode, ZooKeeperEvent, Zxid};
 use plan::HostKind;
 use plan::trace::{CrashMode, WorldEvent};
 

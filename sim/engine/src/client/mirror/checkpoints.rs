@@ -9,7 +9,7 @@ use broker::wire::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, GroupId, ListGroupsRequest,
 };
 use broker::wire::{ErrorCode, Response};
-use broker::zk::Shared;
+use broker::zookeeper_controller::Shared;
 use plan::history::MirrorEvent;
 
 use super::admin::{AdminClient, AdminResult, MAX_BACKOFF, To, body, check, only, text};

@@ -14,7 +14,7 @@ use broker::collections::{VecMap, VecSet};
 use broker::io::{ConnectionId, Disk, Effect, ExitReason, Input};
 use broker::time::{Duration, Instant, earliest};
 use broker::timing::Periodic;
-use broker::zk::{Shared, Task};
+use broker::zookeeper_controller::{Shared, Task};
 use plan::history::{HistoryEvent, MirrorEvent};
 
 use super::{MirrorEndpoint, MirrorLoad, worker};

@@ -14,7 +14,7 @@ use broker::wire::messages::{
     SyncGroupRequest,
 };
 use broker::wire::{ErrorCode, Request, Response, StrBytes};
-use broker::zk::Shared;
+use broker::zookeeper_controller::Shared;
 use bytes::Bytes;
 
 use super::admin::{AdminClient, AdminResult, BACKOFF, MAX_BACKOFF, To, body, check, text};

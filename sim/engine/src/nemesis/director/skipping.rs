@@ -4,7 +4,7 @@ use broker::collections::VecMap;
 use broker::ids::{Offset, TopicPartition};
 use broker::time::Instant;
 use broker::trace::Observation;
-use broker::zookeeper::ZooKeeperEvent;
+use broker::zookeeper_client::ZooKeeperEvent;
 use plan::history::HistoryEvent;
 use plan::trace::{EventData, WorldEvent};
 use plan::{Batching, Plan, PlannedTrigger};

@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use broker::collections::VecMap;
 use broker::metadata::ZkMigrationState;
 use broker::time::{Duration, Instant};
-use broker::zk::migration::DriverState;
+use broker::zookeeper_controller::migration::DriverState;
 use plan::trace::{CrashMode, MigrationStep, WorldEvent};
 use plan::{HostId, NodeMode, Plan};
 use scenarios::model::{DeletedZnode, FaultType, Migrate, MigrationPhase};

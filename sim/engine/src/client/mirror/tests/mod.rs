@@ -15,7 +15,7 @@ use broker::wire::Request;
 use broker::wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use broker::wire::messages::delete_topics_request::DeleteTopicState;
 use broker::wire::messages::{DeleteRecordsRequest, DeleteTopicsRequest, TopicName};
-use broker::zk::Shared;
+use broker::zookeeper_controller::Shared;
 use plan::config::{FromConfigMap, MirrorConfig};
 use plan::history::{HistoryEvent, MirrorEvent, Value};
 use scenarios::model::ConfigMap;

@@ -1,0 +1,176 @@
+//! Embeds the shipped scenarios, the list of differences from Kafka and the clock library of `test` in the binary, and
+//! computes the digest of its sources. Also collects the limits for their reference page.
+
+use std::path::{Path, PathBuf};
+use std::{env, fs, io};
+
+/// The directories at or below which the packages of the workspace are.
+const PACKAGE_ROOTS: [&str; 4] = ["broker", "reports", "scenarios", "sim"];
+
+/// Files and directories outside of the packages' `src` that are compiled into the binary.
+const OTHER_SOURCES: [&str; 3] = ["Cargo.lock", "Cargo.toml", "reports/schema"];
+
+/// The words with which a paragraph of a comment states a difference from Kafka.
+const MARKER: &str = "Differs from Kafka";
+
+/// Entries of `scenarios/` that are not embedded: the Rust package, and the tests of kafkasim itself.
+const NOT_EMBEDDED: [&str; 5] = ["Cargo.toml", "schema", "src", "tests", "regressions"];
+
+fn main() -> io::Result<()> {
+    let directory = |name| PathBuf::from(env::var_os(name).expect("Cargo sets this variable"));
+    // All paths below are relative to the workspace, so the digest does not depend on where it is.
+    env::set_current_dir(directory("CARGO_MANIFEST_DIR").join("../.."))?;
+    fs::write(directory("OUT_DIR").join("scenarios.rs"), scenario_table()?)?;
+    if env::var("CARGO_CFG_TARGET_OS").is_ok_and(|system| system == "linux") {
+        compile_library("sim/cli/src/test/clock.c", &directory("OUT_DIR").join("clock.so"))?;
+    }
+    let sources = source_files()?;
+    fs::write(directory("OUT_DIR").join("differences.rs"), difference_table(&sources)?)?;
+    fs::write(directory("OUT_DIR").join("limits.rs"), limit_table(&sources)?)?;
+    println!("cargo::rustc-env=KAFKASIM_SOURCE_DIGEST=b3:{}", source_digest(&sources)?);
+    Ok(())
+}
+
+/// Compiles a C file to a shared library for the target.
+fn compile_library(source: &str, library: &Path) -> io::Result<()> {
+    let mut compiler = cc::Build::new().opt_level(2).debug(false).pic(true).get_compiler().to_command();
+    let status = compiler.args(["-shared", "-s", source, "-ldl", "-pthread", "-o"]).arg(library).status()?;
+    if status.success() {
+        Ok(())
+    } else {
+        Err(io::Error::other(format!("failed to compile {source}: {status}")))
+    }
+}
+
+/// Returns a Rust slice expression with the path and the text of every shipped scenario.
+fn scenario_table() -> io::Result<String> {
+    let mut rows = String::new();
+    for entry in entries(Path::new("scenarios"))? {
+        if NOT_EMBEDDED.iter().any(|name| entry.ends_with(name)) {
+            continue;
+        }
+        for path in files(&entry)? {
+            if path.extension().is_some_and(|extension| extension == "toml" || extension == "json") {
+                rows += &format!("({path:?}, {:?}),\n", fs::read_to_string(&path)?);
+            }
+        }
+    }
+    println!("cargo::rerun-if-changed=../../scenarios");
+    Ok(format!("&[\n{rows}]"))
+}
+
+/// Returns a Rust slice expression with the file, the class and the text of every difference from Kafka.
+fn difference_table(sources: &[PathBuf]) -> io::Result<String> {
+    let mut rows = String::new();
+    for path in sources.iter().filter(|path| path.extension().is_some_and(|extension| extension == "rs")) {
+        for paragraph in comment_paragraphs(&fs::read_to_string(path)?) {
+            if let Some(text) = paragraph.strip_prefix(&format!("{MARKER}: ")) {
+                rows += &format!("({path:?}, false, {text:?}),\n");
+            } else if let Some(text) = paragraph.strip_prefix(&format!("{MARKER} (affects results): ")) {
+                rows += &format!("({path:?}, true, {text:?}),\n");
+            } else if paragraph.contains(MARKER) {
+                let expected = format!("`{MARKER}: ` or `{MARKER} (affects results): `");
+                let message = format!("{}: expected {expected} at the start of: {paragraph}", path.display());
+                return Err(io::Error::other(message));
+            }
+        }
+    }
+    Ok(format!("&[\n{rows}]"))
+}
+
+/// Returns a Rust slice expression with the file, the subject and the text of every `Limit (SUBJECT): ` paragraph.
+fn limit_table(sources: &[PathBuf]) -> io::Result<String> {
+    let mut rows = String::new();
+    for path in sources.iter().filter(|path| path.extension().is_some_and(|extension| extension == "rs")) {
+        for paragraph in comment_paragraphs(&fs::read_to_string(path)?) {
+            let limit = paragraph.strip_prefix("Limit (").and_then(|rest| rest.split_once("): "));
+            if let Some((subject, text)) = limit {
+                rows += &format!("({path:?}, {subject:?}, {text:?}),\n");
+            } else if paragraph.starts_with("Limit:") || paragraph.contains("Limit (") {
+                let path = path.display();
+                let message = format!("{path}: expected `Limit (SUBJECT): ` at the start of: {paragraph}");
+                return Err(io::Error::other(message));
+            }
+        }
+    }
+    Ok(format!("&[\n{rows}]"))
+}
+
+/// Returns the paragraphs of a file's comments, each as one line.
+fn comment_paragraphs(source: &str) -> Vec<String> {
+    let (mut paragraphs, mut lines) = (Vec::new(), Vec::new());
+    for line in source.lines().chain([""]) {
+        let text = line.trim().strip_prefix("//").unwrap_or("").trim_start_matches(['/', '!']).trim();
+        if !text.is_empty() {
+            lines.push(text);
+        } else if !lines.is_empty() {
+            paragraphs.push(std::mem::take(&mut lines).join(" "));
+        }
+    }
+    paragraphs
+}
+
+/// Returns all source files. Scenarios are left out: a report has a separate digest of its scenario.
+fn source_files() -> io::Result<Vec<PathBuf>> {
+    let mut sources = Vec::from(OTHER_SOURCES.map(PathBuf::from));
+    for root in PACKAGE_ROOTS {
+        add_packages(Path::new(root), &mut sources)?;
+    }
+    let mut paths = Vec::new();
+    for source in sources {
+        paths.extend(watched_files(&source)?);
+    }
+    Ok(paths)
+}
+
+/// Returns the BLAKE3 digest, in hexadecimal, of the names and contents of these files.
+fn source_digest(sources: &[PathBuf]) -> io::Result<String> {
+    let mut hasher = blake3::Hasher::new();
+    for path in sources {
+        let bytes = fs::read(path)?;
+        hasher.update(format!("{} {}\n", path.display(), bytes.len()).as_bytes()).update(&bytes);
+    }
+    Ok(hasher.finalize().to_string())
+}
+
+/// Adds the manifest and the sources of the package in `directory`, if there is one, and of the packages in it.
+fn add_packages(directory: &Path, sources: &mut Vec<PathBuf>) -> io::Result<()> {
+    let own = ["Cargo.toml", "src"].map(|name| directory.join(name));
+    if own.iter().all(|path| path.exists()) {
+        sources.extend(own);
+    }
+    for entry in entries(directory)? {
+        if entry.join("Cargo.toml").exists() {
+            add_packages(&entry, sources)?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the files at or below `path`, and makes Cargo run this script again when they change.
+fn watched_files(path: &Path) -> io::Result<Vec<PathBuf>> {
+    println!("cargo::rerun-if-changed=../../{}", path.display());
+    files(path)
+}
+
+fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
+    if !path.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let nested: io::Result<Vec<_>> = entries(path)?.iter().map(|entry| files(entry)).collect();
+    Ok(nested?.concat())
+}
+
+/// Returns the sorted entries of a directory, without hidden files and editor backups.
+fn entries(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if !name.starts_with(['.', '#']) && !name.ends_with('~') {
+            paths.push(entry.path());
+        }
+    }
+    paths.sort();
+    Ok(paths)
+}

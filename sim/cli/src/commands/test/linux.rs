@@ -1,0 +1,294 @@
+//! The implementation of `kafkasim test`.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use reports::json::Document;
+use reports::model::{ProcessExit, Report, Seed};
+use reports::page::Recording;
+use reports::write::{self, WriteError};
+use reports::{render, time};
+
+use super::{INSTANCES, TestArgs, scenario};
+use crate::commands::args::Format;
+use crate::commands::batch::{self, Item};
+use crate::commands::progress::Progress;
+use crate::commands::publish::Publish;
+use crate::commands::screen::Screen;
+use crate::commands::serve::served_report;
+use crate::commands::{Exit, Failure, Stopwatch, interrupt, page};
+use crate::plan::Plan;
+use crate::report::{ScenarioSource, quoted, tool};
+use crate::run::RunOutcome;
+use crate::serve::control::ControlOptions;
+use crate::serve::{ServeOptions, ServedCluster};
+use crate::suite::{self, Entry, SuiteHeader, keys_digest};
+use crate::test::{Echo, Failures, Instances, TestCommand, current_thread};
+
+/// The warning of every report.
+const NOT_DETERMINISTIC: &str = "the seed fixes only the faults, so another run of it can differ";
+/// The name of the HTML page beside a report. A run cannot be repeated to get it later.
+const PAGE_FILE: &str = "page.html";
+
+/// One attempt to run all seeds.
+struct Test<'a> {
+    args: &'a TestArgs,
+    /// The failures, unless a scenario is named.
+    failures: Failures,
+    interrupted: &'a AtomicBool,
+}
+
+impl Test<'_> {
+    fn is_too_long_for_real_time(&self) -> bool {
+        self.args.scenario.is_none() && self.failures == Failures::Standard
+    }
+}
+
+/// The result of one seed.
+struct TestRun {
+    entry: Entry,
+    report: Report,
+    recording: Option<Recording>,
+}
+
+/// Runs the command with each seed, writes the reports, and prints the result of the seed or a summary of the range.
+pub fn test(args: &TestArgs, screen: &Screen) -> Result<Exit, Failure> {
+    let (page, junit) = (args.page.clone(), args.junit.clone());
+    let publish = Publish {
+        out: args.out.clone(),
+        format: args.format,
+        page,
+        junit,
+        github: false,
+        is_seed_range: true,
+    };
+    publish.prepare()?;
+    let interrupted = interrupt::listen();
+    let failures = if args.once {
+        Failures::None
+    } else if args.speed == Some(1) {
+        Failures::Short
+    } else {
+        Failures::Standard
+    };
+    let exit = match run_seeds(&Test { args, failures, interrupted }, &publish, screen)? {
+        Some(exit) => exit,
+        None => {
+            eprintln!("kafkasim: starting again, with standard failures that take less than three minutes");
+            let test = Test { args, failures: Failures::Short, interrupted };
+            run_seeds(&test, &publish, screen)?.expect("the short failures run in real time")
+        }
+    };
+    Ok(if interrupted.load(Ordering::Relaxed) { Exit::Interrupted } else { exit })
+}
+
+/// Runs all seeds. Returns `None` if the command turns out to need the short failures.
+fn run_seeds(test: &Test<'_>, publish: &Publish, screen: &Screen) -> Result<Option<Exit>, Failure> {
+    let args = test.args;
+    let (origin, seed) = scenario::load(args, test.failures)?;
+    let origin = origin.into();
+    let seeds = args.seeds.map_or(seed..=seed, |range| range.seeds());
+    let items = seeds.map(|seed| Item::new(&origin, seed)).collect::<Result<Vec<_>, _>>()?;
+    if items[0].plan.has_other_clusters() {
+        return Err(Failure::new(
+            Exit::ScenarioInvalid,
+            "`test` offers one cluster: remove the further [[cluster]] tables",
+        ));
+    }
+    let keys: Vec<String> = items.iter().map(batch::key).collect();
+    let plan_digest = keys_digest(keys.iter().map(String::as_str));
+    let head = SuiteHeader { tool: tool(), plan_digest, ..SuiteHeader::default() };
+    if args.seeds.is_none() {
+        return run_seed(&items[0], test)?
+            .map(|run| print_run(run, &head, &origin, args, screen))
+            .transpose();
+    }
+    let progress = Progress::start(items.len());
+    let mut entries = Vec::new();
+    for (item, key) in items.iter().zip(keys) {
+        let _shown = progress.begin(key);
+        let Some(TestRun { entry, .. }) = run_seed(item, test)? else { return Ok(None) };
+        progress.done(entry.item.exit_code == 0);
+        entries.push(entry);
+        if test.interrupted.load(Ordering::Relaxed) {
+            break;
+        }
+    }
+    progress.finish();
+    publish.suite(&head, entries.len() == items.len(), entries, screen).map(Some)
+}
+
+/// Runs one seed, and writes its files. Returns `None` if the command turns out to need the short failures.
+fn run_seed(item: &Item, test: &Test<'_>) -> Result<Option<TestRun>, Failure> {
+    let args = test.args;
+    let (clock, scenario) = (Stopwatch::start(), &item.origin.parsed.scenario);
+    let named = reports::model::Scenario {
+        name: scenario.name.clone(),
+        variant: scenario.variant.clone(),
+        ..Default::default()
+    };
+    let directory = write::run_dir(&args.out, &named, Seed(item.plan.seed.0))?;
+    clear_output(&directory, &item.plan)?;
+    let (outcome, real_time_program) = run_command(item, test, &directory)?;
+    if real_time_program.is_some() && test.is_too_long_for_real_time() {
+        return Ok(None);
+    }
+    let mut report = served_report(&outcome, &item.origin);
+    if let Some(program) = real_time_program {
+        let reason = "it is written in Go or linked statically";
+        report.run.warnings.push(format!(
+            "the run was in real time, because {program} cannot use the shared clock: {reason}"
+        ));
+    }
+    report.run.warnings.push(NOT_DETERMINISTIC.to_owned());
+    report.run.reproduce.command = rerun_command(item, args);
+    let (_, digest) = write::write_document(&directory, &report)?;
+    let recording = page::recording(&outcome);
+    if let Some(recording) = &recording
+        && (args.seeds.is_none() || report.exit_code != 0)
+    {
+        page::write(&directory.join(PAGE_FILE), &reports::page::run(&report, recording, &scenario.about))?;
+    }
+    let mut summary = suite::item(&item.origin.parsed, &outcome, &report, digest);
+    summary.last_output = render::application::last_output(&report);
+    if let Some(failure) = &mut summary.failure {
+        failure.has_real_processes = true;
+    }
+    let entry = Entry { item: summary, wall_us: Some(clock.wall_us()) };
+    Ok(Some(TestRun { entry, report, recording }))
+}
+
+/// Creates the directory of a run, without the files of an earlier one.
+fn clear_output(directory: &Path, plan: &Plan) -> Result<(), WriteError> {
+    std::fs::create_dir_all(directory)
+        .map_err(|source| WriteError::Directory { dir: directory.to_owned(), source })?;
+    let logs = plan.applications.iter().map(|instance| format!("{}.log", plan.host_name(instance.host)));
+    let names = logs.chain([Report::FILE_NAME, PAGE_FILE].map(str::to_owned));
+    for path in names.map(|name| directory.join(name)).filter(|path| path.exists()) {
+        std::fs::remove_file(&path).map_err(|source| WriteError::File { path, source })?;
+    }
+    Ok(())
+}
+
+/// Runs the cluster and the command. Also returns the program that kept the run in real time, if one did.
+fn run_command(
+    item: &Item,
+    test: &Test<'_>,
+    directory: &Path,
+) -> Result<(RunOutcome, Option<String>), Failure> {
+    let args = test.args;
+    let options = ServeOptions {
+        bind: "127.0.0.1",
+        port: 0,
+        advertise: None,
+        advertise_port: None,
+        data_dir: None,
+        security: None,
+    };
+    let mut cluster = ServedCluster::open(item.plan.clone().with_command(), options)?;
+    let (address, origin) = (SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), item.origin.clone());
+    let reporter = Box::new(move |outcome: &RunOutcome| served_report(outcome, &origin));
+    let control = cluster.open_control(
+        ControlOptions { address, token: None },
+        item.origin.parsed.clone(),
+        reporter,
+    )?;
+    let servers = cluster.servers();
+    let mut ports: Vec<String> =
+        servers.iter().filter_map(|server| Some(server.rsplit_once(':')?.1.to_owned())).collect();
+    ports.push(control.port().to_string());
+    let command = TestCommand {
+        words: &args.command,
+        environment: vec![
+            ("KAFKA_BOOTSTRAP_SERVERS", servers.join(",")),
+            ("KAFKASIM_URL", format!("http://{control}")),
+            ("KAFKASIM_PORTS", ports.join(",")),
+        ],
+        directory,
+        max_speed: args.speed,
+        echo: item.plan.applications.iter().any(|instance| instance.once).then_some(match args.format {
+            Format::Human => Echo::Stdout,
+            Format::Json => Echo::Stderr,
+        }),
+        on_real_time: |program| {
+            eprintln!("kafkasim: {program} cannot use the shared clock, so it runs in real time")
+        },
+        ends_in_real_time: test.is_too_long_for_real_time(),
+        interrupted: test.interrupted,
+    };
+    let socket_thread = cluster.on_socket_thread(current_thread).flatten().unwrap_or_default();
+    let mut instances = Instances::new(&item.plan, command, socket_thread).map_err(|error| {
+        Failure::new(Exit::Io, format!("failed to set up the instances: {error}; /proc must be mounted"))
+    })?;
+    let mut outcome = cluster.run_with_processes(&mut instances, args.seeds.is_none() && !args.once)?;
+    for exit in &mut outcome.operations.exits {
+        if let Some(lines) = instances.last_outputs.remove(&(exit.host.clone(), exit.error.clone())) {
+            exit.last_output = lines;
+            exit.crash_loop = ProcessExit::crash_loop_start(&exit.times_us).is_some();
+        }
+    }
+    match &instances.start_error {
+        Some(error) => {
+            let program = PathBuf::from(&args.command[0]);
+            Err(Failure::new(
+                Exit::Usage,
+                format!("failed to start {}: {error}; check the command after --", program.display()),
+            ))
+        }
+        None => Ok((outcome, instances.real_time_program().map(str::to_owned))),
+    }
+}
+
+/// Returns the command line that injects the same faults again.
+fn rerun_command(item: &Item, args: &TestArgs) -> String {
+    let mut words = vec!["kafkasim test".to_owned()];
+    // The next test overwrites the file of the standard scenario.
+    if args.scenario.is_some() {
+        words.push(item.origin.cli_args(Seed(item.plan.seed.0)));
+    } else {
+        for (option, values) in [
+            ("reads", args.reads.as_slice()),
+            ("writes", &args.writes),
+            ("dead-letters", &args.dead_letters),
+            ("input", &args.input),
+            ("guarantee", args.guarantee.as_slice()),
+            ("set", &args.modifiers.set),
+        ] {
+            words.extend(values.iter().map(|value| format!("--{option} {}", quoted(value))));
+        }
+        words.extend(args.once.then(|| "--once".to_owned()));
+        words.extend((args.instances != INSTANCES).then(|| format!("--instances {}", args.instances)));
+        words.push(format!("--seed {}", item.plan.seed.0));
+    }
+    words.extend(args.speed.map(|speed| format!("--speed {speed}")));
+    words.push("--".to_owned());
+    words.extend(args.command.iter().map(|word| quoted(&word.to_string_lossy())));
+    words.join(" ")
+}
+
+fn print_run(
+    run: TestRun,
+    head: &SuiteHeader,
+    origin: &ScenarioSource,
+    args: &TestArgs,
+    screen: &Screen,
+) -> Result<Exit, Failure> {
+    let TestRun { entry, report, recording } = run;
+    let directory = args.out.join(report.key());
+    let took = time::seconds(entry.wall_us.unwrap_or_default());
+    eprintln!("kafkasim: the run took {took}; the output of the command is in {}", directory.display());
+    page::write_run(&args.page, &report, recording.as_ref(), &origin.parsed.scenario.about)?;
+    if let Some(file) = &args.junit {
+        page::write(file, &render::junit(&suite::report(head, true, vec![entry.item]), &|_| entry.wall_us))?;
+    }
+    let (path, style) = (directory.join(Report::FILE_NAME).display().to_string(), screen.style(args.verbose));
+    match args.format {
+        Format::Json => screen.print_document(&report)?,
+        Format::Human => screen.print(
+            &(render::run_start(&report, Some(&path), &style)
+                + &render::run_rest(&report, Some(&path), &style)),
+        )?,
+    };
+    Ok(Exit::from_code(i32::from(report.exit_code)))
+}

@@ -1,0 +1,102 @@
+//! Loads the scenario of `kafkasim test`.
+
+use std::collections::BTreeMap;
+
+use reports::write;
+use scenarios::model::RecordTemplate;
+
+use super::TestArgs;
+use crate::commands::select::RunSelector;
+use crate::commands::{Exit, Failure};
+use crate::report::ScenarioSource;
+use crate::test::{Failures, StandardScenario};
+
+/// Loads the scenario and its seed, after writing the standard one with these failures if none is named.
+pub(super) fn load(args: &TestArgs, failures: Failures) -> Result<(ScenarioSource, u64), Failure> {
+    let name = match &args.scenario {
+        Some(name) => name.clone(),
+        None => write_standard(args, failures)?,
+    };
+    let mut selector = RunSelector::parse(&name, &args.modifiers)?;
+    if args.seeds.is_some() {
+        selector.reject_seed("--seeds")?;
+    }
+    let loaded = selector.load_for_command()?;
+    if args.scenario.is_none() {
+        return Ok(loaded);
+    }
+    let mut overrides = Vec::new();
+    if loaded.0.parsed.scenario.applications.is_empty() {
+        overrides.push("application=[{name='app'}]".to_owned());
+    }
+    for (key, topics) in [("writes", &args.writes), ("dead_letters", &args.dead_letters)] {
+        if !topics.is_empty() {
+            overrides.push(format!("application.0.{key}={}", serde_json::json!(topics)));
+        }
+    }
+    overrides.extend(args.guarantee.iter().map(|guarantee| format!("application.0.guarantee={guarantee}")));
+    if args.once {
+        overrides.push("application.0.once=true".to_owned());
+    }
+    selector.set.splice(0..0, overrides);
+    selector.load_for_command()
+}
+
+/// Writes the standard scenario, and returns its path.
+fn write_standard(args: &TestArgs, failures: Failures) -> Result<String, Failure> {
+    if args.reads.is_empty() && args.writes.is_empty() && !args.once {
+        let message = "name the command's topics with --reads and --writes, or give a scenario or --once";
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    if args.writes.is_empty() && args.guarantee.is_some() {
+        return Err(Failure::new(Exit::Usage, "--guarantee needs an output topic: add --writes"));
+    }
+    let standard = StandardScenario {
+        reads: &args.reads,
+        writes: &args.writes,
+        dead_letters: &args.dead_letters,
+        inputs: &read_inputs(args)?,
+        guarantee: args.guarantee.as_deref(),
+        instances: args.instances,
+        failures,
+    };
+    Ok(write::write_atomically(&args.out, "standard.toml", standard.text().as_bytes())?.display().to_string())
+}
+
+/// Returns the lines of the files of `--input`, by topic.
+fn read_inputs(args: &TestArgs) -> Result<BTreeMap<String, Vec<String>>, Failure> {
+    let mut inputs = BTreeMap::<String, Vec<String>>::new();
+    for option in &args.input {
+        let usage = |message: &str| Failure::new(Exit::Usage, format!("--input {option}: {message}"));
+        let (topic, path) = option.split_once('=').ok_or_else(|| usage("expected TOPIC=FILE"))?;
+        let is_in = |topics: &[String]| topics.iter().any(|name| name == topic);
+        if !is_in(&args.reads) || is_in(&args.writes) {
+            return Err(usage("expected a topic that is given to --reads, and not to --writes"));
+        }
+        inputs.entry(topic.to_owned()).or_default().extend(read_records(path)?);
+    }
+    Ok(inputs)
+}
+
+fn read_records(path: &str) -> Result<Vec<String>, Failure> {
+    let bytes = std::fs::read(path)
+        .map_err(|error| Failure::new(Exit::Io, format!("failed to read {path}: {error}")))?;
+    let mut lines = Vec::new();
+    for (number, line) in (1..).zip(bytes.split(|byte| *byte == b'\n')) {
+        let invalid =
+            |message: String| Failure::new(Exit::ScenarioInvalid, format!("{path}:{number}: {message}"));
+        let line = str::from_utf8(line).map_err(|_| invalid("expected UTF-8 text".to_owned()))?;
+        let line = line.trim_start_matches('\u{feff}').trim();
+        if !line.is_empty() {
+            RecordTemplate::parse(line).map_err(invalid)?;
+            lines.push(line.to_owned());
+        }
+    }
+    if lines.is_empty() {
+        return Err(Failure::new(
+            Exit::ScenarioInvalid,
+            format!("{path}: expected at least one record, found none"),
+        ));
+    }
+    Ok(lines)
+}

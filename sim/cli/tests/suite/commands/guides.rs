@@ -1,0 +1,99 @@
+//! The commands and files of `docs/guides/ci/`.
+
+use std::path::Path;
+use std::process::Command;
+
+use clap::Parser;
+use tempfile::TempDir;
+
+use super::suite::failing;
+use crate::support::{CommandOutput, TINY, directory, ends, read, root};
+
+/// Runs the commands of a page in an empty directory. Each must exit with 0, unless its line ends with
+/// `# exit code N`.
+pub fn follow(page: &str) -> (TempDir, Vec<CommandOutput>) {
+    let dir = directory(&[]);
+    let run = |line: &str| {
+        let (line, code) = line.split_once("# exit code ").unwrap_or((line, "0"));
+        ends(dir.path(), line, code.parse().unwrap())
+    };
+    let all =
+        read(&root(), page).lines().filter_map(|line| line.strip_prefix("$ kafkasim ")).map(run).collect();
+    (dir, all)
+}
+
+/// Runs a script with kafkasim and the files of `docs/guides/ci/` on its path.
+fn bash(dir: &Path, script: &str) -> CommandOutput {
+    let binary = Path::new(crate::support::binary()).parent().unwrap();
+    let path = format!(
+        "{}:{}/docs/guides/ci:{}",
+        binary.display(),
+        root().display(),
+        std::env::var("PATH").unwrap()
+    );
+    Command::new("bash").args(["-c", script]).env("PATH", path).current_dir(dir).output().unwrap().into()
+}
+
+#[test]
+fn the_commands_of_the_ci_guide_work() {
+    let (dir, all) = follow("docs/guides/ci/README.md");
+    let [whole, unchanged, _, refused, _, merged] = &all[..] else { panic!("{all:?}") };
+    assert_eq!([&unchanged.out, &merged.out], [&whole.out; 2]);
+    assert!(read(&root(), "docs/guides/ci/README.md").contains(&refused.err), "{refused:?}");
+    assert!(read(dir.path(), "kafkasim-out/summary.md").starts_with("## OK  "));
+}
+
+#[test]
+fn the_commands_in_workflow_files_parse() {
+    for (file, count) in [("github.yml", 3), ("gitlab.yml", 3), ("kubernetes.yml", 2)] {
+        let text = read(&root().join("docs/guides/ci"), file)
+            .replace("run: ", "")
+            .replace("auto/", "1/")
+            .replace('"', "");
+        let variables = [
+            ("$SHARD", "1/4"),
+            ("$CI_NODE_TOTAL", "4"),
+            ("${GITHUB_RUN_NUMBER}", "7"),
+            ("${CI_PIPELINE_IID}", "7"),
+        ];
+        let text = variables.iter().fold(text, |text, (name, value)| text.replace(name, value));
+        let lines = text.lines().map(|line| line.trim_start_matches([' ', '-']));
+        let commands: Vec<&str> = lines.filter(|line| line.starts_with("kafkasim ")).collect();
+        assert_eq!(commands.len(), count, "{file}");
+        for line in commands {
+            let words = line.split(' ').take_while(|word| *word != "||");
+            kafkasim::commands::Cli::try_parse_from(words).unwrap_or_else(|error| panic!("{line}: {error}"));
+        }
+    }
+}
+
+#[test]
+fn a_slurm_array_is_merged() {
+    let dir = directory(&[("scenarios/tiny.toml", TINY)]);
+    let script = r#"
+        sbatch() {
+          case $* in
+            *--array=1-2*) for n in 1 2; do SLURM_ARRAY_TASK_ID=$n sh -c "${!#}" >&2; done; echo '7;here' ;;
+            *'afterany:7 '*) sh -c "${!#}" ;;
+          esac
+        }
+        export -f sbatch
+        SHARDS=2 SEEDS=1..3 slurm.sh"#;
+    let ended = bash(dir.path(), script);
+    assert!(ended.out.starts_with("OK  3 runs: "), "{ended:?}");
+    let sweep = "sweep scenarios/tiny.toml --seeds 1..1 --set 'cluster.racks={ a = [0, 1, 2] }'";
+    let ended = bash(dir.path(), &format!("{script} {sweep}"));
+    assert!(ended.out.starts_with("PASS") && ended.out.contains("tiny/sweep.json"), "{ended:?}");
+}
+
+#[test]
+fn the_corpus_script_keeps_failures_between_jobs() {
+    let dir = directory(&[("kafkasim-out/soak/1.toml", &failing()), ("kafkasim-out/explore/1.toml", TINY)]);
+    let ended = bash(dir.path(), "corpus.sh restore store && corpus.sh save store && corpus.sh save store");
+    assert_eq!(ended.code, Some(0), "{ended:?}");
+    let ended = bash(dir.path(), "rm -r kafkasim-out && corpus.sh restore store");
+    assert!(
+        ended.code == Some(1) && ended.out.ends_with("1 of 2 earlier finds are still red\n"),
+        "{ended:?}"
+    );
+}

@@ -1,0 +1,29 @@
+//! The commands: their arguments, exit codes, output and files.
+
+mod alerts;
+mod arguments;
+mod certify;
+mod confirm;
+mod exits;
+mod explore;
+pub mod guides;
+mod init;
+mod installed;
+mod jobs;
+mod output;
+mod own_code;
+mod page;
+mod real;
+mod reruns;
+mod seeds;
+mod serve;
+mod sharding;
+mod shrink;
+mod suite;
+mod sweep;
+mod tables;
+#[cfg(target_os = "linux")]
+mod test;
+mod ui;
+mod values;
+mod witness;

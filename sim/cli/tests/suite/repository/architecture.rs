@@ -1,0 +1,214 @@
+//! Tests the layering of modules: each may use only those to its left in the lists in `engine/src/lib.rs` and
+//! `src/lib.rs`.
+
+use std::path::{Path, PathBuf};
+
+/// The modules, from the lowest layer to the highest.
+const MODULES: &[&str] = &[
+    "world",
+    "host",
+    "client",
+    "workload",
+    "nemesis",
+    "run",
+    "console",
+    "yaml",
+    "http",
+    "language",
+    "remedies",
+    "random_scenarios",
+    "explore",
+    "report",
+    "metrics",
+    "alerts",
+    "shrink",
+    "page",
+    "suite",
+    "worst_seed",
+    "sweep",
+    "serve",
+    "test",
+    "remote",
+    "init",
+    "drive",
+    "confirm",
+    "ui",
+    "commands",
+];
+/// The modules in which the scheduler's name may appear.
+const SCHEDULED: [&str; 2] = ["world", "host"];
+
+/// Returns the module of every `crate::NAME` and `engine::NAME` in a text, ignoring comments. Also handles
+/// `crate::{a, b::c}`.
+fn modules_used(text: &str) -> Vec<String> {
+    let code: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+    let code = code.join("\n").replace("engine::", "crate::");
+    let mut used = Vec::new();
+    for (at, _) in code.match_indices("crate::") {
+        let rest = &code[at + "crate::".len()..];
+        match rest.strip_prefix('{') {
+            Some(group) => used.extend(heads_of_group(group)),
+            None => used.push(word(rest)),
+        }
+    }
+    used
+}
+
+fn word(text: &str) -> String {
+    text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
+}
+
+/// Returns the first path segment of each item in a `{...}` group whose opening brace has been removed.
+fn heads_of_group(group: &str) -> Vec<String> {
+    let (mut depth, mut heads, mut is_head) = (0, Vec::new(), true);
+    for (at, c) in group.char_indices() {
+        match c {
+            '{' => depth += 1,
+            '}' if depth == 0 => return heads,
+            '}' => depth -= 1,
+            ',' if depth == 0 => is_head = true,
+            c if is_head && c.is_alphanumeric() => {
+                heads.push(word(&group[at..]));
+                is_head = false;
+            }
+            _ => {}
+        }
+    }
+    heads
+}
+
+/// Returns the layering violations in the text of one of a module's files.
+fn broken_rules(module: &str, text: &str) -> Vec<String> {
+    let place = MODULES.iter().position(|name| *name == module).expect("the module is in the list");
+    let mut broken = Vec::new();
+    for used in modules_used(text) {
+        if MODULES[place + 1..].contains(&used.as_str()) {
+            broken.push(format!("{module} uses {used}, which is in a higher layer"));
+        }
+    }
+    let mentions = |line: &str| !line.trim_start().starts_with("//") && line.contains("madsim");
+    if !SCHEDULED.contains(&module) && text.lines().any(mentions) {
+        broken.push(format!("{module} refers to the scheduler by name"));
+    }
+    broken
+}
+
+fn files(directory: &Path, found: &mut Vec<PathBuf>) {
+    for entry in std::fs::read_dir(directory).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            files(&path, found);
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            found.push(path);
+        }
+    }
+}
+
+fn module_of(source: &Path, file: &Path) -> Option<String> {
+    let first = file.strip_prefix(source).ok()?.components().next()?;
+    let name = first.as_os_str().to_str()?.trim_end_matches(".rs").to_owned();
+    MODULES.contains(&name.as_str()).then_some(name)
+}
+
+#[test]
+fn each_module_uses_only_lower_layers() {
+    let mut broken = Vec::new();
+    for source in ["../engine/src", "src"] {
+        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(source);
+        let mut found = Vec::new();
+        files(&source, &mut found);
+        assert!(found.len() > MODULES.len(), "the sources were not found");
+        for file in &found {
+            let Some(module) = module_of(&source, file) else {
+                continue;
+            };
+            let rules = broken_rules(&module, &std::fs::read_to_string(file).unwrap());
+            broken.extend(rules.into_iter().map(|rule| format!("{}: {rule}", file.display())));
+        }
+    }
+    assert!(broken.is_empty(), "\n{}", broken.join("\n"));
+}
+
+#[test]
+fn no_property_can_see_the_causes() {
+    let mut found = Vec::new();
+    files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../checks/src/properties"), &mut found);
+    for file in found {
+        let text = std::fs::read_to_string(&file).unwrap();
+        let used = modules_used(text.split("#[cfg(test)]\nmod tests {").next().unwrap());
+        assert!(!used.iter().any(|name| name == "causes" || name == "tolerated"), "{}", file.display());
+    }
+}
+
+#[test]
+fn the_crate_docs_show_the_same_layer_order() {
+    for (crate_root, modules) in
+        ["../engine/src/lib.rs", "src/lib.rs"].into_iter().zip(MODULES.split(|module| *module == "run"))
+    {
+        let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(crate_root)).unwrap();
+        assert!(text.contains(&modules.join(" < ")), "{crate_root} shows another order");
+    }
+}
+
+#[test]
+fn layering_violations_are_detected() {
+    assert_eq!(broken_rules("host", "use crate::nemesis::Director;").len(), 1);
+    assert_eq!(broken_rules("host", "use crate::{seed::Seed, random_scenarios::{self, file}};").len(), 1);
+    assert_eq!(broken_rules("client", "use madsim::time;").len(), 1);
+    assert_eq!(broken_rules("world", "use madsim::time;"), [""; 0]);
+    assert_eq!(broken_rules("host", "// use crate::commands::main;"), [""; 0]);
+}
+
+/// Returns the dependencies of a manifest, spelled as they are in code.
+fn declared(manifest: &str) -> Vec<String> {
+    let mut is_list = false;
+    let mut names = Vec::new();
+    for line in manifest.lines().filter(|line| !line.starts_with('#')) {
+        if line.starts_with('[') {
+            is_list = line.ends_with("dependencies]");
+        } else if let (true, Some((name, _))) = (is_list, line.split_once(['.', ' ', '='])) {
+            names.push(name.replace('-', "_"));
+        }
+    }
+    names
+}
+
+#[test]
+fn every_package_that_is_declared_is_used() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    for member in [
+        "broker",
+        "broker/zookeeper",
+        "scenarios",
+        "reports",
+        "sim/cli",
+        "sim/anomaly",
+        "sim/application",
+        "sim/checks",
+        "sim/dev",
+        "sim/diagnosis",
+        "sim/engine",
+        "sim/rdkafka",
+        "sim/plan",
+        "sim/run",
+        "sim/state",
+        "sim/streams",
+    ] {
+        let mut sources = Vec::new();
+        let folders = ["src", "tests"].map(|folder| root.join(member).join(folder));
+        for folder in folders.iter().filter(|folder| folder.is_dir()) {
+            files(folder, &mut sources);
+        }
+        sources.extend(Some(root.join(member).join("build.rs")).filter(|script| script.exists()));
+        let code: String = sources.iter().map(|file| std::fs::read_to_string(file).unwrap()).collect();
+        let names = declared(&std::fs::read_to_string(root.join(member).join("Cargo.toml")).unwrap());
+        assert!(names.len() > 3, "{member}: {names:?}");
+        let is_used = |name: &str| {
+            [format!("{name}::"), format!("use {name};"), format!("use {name} as _;")]
+                .iter()
+                .any(|usage| code.contains(usage))
+        };
+        let idle: Vec<&String> = names.iter().filter(|name| !is_used(name)).collect();
+        assert!(idle.is_empty(), "{member} declares {idle:?} and does not use it");
+    }
+}

@@ -1,0 +1,13 @@
+//! The simulator as a library: its world, its determinism, and the tests of its checks.
+
+mod as_in_kafka;
+mod determinism;
+mod museum;
+mod plans;
+mod random_scenarios;
+mod run_nodes;
+mod run_scenarios;
+mod runs;
+mod shrink;
+mod summaries;
+mod world_run;

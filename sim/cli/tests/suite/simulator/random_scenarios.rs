@@ -1,0 +1,14 @@
+//! Tests on random plans: a safe configuration loses nothing, and any other loses only what its settings
+//! permit.
+
+use kafkasim::random_scenarios::{Kind, Trial};
+
+/// `.ci/nightly` runs many more.
+#[test]
+fn a_random_plan_of_each_kind_shows_only_anomalies() {
+    use Kind::*;
+    for kind in [Safe, Any, Deployments, ZooKeeper, Migration, Queries, Mirrors, Tiered, Shares, Everyday] {
+        let trial = Trial::run(kind, 3).unwrap_or_else(|error| panic!("{error}"));
+        assert_eq!(trial.problem, None, "kafkasim explore --kind {kind} --seed 3 --runs 1");
+    }
+}
