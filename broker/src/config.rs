@@ -132,9 +132,10 @@ impl NodeConfig {
 
     /// Returns the system that keeps this node's metadata.
     pub fn coordination(&self) -> Coordination {
-        match self.is_broker && !self.zookeeper.is_empty() {
-            true => Coordination::ZooKeeper,
-            false => Coordination::KRaft,
+        if self.is_broker && !self.zookeeper.is_empty() {
+            Coordination::ZooKeeper
+        } else {
+            Coordination::KRaft
         }
     }
 }
@@ -647,9 +648,10 @@ fn rack_aware(name: &str, value: &str) -> Result<bool, ConfigError> {
 /// Parses the list of server-side assignor names, with the default first. Custom classes are not supported.
 fn assignors(name: &str, value: &str) -> Result<Vec<String>, ConfigError> {
     let names: Vec<String> = value.split(',').map(|name| name.trim().to_owned()).collect();
-    match names.iter().all(|name| matches!(name.as_str(), "uniform" | "range")) {
-        true => Ok(names),
-        false => fail(name, value, "uniform, range, or both with a comma"),
+    if names.iter().all(|name| matches!(name.as_str(), "uniform" | "range")) {
+        Ok(names)
+    } else {
+        fail(name, value, "uniform, range, or both with a comma")
     }
 }
 

@@ -121,8 +121,14 @@ pub fn topic_name_error(name: &str) -> Option<&'static str> {
     let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     match name {
         "" | "." | ".." => Some("it cannot be empty, \".\" or \"..\""),
-        _ if name.len() > 249 => Some("it is longer than 249 characters"),
-        _ if name.chars().all(is_legal) => None,
-        _ => Some("it contains characters other than ASCII alphanumerics, '.', '_' and '-'"),
+        _ => {
+            if name.len() > 249 {
+                Some("it is longer than 249 characters")
+            } else if name.chars().all(is_legal) {
+                None
+            } else {
+                Some("it contains characters other than ASCII alphanumerics, '.', '_' and '-'")
+            }
+        }
     }
 }

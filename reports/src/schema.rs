@@ -70,7 +70,8 @@ mod tests {
         for (committed, fresh) in SCHEMAS.iter().zip(fresh) {
             if std::env::var_os("UPDATE_SCHEMAS").is_some() {
                 let (_, version) = fresh.split_once(&format!("kafkasim.{}/", committed.name)).unwrap();
-                let (directory, name) = (env!("CARGO_MANIFEST_DIR"), committed.name);
+                let directory = env!("CARGO_MANIFEST_DIR");
+                let name = committed.name;
                 let file = format!("{directory}/schema/{name}.v{}.json", &version[..1]);
                 std::fs::write(file, fresh).unwrap();
             } else {

@@ -66,7 +66,8 @@ mod tests {
 
     #[test]
     fn a_histogram_has_the_quantiles_of_its_values() {
-        let (mut histogram, mut values) = (Histogram::default(), Vec::new());
+        let mut histogram = Histogram::default();
+        let mut values = Vec::new();
         for (value, count) in [(7, 1), (3, 1), (9, 2), (3, 95), (20, 1), (8, 120)] {
             assert_eq!(histogram.quantiles(), Quantiles::of(&mut values));
             histogram.add(value, count);

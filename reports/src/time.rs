@@ -9,8 +9,10 @@ pub fn seconds(us: u64) -> String {
 /// Formats microseconds as seconds with two or more significant digits: `185s`, `9.3s`, `0.034s`.
 pub fn rounded_seconds(us: u64) -> String {
     let tenths = us.saturating_add(50_000) / 100_000;
+    if (1..950_000).contains(&us) {
+        return seconds(us);
+    }
     match tenths {
-        _ if (1..950_000).contains(&us) => seconds(us),
         ..100 if !tenths.is_multiple_of(10) => format!("{}.{}s", tenths / 10, tenths % 10),
         _ => format!("{}s", us.saturating_add(500_000) / 1_000_000),
     }

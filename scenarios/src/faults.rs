@@ -67,7 +67,8 @@ pub fn disk_failure(target: Target, mode: DiskMode, dir: Option<String>) -> Faul
 
 /// Adds `delay` to every disk sync.
 pub fn slow_syncs(target: Target, delay: Micros) -> FaultAction {
-    let (mode, delay) = (DiskMode::SlowSync, Some(delay));
+    let mode = DiskMode::SlowSync;
+    let delay = Some(delay);
     FaultAction::Disk(DiskFault { target, mode, dir: None, delay, bytes: None, bind: None })
 }
 

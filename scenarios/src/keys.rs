@@ -63,7 +63,7 @@ fn collect(spec: &'static TableSpec, path: &str, found: &mut Vec<(&'static str, 
 }
 
 fn describe(kind: Kind) -> String {
-    let any_of = |words: &[&str]| Vec::from_iter(words.iter().map(|word| format!("`{word}`"))).join(", ");
+    let any_of = |words: &[&str]| words.iter().map(|word| format!("`{word}`")).collect::<Vec<_>>().join(", ");
     let text = match kind {
         Kind::Word(words) => return any_of(words),
         Kind::WordDraw(words) => return format!("{}, or a random choice", any_of(words)),

@@ -323,7 +323,7 @@ fn decimal(value: u64, places: usize) -> String {
 }
 
 fn list(items: impl IntoIterator<Item = String>) -> String {
-    format!("[{}]", Vec::from_iter(items).join(", "))
+    format!("[{}]", items.into_iter().collect::<Vec<_>>().join(", "))
 }
 
 fn quoted(value: impl Display) -> String {

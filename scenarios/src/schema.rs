@@ -163,7 +163,7 @@ impl Writer<'_> {
             Kind::TargetOrInts => json!({ "anyOf": [reference("target"), reference("ints")] }),
             Kind::Partition => json!({ "type": "string", "pattern": "^.+/([0-9]+|\\*)$" }),
             Kind::Release => {
-                let names = Vec::from_iter(self.language.releases.iter().map(|release| release.name));
+                let names: Vec<_> = self.language.releases.iter().map(|release| release.name).collect();
                 or_param(json!({ "type": ["string", "number"], "examples": names }))
             }
             Kind::SignedInt => or_param(json!({ "type": "integer" })),

@@ -98,7 +98,8 @@ fn limit_table(sources: &[PathBuf]) -> io::Result<String> {
 
 /// Returns the paragraphs of a file's comments, each as one line.
 fn comment_paragraphs(source: &str) -> Vec<String> {
-    let (mut paragraphs, mut lines) = (Vec::new(), Vec::new());
+    let mut paragraphs = Vec::new();
+    let mut lines = Vec::new();
     for line in source.lines().chain([""]) {
         let text = line.trim().strip_prefix("//").unwrap_or("").trim_start_matches(['/', '!']).trim();
         if !text.is_empty() {

@@ -353,7 +353,7 @@ impl<K: Ord, V> FromIterator<(K, V)> for VecMap<K, V> {
 
 impl<K: Ord, V, const N: usize> From<[(K, V); N]> for VecMap<K, V> {
     fn from(pairs: [(K, V); N]) -> Self {
-        VecMap::from_iter(pairs)
+        pairs.into_iter().collect()
     }
 }
 

@@ -98,7 +98,8 @@ impl<T: Ord> VecSet<T> {
     }
 
     pub fn union<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a T> {
-        let (mut ours, mut theirs) = (self.iter().peekable(), other.iter().peekable());
+        let mut ours = self.iter().peekable();
+        let mut theirs = other.iter().peekable();
         iter::from_fn(move || {
             let least = *ours.peek().into_iter().chain(theirs.peek()).min()?;
             ours.next_if_eq(&least);
@@ -165,7 +166,7 @@ impl<T: Ord> FromIterator<T> for VecSet<T> {
 
 impl<T: Ord, const N: usize> From<[T; N]> for VecSet<T> {
     fn from(items: [T; N]) -> Self {
-        VecSet::from_iter(items)
+        items.into_iter().collect()
     }
 }
 

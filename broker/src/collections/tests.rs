@@ -79,7 +79,8 @@ proptest! {
 
     #[test]
     fn maps_behave_like_btree_maps(steps in vec(step(), 0..30), from in 0..12_u8, count in 0..6_u8) {
-        let (mut map, mut tree) = (VecMap::<u8, u8>::new(), BTreeMap::<u8, u8>::new());
+        let mut map = VecMap::<u8, u8>::new();
+let mut tree = BTreeMap::<u8, u8>::new();
         for step in &steps {
             prop_assert_eq!(take!(map, step), take!(tree, step), "{:?}", step);
             prop_assert!(map.iter().eq(tree.iter()), "{:?}: {:?} {:?}", step, &map, &tree);
@@ -94,7 +95,7 @@ proptest! {
 
     #[test]
     fn searching_from_the_end_finds_the_partition_point(len in 0..20_usize, point in 0..22_usize) {
-        let items = Vec::from_iter(0..len);
+        let items: Vec<_> = (0..len).collect();
         prop_assert_eq!(partition_point_from_end(&items, |item| *item < point), point.min(len));
     }
 
@@ -102,7 +103,8 @@ proptest! {
     fn sets_behave_like_btree_sets(left in vec(0..8_u8, 0..8), right in vec(0..8_u8, 0..8)) {
         let sets = [&left, &right].map(|all| all.iter().copied().collect::<VecSet<u8>>());
         let trees = [&left, &right].map(|all| all.iter().copied().collect::<BTreeSet<u8>>());
-        let ([a, b], [x, y]) = (&sets, &trees);
+        let [a, b] = &sets;
+let [x, y] = &trees;
         prop_assert!(a.iter().eq(x.iter()));
         prop_assert!(a.union(b).eq(x.union(y)));
         prop_assert!(a.difference(b).eq(x.difference(y)));

@@ -201,7 +201,9 @@ pub fn check_configs(scope: &str, values: &BTreeMap<String, String>) -> Result<(
         match ConfigDef::find(scope, name) {
             Some(known) if !known.accepts(&known.canonical(value)) => {
                 let valid = format!("{} {}", known.type_name, known.valid);
-                let (name, value, expected) = (name.clone(), value.clone(), valid.trim().to_owned());
+                let name = name.clone();
+                let value = value.clone();
+                let expected = valid.trim().to_owned();
                 return Err(InvalidConfig::Value { name, value, expected });
             }
             None if scope != "broker" && !is_modelled() => {

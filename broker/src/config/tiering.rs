@@ -79,13 +79,14 @@ pub fn check_tiering(
     was_tiered: bool,
     broker: &BrokerConfig,
 ) -> Result<(), InvalidTiering> {
-    match topic.is_tiered {
-        false if was_tiered && !topic.deletes_on_disable => {
-            return Err(InvalidTiering::DisabledWithoutDeletion);
+    if topic.is_tiered {
+        if !broker.has_tiered_storage {
+            return Err(InvalidTiering::SystemDisabled);
         }
-        false => return Ok(()),
-        true if !broker.has_tiered_storage => return Err(InvalidTiering::SystemDisabled),
-        true => {}
+    } else if was_tiered && !topic.deletes_on_disable {
+        return Err(InvalidTiering::DisabledWithoutDeletion);
+    } else {
+        return Ok(());
     }
     let tiering = topic.tiering().ok_or(InvalidTiering::Compacted)?;
     for (unit, total, local, lag) in [

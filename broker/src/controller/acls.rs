@@ -50,8 +50,8 @@ pub(super) fn create_acls(
 pub(super) fn delete_acls(image: &MetadataImage, request: &DeleteAclsRequest) -> ControllerResult {
     let mut deleted = VecSet::new();
     let results = request.filters.iter().map(|filter| {
-        let (filter, result) =
-            (acl_filter!(filter), DeleteAclsFilterResult::default().with_error_message(None));
+        let filter = acl_filter!(filter);
+        let result = DeleteAclsFilterResult::default().with_error_message(None);
         if !filter.is_valid() {
             return result.with_error_code(ErrorCode::InvalidRequest.code());
         }

@@ -91,8 +91,13 @@ pub(super) fn register(
     }
     let mut records = match replaced {
         Some(old) if old.broker_epoch == request.previous_broker_epoch => on_broker_down(cluster.context, id),
-        _ if is_new => on_unclean_shutdown(cluster.context, id),
-        _ => Vec::new(),
+        _ => {
+            if is_new {
+                on_unclean_shutdown(cluster.context, id)
+            } else {
+                Vec::new()
+            }
+        }
     };
     let broker_epoch = same.map_or(next_offset + records.len() as i64, |b| b.broker_epoch);
     let mut record = register_record(request, broker_epoch);
@@ -229,7 +234,8 @@ fn transition(
     broker: &BrokerRegistration,
     next: BrokerState,
 ) -> Vec<MetadataRecord> {
-    let (id, epoch) = (broker.id, broker.broker_epoch);
+    let id = broker.id;
+    let epoch = broker.broker_epoch;
     match next {
         BrokerState::Fenced | BrokerState::ShutdownNow if !broker.fenced => fence(context, broker),
         BrokerState::Unfenced if broker.fenced => {

@@ -78,13 +78,12 @@ fn changes(
     let current = context.image.client_quotas.get(entity);
     let mut records = Vec::new();
     for op in ops {
-        let (key, value) = match op.remove {
+        let (key, value) = if op.remove {
             // Removing an unknown quota key is not an error.
-            true => (QuotaKey::from_name(&op.key), None),
-            false => {
-                let key = key(entity, &op.key)?;
-                (Some(key), Some(quota(key, op.value)?))
-            }
+            (QuotaKey::from_name(&op.key), None)
+        } else {
+            let key = key(entity, &op.key)?;
+            (Some(key), Some(quota(key, op.value)?))
         };
         let Some(key) = key else { continue };
         if current.and_then(|quotas| quotas.get(&key)) != value.as_ref() {
@@ -102,8 +101,8 @@ fn key(entity: &QuotaEntity, name: &str) -> Result<QuotaKey, ApiError> {
 }
 
 fn quota(key: QuotaKey, value: f64) -> Result<Quota, ApiError> {
-    let (name, is_integer) =
-        (key.name(), !matches!(key, QuotaKey::RequestPercentage | QuotaKey::ControllerMutationRate));
+    let name = key.name();
+    let is_integer = !matches!(key, QuotaKey::RequestPercentage | QuotaKey::ControllerMutationRate);
     if value.is_nan() || value <= 0.0 {
         return Err(invalid(format!("Quota {name} must be greater than 0")));
     }

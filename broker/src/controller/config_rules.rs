@@ -85,7 +85,8 @@ fn check_values(
             ))
         }
         (ResourceType::Group, _) => {
-            let (min, max) = (group_bound(context, name, "min"), group_bound(context, name, "max"));
+            let min = group_bound(context, name, "min");
+            let max = group_bound(context, name, "max");
             check_range(name, value, min.unwrap_or(i64::MIN), max.unwrap_or(i64::MAX), code)
         }
         (ResourceType::ClientMetrics, "interval.ms") => {

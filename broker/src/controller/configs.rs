@@ -119,7 +119,8 @@ fn alter_one(
         let old = values.remove(name);
         let value = new_value(resource_type, name, operation, value, old.as_ref())?;
         values.extend(value.clone().map(|value| (name.to_string(), value)));
-        let (resource_name, name) = (resource_name.clone(), name.to_string());
+        let resource_name = resource_name.clone();
+        let name = name.to_string();
         records.push(ConfigRecord { resource_type, resource_name, name, value });
     }
     config_rules::check(context, resource_type, &resource_name, &values)?;
@@ -146,12 +147,15 @@ fn operations(requested: &AlterConfigsResource) -> Result<Vec<(&str, Operation, 
     let mut seen = VecSet::new();
     let all = requested.configs.iter().map(|config| {
         let name = config.name.as_str();
-        let reason = match (Operation::from_code(config.config_operation), config.value.as_deref()) {
-            _ if !seen.insert(name) => format!("Error due to duplicate config keys : {name}"),
-            (Some(Operation::Delete), _) => return Ok((name, Operation::Delete, "")),
-            (Some(operation), Some(value)) => return Ok((name, operation, value)),
-            (Some(_), None) => format!("Null value not supported for : {name}"),
-            (None, _) => format!("Unknown operation type {}", config.config_operation),
+        let reason = if !seen.insert(name) {
+            format!("Error due to duplicate config keys : {name}")
+        } else {
+            match (Operation::from_code(config.config_operation), config.value.as_deref()) {
+                (Some(Operation::Delete), _) => return Ok((name, Operation::Delete, "")),
+                (Some(operation), Some(value)) => return Ok((name, operation, value)),
+                (Some(_), None) => format!("Null value not supported for : {name}"),
+                (None, _) => format!("Unknown operation type {}", config.config_operation),
+            }
         };
         Err(ApiError::new(ErrorCode::InvalidRequest, reason))
     });
@@ -193,11 +197,14 @@ fn new_value(
 /// removing the cluster default fails with INVALID_CONFIG.
 fn check_min_isr(image: &MetadataImage, change: &ConfigRecord) -> Result<(), ApiError> {
     let is_broker_min_isr = change.resource_type == ResourceType::Broker && change.name == MIN_ISR;
-    let reason = match (change.resource_name.is_empty(), &change.value) {
-        _ if !is_broker_min_isr || !image.features.contains_key(ELIGIBLE_LEADER_REPLICAS) => return Ok(()),
-        (true, Some(_)) => return Ok(()),
-        (true, None) => format!("Cluster-level {MIN_ISR} cannot be removed"),
-        (false, _) => format!("Broker-level {MIN_ISR} cannot be altered"),
+    let reason = if !is_broker_min_isr || !image.features.contains_key(ELIGIBLE_LEADER_REPLICAS) {
+        return Ok(());
+    } else {
+        match (change.resource_name.is_empty(), &change.value) {
+            (true, Some(_)) => return Ok(()),
+            (true, None) => format!("Cluster-level {MIN_ISR} cannot be removed"),
+            (false, _) => format!("Broker-level {MIN_ISR} cannot be altered"),
+        }
     };
     Err(ApiError::new(ErrorCode::InvalidConfig, format!("{reason} while ELR is enabled.")))
 }

@@ -222,10 +222,13 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// Returns the ELR after this change. If ELR has been disabled, returns the previous ELR: its members can
     /// still be elected by this change, which then clears the ELR.
     fn eligible(&self) -> Vec<NodeId> {
-        let (before, replicas, isr) = (self.partition, &self.target.replicas, &self.target_isr);
-        match self.elr_enabled {
-            true => elr::eligible_after(before, replicas, isr, self.min_isr, self.unclean_shutdown),
-            false => before.elr.clone(),
+        let before = self.partition;
+        let replicas = &self.target.replicas;
+        let isr = &self.target_isr;
+        if self.elr_enabled {
+            elr::eligible_after(before, replicas, isr, self.min_isr, self.unclean_shutdown)
+        } else {
+            before.elr.clone()
         }
     }
 
@@ -235,7 +238,8 @@ impl<'a> PartitionChangeBuilder<'a> {
     pub(super) fn build(mut self, can_lead: impl Fn(NodeId) -> bool) -> Option<PartitionChangeRecord> {
         if let Some((replicas, isr)) = try_complete(&self.target, &self.target_isr, self.awaits_all_replicas)
         {
-            (self.target, self.target_isr) = (Assignment::stable(replicas), isr);
+            self.target = Assignment::stable(replicas);
+            self.target_isr = isr;
         }
         let before = self.partition;
         let mut eligible = self.eligible();
@@ -247,14 +251,16 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
         record.directories = self.directories();
         self.target.record_changes(before, &mut record);
-        let (mut isr, mut recovery) = (self.target_isr, self.target_recovery);
+        let mut isr = self.target_isr;
+        let mut recovery = self.target_recovery;
         match elected {
             Some((leader, LeaderSource::Elr)) => {
                 isr = vec![leader];
                 eligible.retain(|n| *n != leader);
             }
             Some((leader, LeaderSource::Unclean)) => {
-                (isr, recovery) = (vec![leader], LeaderRecoveryState::Recovering);
+                isr = vec![leader];
+                recovery = LeaderRecoveryState::Recovering;
                 eligible.clear();
             }
             Some((_, LeaderSource::Isr)) | None => {}
@@ -441,7 +447,8 @@ mod tests {
     #[test]
     fn an_eligible_replica_leads_and_becomes_the_isr() {
         let mut p = registration(&[1, 2, 3], &[], None);
-        (p.elr, p.last_known_elr) = (nodes(&[2, 1]), nodes(&[1]));
+        p.elr = nodes(&[2, 1]);
+        p.last_known_elr = nodes(&[1]);
         let record = eligible(&p).build(|n| n != NodeId(1)).unwrap();
         assert_eq!((record.leader, record.isr), (Some(Some(NodeId(2))), Some(nodes(&[2]))));
         assert_eq!((record.elr, record.last_known_elr), (Some(nodes(&[1])), Some(vec![])));
@@ -451,7 +458,8 @@ mod tests {
     #[test]
     fn after_elr_is_disabled_its_members_can_be_elected_only_by_the_next_change() {
         let mut p = registration(&[1, 2, 3], &[], None);
-        (p.elr, p.last_known_elr) = (nodes(&[1, 2]), nodes(&[1]));
+        p.elr = nodes(&[1, 2]);
+        p.last_known_elr = nodes(&[1]);
         let record = change_of(&p).build(|n| n == NodeId(2)).unwrap();
         assert_eq!(
             (record.leader, record.isr, record.elr),
@@ -497,7 +505,8 @@ mod tests {
     #[test]
     fn an_unclean_election_clears_the_elr() {
         let mut p = registration(&[1, 2, 3], &[], None);
-        (p.elr, p.last_known_elr) = (nodes(&[1]), nodes(&[1]));
+        p.elr = nodes(&[1]);
+        p.last_known_elr = nodes(&[1]);
         let record = eligible(&p).election(Election::Unclean).build(|n| n == NodeId(3)).unwrap();
         assert_eq!(
             (record.isr, record.elr, record.last_known_elr),

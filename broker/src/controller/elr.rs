@@ -51,8 +51,10 @@ pub(super) fn last_known_after(
     leader: Option<NodeId>,
     elr_enabled: bool,
 ) -> Vec<NodeId> {
+    if leader.is_some() {
+        return Vec::new();
+    }
     match before.leader.filter(|last| replicas.contains(last)) {
-        _ if leader.is_some() => Vec::new(),
         Some(last) if elr_enabled => vec![last],
         _ => before.last_known_elr.iter().copied().filter(|last| replicas.contains(last)).collect(),
     }
@@ -120,7 +122,8 @@ mod tests {
 
     #[test]
     fn elr_5_changing_min_isr_clears_the_elr() {
-        let (mut image, settings) = (MetadataImage::default(), BrokerConfig::default());
+        let mut image = MetadataImage::default();
+        let settings = BrokerConfig::default();
         let id = Uuid::from_u128(5);
         let mut p = registration(&[1, 2], &[1], Some(1));
         p.elr = nodes(&[2]);
@@ -143,7 +146,9 @@ mod tests {
         let mut p = registration(&[1, 2], &[1, 2], Some(1));
         assert_eq!(last_known_after(&p, &p.replicas, None, false), []);
         assert_eq!(last_known_after(&p, &p.replicas, None, true), nodes(&[1]));
-        (p.leader, p.isr, p.last_known_elr) = (None, vec![], nodes(&[1]));
+        p.leader = None;
+        p.isr = vec![];
+        p.last_known_elr = nodes(&[1]);
         assert_eq!(last_known_after(&p, &p.replicas, None, true), nodes(&[1]));
         assert_eq!(last_known_after(&p, &p.replicas, Some(NodeId(2)), true), []);
     }

@@ -87,7 +87,9 @@ struct PreviousState {
 
 impl PreviousState {
     fn of(image: &MetadataImage, record: &MetadataRecord) -> PreviousState {
-        let (mut is_new_registration, mut topic, mut partition) = (false, None, None);
+        let mut is_new_registration = false;
+        let mut topic = None;
+        let mut partition = None;
         match record {
             MetadataRecord::RegisterBroker(r) => {
                 is_new_registration =
@@ -157,7 +159,8 @@ mod tests {
     #[test]
     fn ctl_7_electing_a_replica_that_joins_the_isr_as_a_reassignment_completes_is_clean() {
         let mut before = registration(&[1, 4], &[1], Some(1));
-        (before.adding, before.removing) = (vec![NodeId(4)], vec![NodeId(1)]);
+        before.adding = vec![NodeId(4)];
+        before.removing = vec![NodeId(1)];
         let after = registration(&[4], &[4], Some(4));
         assert_eq!(election(Some(&before), &after), Election::Clean);
         let mut in_progress = after.clone();

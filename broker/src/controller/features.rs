@@ -63,8 +63,8 @@ pub(super) fn update_features(
     version: i16,
     request: &UpdateFeaturesRequest,
 ) -> ControllerResult {
-    let mut updates = Vec::from_iter(&request.feature_updates);
-    if VecSet::from_iter(updates.iter().map(|update| update.feature.as_str())).len() < updates.len() {
+    let mut updates: Vec<_> = request.feature_updates.iter().collect();
+    if updates.iter().map(|update| update.feature.as_str()).collect::<VecSet<_>>().len() < updates.len() {
         return error_result(&ApiError::new(
             ErrorCode::InvalidRequest,
             "The feature is named more than once.",
@@ -286,7 +286,8 @@ mod tests {
                 update.with_max_version_level(*level).with_upgrade_type(upgrade_type)
             });
             let request = UpdateFeaturesRequest::default().with_feature_updates(updates.collect());
-            let (settings, defects) = (&BrokerConfig::default(), &DefectSet::none());
+            let settings = &BrokerConfig::default();
+            let defects = &DefectSet::none();
             let context = ControllerContext { image: &self.image, node_id: None, settings, defects };
             let result = update_features(context, &mut self.kraft_version, 1, &request);
             let crate::wire::Response::UpdateFeatures(response) = result.response else {
@@ -300,7 +301,7 @@ mod tests {
         fn finalize(&mut self) -> bool {
             let release: Release = "4.4".parse().unwrap();
             self.update(
-                &Vec::from_iter(release.features().map(|name| (name, release.default_level(name)))),
+                &release.features().map(|name| (name, release.default_level(name))).collect::<Vec<_>>(),
                 1,
             )
         }
@@ -345,7 +346,8 @@ mod tests {
     #[test]
     fn enabling_elr_replaces_the_min_isr_of_brokers_with_that_of_the_controller() {
         let min_isr = |resource_name: &str, value: &str| {
-            let (name, value) = ("min.insync.replicas".to_owned(), Some(value.to_owned()));
+            let name = "min.insync.replicas".to_owned();
+            let value = Some(value.to_owned());
             ConfigRecord {
                 resource_type: ResourceType::Broker,
                 resource_name: resource_name.into(),

@@ -30,7 +30,8 @@ pub(super) fn elr_before(image: &MetadataImage, record: &MetadataRecord) -> Vec<
 
 /// Adds the gauges that a controller derives from the metadata.
 pub(crate) fn scrape_image(image: &MetadataImage, scrape: &mut Scrape) {
-    let (mut offline, mut imbalanced) = (0, 0);
+    let mut offline = 0;
+    let mut imbalanced = 0;
     for (_, _, state) in image.partitions() {
         offline += i64::from(state.leader.is_none());
         imbalanced += i64::from(state.leader != state.replicas.first().copied());

@@ -31,9 +31,10 @@ pub(super) fn is_premature(image: &MetadataImage, request: &Request) -> bool {
 /// Returns whether a broker may register in its mode: in ZooKeeper mode until the migration is finalized, and
 /// in KRaft mode once the metadata has been copied.
 pub(super) fn allows_registration(image: &MetadataImage, request: &BrokerRegistrationRequest) -> bool {
-    match request.is_migrating_zk_broker {
-        true => image.migration.is_in_progress(),
-        false => image.migration != ZkMigrationState::PreMigration,
+    if request.is_migrating_zk_broker {
+        image.migration.is_in_progress()
+    } else {
+        image.migration != ZkMigrationState::PreMigration
     }
 }
 

@@ -105,8 +105,11 @@ pub(crate) fn rejection(version: i16, request: &Request, error: ErrorCode) -> Op
                 .chain(r.upsertions.iter().map(|upsertion| &upsertion.name));
             let rejected =
                 AlterUserScramCredentialsResult::default().with_error_code(code).with_error_message(None);
-            let results =
-                VecSet::from_iter(users).into_iter().map(|user| rejected.clone().with_user(user.clone()));
+            let results = users
+                .into_iter()
+                .collect::<VecSet<_>>()
+                .into_iter()
+                .map(|user| rejected.clone().with_user(user.clone()));
             AlterUserScramCredentialsResponse::default().with_results(results.collect()).into()
         }
         Request::UpdateFeatures(_) => UpdateFeaturesResponse::default().with_error_code(code).into(),

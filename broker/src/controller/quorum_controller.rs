@@ -68,7 +68,8 @@ impl Controller {
             if let Some(kept) = &mut self.unreverted {
                 kept.apply(*offset, &record, &mut MetadataDelta::default());
             }
-            let (settings, defects) = (&self.config.broker, &self.config.defects);
+            let settings = &self.config.broker;
+            let defects = &self.config.defects;
             let elr = elr_before(&self.committed, &record);
             let observation =
                 events::apply_committed(&mut self.committed, *offset, &record, &mut delta, settings, defects);
@@ -92,8 +93,8 @@ impl Controller {
 
     /// Adds the controller's metrics. A standby reports the same metadata as the active controller.
     pub fn scrape(&self, now: Instant, scrape: &mut Scrape) {
-        let (behaviour, elections) =
-            (self.config.broker.release.behaviour(), self.elections.unwrap_or_default());
+        let behaviour = self.config.broker.release.behaviour();
+        let elections = self.elections.unwrap_or_default();
         scrape.add(Metric::ActiveControllerCount, self.is_active());
         scrape_image(&self.committed, scrape);
         if behaviour.counts_unclean_elections {

@@ -111,7 +111,8 @@ pub(super) fn try_complete(
     let staying = |list: &[NodeId]| -> Vec<NodeId> {
         list.iter().copied().filter(|n| !assignment.removing.contains(n)).collect()
     };
-    let (replicas, isr) = (staying(&assignment.replicas), staying(isr));
+    let replicas = staying(&assignment.replicas);
+    let isr = staying(isr);
     let shrinks = assignment.adding.len() < assignment.removing.len();
     let awaited = if shrinks || awaits_all { &replicas } else { &assignment.adding };
     let is_in_sync = !isr.is_empty() && awaited.iter().all(|n| isr.contains(n));
@@ -227,7 +228,8 @@ fn cancel<'a>(
     let original = |list: &[NodeId]| -> Vec<NodeId> {
         list.iter().copied().filter(|n| !partition.adding.contains(n)).collect()
     };
-    let (replicas, isr) = (original(&partition.replicas), original(&partition.isr));
+    let replicas = original(&partition.replicas);
+    let isr = original(&partition.isr);
     let may_lose = effective_topic_config(context, &topic.name).unclean_leader_election;
     if isr.is_empty() && !may_lose {
         let message = "Unable to revert the assignment, because it would require an unclean leader election.";

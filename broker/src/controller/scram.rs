@@ -52,11 +52,12 @@ fn mechanism_for(user: &str, code: i8) -> Result<Mechanism, (ErrorCode, &'static
 }
 
 fn delete(image: &MetadataImage, deletion: &ScramCredentialDeletion) -> Change {
-    let (name, mechanism) =
-        (deletion.name.to_string(), mechanism_for(&deletion.name, deletion.mechanism)? as i8);
-    match image.scram_credentials.contains_key(&(name.clone(), mechanism)) {
-        true => Ok(RemoveUserScramCredentialRecord { name, mechanism }.into()),
-        false => Err((ErrorCode::ResourceNotFound, "The user has no credential for this mechanism.")),
+    let name = deletion.name.to_string();
+    let mechanism = mechanism_for(&deletion.name, deletion.mechanism)? as i8;
+    if image.scram_credentials.contains_key(&(name.clone(), mechanism)) {
+        Ok(RemoveUserScramCredentialRecord { name, mechanism }.into())
+    } else {
+        Err((ErrorCode::ResourceNotFound, "The user has no credential for this mechanism."))
     }
 }
 

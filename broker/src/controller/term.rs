@@ -222,9 +222,10 @@ impl Term {
             out.reply(to, error_response);
             return false;
         }
-        let offset = match self.defects.has(Defect::UncommittedReads) {
-            true => self.deferred.committed(),
-            false => self.next_offset - 1,
+        let offset = if self.defects.has(Defect::UncommittedReads) {
+            self.deferred.committed()
+        } else {
+            self.next_offset - 1
         };
         self.deferred.respond_at(offset, to, result.response, error_response, out);
         true
@@ -241,37 +242,44 @@ impl Term {
         out: &mut Outbox,
     ) {
         self.catch_up_with(log);
-        let result = match &request {
-            _ if migration::is_premature(&self.current, &request) => return out.reply(to, error_response),
-            Request::BrokerRegistration(r) => return self.register(to, r, error_response, now, log, out),
-            Request::BrokerHeartbeat(r) => return self.heartbeat(to, r, error_response, now, log, out),
-            Request::AlterPartition(r) => alter_partition(self.context(), to.api_version, r),
-            Request::ElectLeaders(r) => elect_leaders(self.context(), to.api_version, r),
-            Request::AssignReplicasToDirs(r) => log_dirs::assign(self.context(), r),
-            Request::UnregisterBroker(r) => unregister::unregister_broker(self.context(), r),
-            Request::UpdateFeatures(r) => features::update_features(self.context(), log, to.api_version, r),
-            Request::AlterPartitionReassignments(r) => reassignment::alter_reassignments(self.context(), r),
-            Request::ListPartitionReassignments(r) => reassignment::list_reassignments(&self.current, r),
-            Request::CreateAcls(r) => acls::create_acls(&self.current, &mut self.rng, r),
-            Request::DeleteAcls(r) => acls::delete_acls(&self.current, r),
-            Request::AlterUserScramCredentials(r) => scram::alter_credentials(&self.current, r),
-            Request::AllocateProducerIds(r) => allocate_producer_ids(&self.current, r),
-            _ => {
-                let context = ControllerContext {
-                    image: &self.current,
-                    node_id: Some(self.node_id),
-                    settings: &self.settings,
-                    defects: &self.defects,
-                };
-                match evaluate_admin_request(
-                    context,
-                    super::Placer::KRaft,
-                    &mut self.rng,
-                    to.api_version,
-                    &request,
-                ) {
-                    Some(result) => result,
-                    None => return out.reply(to, error_response),
+        let result = if migration::is_premature(&self.current, &request) {
+            return out.reply(to, error_response);
+        } else {
+            match &request {
+                Request::BrokerRegistration(r) => return self.register(to, r, error_response, now, log, out),
+                Request::BrokerHeartbeat(r) => return self.heartbeat(to, r, error_response, now, log, out),
+                Request::AlterPartition(r) => alter_partition(self.context(), to.api_version, r),
+                Request::ElectLeaders(r) => elect_leaders(self.context(), to.api_version, r),
+                Request::AssignReplicasToDirs(r) => log_dirs::assign(self.context(), r),
+                Request::UnregisterBroker(r) => unregister::unregister_broker(self.context(), r),
+                Request::UpdateFeatures(r) => {
+                    features::update_features(self.context(), log, to.api_version, r)
+                }
+                Request::AlterPartitionReassignments(r) => {
+                    reassignment::alter_reassignments(self.context(), r)
+                }
+                Request::ListPartitionReassignments(r) => reassignment::list_reassignments(&self.current, r),
+                Request::CreateAcls(r) => acls::create_acls(&self.current, &mut self.rng, r),
+                Request::DeleteAcls(r) => acls::delete_acls(&self.current, r),
+                Request::AlterUserScramCredentials(r) => scram::alter_credentials(&self.current, r),
+                Request::AllocateProducerIds(r) => allocate_producer_ids(&self.current, r),
+                _ => {
+                    let context = ControllerContext {
+                        image: &self.current,
+                        node_id: Some(self.node_id),
+                        settings: &self.settings,
+                        defects: &self.defects,
+                    };
+                    match evaluate_admin_request(
+                        context,
+                        super::Placer::KRaft,
+                        &mut self.rng,
+                        to.api_version,
+                        &request,
+                    ) {
+                        Some(result) => result,
+                        None => return out.reply(to, error_response),
+                    }
                 }
             }
         };

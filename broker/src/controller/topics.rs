@@ -261,7 +261,8 @@ pub(super) fn delete_topics(
     let mut records: Vec<MetadataRecord> = Vec::new();
     let mut results = Vec::new();
     let all = topics_to_delete(version, request);
-    let (mut named, mut responded) = (VecSet::new(), VecSet::new());
+    let mut named = VecSet::new();
+    let mut responded = VecSet::new();
     let ids = all.iter().filter_map(|requested| find_topic(image, requested).ok()).map(|(_, id)| id);
     let duplicates: VecSet<TopicId> = ids.filter(|id| !named.insert(*id)).collect();
     for requested in

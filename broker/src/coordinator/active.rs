@@ -66,7 +66,8 @@ impl<S: Shard, W> LoadedShard<S, W> {
 
     /// Discards all state, as if the log were empty. Used only by injected bug G02.
     pub(super) fn reset(&mut self, empty: &S) {
-        (self.written, self.committed) = (empty.clone(), empty.clone());
+        self.written = empty.clone();
+        self.committed = empty.clone();
         self.uncommitted.clear();
     }
 

@@ -109,9 +109,12 @@ impl<S: Shard, W> CoordinatorRuntime<S, W> {
     ///
     /// COORDINATOR_LOAD_IN_PROGRESS or NOT_COORDINATOR if the partition is not loaded.
     pub fn shard(&self, partition: i32) -> Result<&LoadedShard<S, W>, ErrorCode> {
-        self.shards.get(&partition).ok_or_else(|| match self.loading.contains(&partition) {
-            true => ErrorCode::CoordinatorLoadInProgress,
-            false => ErrorCode::NotCoordinator,
+        self.shards.get(&partition).ok_or_else(|| {
+            if self.loading.contains(&partition) {
+                ErrorCode::CoordinatorLoadInProgress
+            } else {
+                ErrorCode::NotCoordinator
+            }
         })
     }
 
@@ -311,7 +314,8 @@ mod tests {
 
     #[test]
     fn a_write_completes_when_its_records_are_committed() {
-        let (mut runtime, mut log) = (CoordinatorRuntime::<Last, _>::default(), MemoryLog::default());
+        let mut runtime = CoordinatorRuntime::<Last, _>::default();
+        let mut log = MemoryLog::default();
         assert_eq!(write(&mut runtime, &mut log, vec![1], "early"), Err(ErrorCode::NotCoordinator));
         assert!(runtime.on_election(0, 3, &log).unwrap().is_empty());
         write(&mut runtime, &mut log, vec![1], "one").unwrap();
@@ -329,7 +333,8 @@ mod tests {
 
     #[test]
     fn a_failed_append_changes_nothing() {
-        let (mut runtime, mut log) = (CoordinatorRuntime::<Last, _>::default(), MemoryLog::default());
+        let mut runtime = CoordinatorRuntime::<Last, _>::default();
+        let mut log = MemoryLog::default();
         runtime.on_election(0, 3, &log).unwrap();
         log.append_errors.push_back(ErrorCode::NotEnoughReplicas);
         assert_eq!(write(&mut runtime, &mut log, vec![1], "one"), Err(ErrorCode::NotEnoughReplicas));
@@ -339,7 +344,8 @@ mod tests {
 
     #[test]
     fn a_new_epoch_reloads_the_log_and_returns_waiting_operations() {
-        let (mut runtime, mut log) = (CoordinatorRuntime::<Last, _>::default(), MemoryLog::default());
+        let mut runtime = CoordinatorRuntime::<Last, _>::default();
+        let mut log = MemoryLog::default();
         runtime.on_election(0, 3, &log).unwrap();
         write(&mut runtime, &mut log, vec![1], "one").unwrap();
         assert_eq!(
@@ -357,7 +363,8 @@ mod tests {
 
     #[test]
     fn a_waiting_operation_times_out() {
-        let (mut runtime, mut log) = (CoordinatorRuntime::<Last, _>::default(), MemoryLog::default());
+        let mut runtime = CoordinatorRuntime::<Last, _>::default();
+        let mut log = MemoryLog::default();
         runtime.on_election(0, 3, &log).unwrap();
         write(&mut runtime, &mut log, vec![1], "one").unwrap();
         assert_eq!(runtime.next_deadline(), Some(NOW + TIMEOUT));

@@ -95,7 +95,7 @@ impl Content {
                 Extent { start: group[0].start, data: Data::Packed(Arc::new(packed)) }
             }
         };
-        let packed = Vec::from_iter(self.extents[range.clone()].chunk_by(is_joined).map(pack));
+        let packed: Vec<_> = self.extents[range.clone()].chunk_by(is_joined).map(pack).collect();
         self.older += packed.len();
         self.extents.splice(range, packed);
     }
@@ -121,9 +121,10 @@ impl Content {
             start: ends[0],
             data: Data::Plain(self.read(ends[0], (ends[1] - ends[0]) as usize)),
         });
-        let rest = Vec::from_iter(rest);
+        let rest: Vec<_> = rest.into_iter().collect();
         self.extents.splice(whole.., rest);
-        (self.older, self.len) = (self.older.min(whole), len);
+        self.older = self.older.min(whole);
+        self.len = len;
     }
 
     /// Returns the first `len` bytes.
@@ -215,7 +216,9 @@ mod tests {
 
     #[test]
     fn packing_changes_neither_the_bytes_nor_the_boundaries() {
-        let (mut content, mut plain, mut starts) = (Content::default(), Vec::new(), Vec::new());
+        let mut content = Content::default();
+        let mut plain = Vec::new();
+        let mut starts = Vec::new();
         for n in 1..=200 {
             // Every 50th append is not worth packing.
             let bytes = vec![n; if n % 50 == 0 { 5_000 } else { n.into() }];

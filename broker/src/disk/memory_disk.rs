@@ -183,7 +183,9 @@ impl MemoryDisk {
     /// Makes the content of every file durable, regardless of in-flight syncs.
     pub fn write_back(&mut self) {
         for file in self.inodes.iter_mut().flatten() {
-            (file.diverged, file.clean, file.synced) = (None, file.cache.len(), Some(SyncToken(self.tokens)));
+            file.diverged = None;
+            file.clean = file.cache.len();
+            file.synced = Some(SyncToken(self.tokens));
         }
     }
 
@@ -502,7 +504,7 @@ mod tests {
             disk.power_loss(UnsyncedData::Random(&mut ChaCha8Rng::seed_from_u64(seed)));
             outcomes.insert(disk.list("d").join(" "));
         }
-        assert_eq!(Vec::from_iter(outcomes), ["", "new", "old-1 old-2"]);
+        assert_eq!(outcomes.into_iter().collect::<Vec<_>>(), ["", "new", "old-1 old-2"]);
     }
 
     #[test]

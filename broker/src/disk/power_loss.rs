@@ -42,17 +42,22 @@ pub(super) fn apply_power_loss(
             UnsyncedData::Random(random) => surviving_content(inode, *random),
         };
         lost.bytes += bytes;
-        (inode.clean, inode.diverged, inode.cache) = (content.len(), None, content);
+        inode.clean = content.len();
+        inode.diverged = None;
+        inode.cache = content;
     }
     // Directories whose removal was lost. Later changes were made in a new directory of that name, which is
     // lost with it.
     let mut restored: Vec<String> = Vec::new();
     for change in names.take_journal() {
-        let survives = match &mut unsynced {
-            _ if restored.iter().any(|directory| directory == change.directory()) => false,
-            UnsyncedData::Dropped => false,
-            UnsyncedData::Kept => true,
-            UnsyncedData::Random(random) => random.gen_range(0..2u32) == 0,
+        let survives = if restored.iter().any(|directory| directory == change.directory()) {
+            false
+        } else {
+            match &mut unsynced {
+                UnsyncedData::Dropped => false,
+                UnsyncedData::Kept => true,
+                UnsyncedData::Random(random) => random.gen_range(0..2u32) == 0,
+            }
         };
         if survives {
             change.apply(&mut names.durable);
@@ -69,7 +74,8 @@ pub(super) fn apply_power_loss(
 
 /// Returns a file's content after a power loss, and the number of cached bytes lost.
 fn surviving_content(inode: &Inode, rng: &mut dyn RngCore) -> (Content, u64) {
-    let (clean, end) = (inode.clean, inode.cache.len());
+    let clean = inode.clean;
+    let end = inode.cache.len();
     let was_truncated = inode.diverged.as_ref().is_some_and(|durable| durable.len() > clean);
     if clean == end && !was_truncated {
         return (inode.durable(), 0);
@@ -87,7 +93,8 @@ fn surviving_content(inode: &Inode, rng: &mut dyn RngCore) -> (Content, u64) {
 /// Picks the file's length after a power loss: any byte, a sector boundary, or a boundary between two
 /// appends.
 fn surviving_len(inode: &Inode, rng: &mut dyn RngCore) -> u64 {
-    let (clean, end) = (inode.clean, inode.cache.len());
+    let clean = inode.clean;
+    let end = inode.cache.len();
     let at = rng.gen_range(clean..=end);
     match rng.gen_range(0..4u32) {
         0 => at,
@@ -97,8 +104,13 @@ fn surviving_len(inode: &Inode, rng: &mut dyn RngCore) -> u64 {
             boundaries.extend([clean, end]);
             boundaries[rng.gen_range(0..boundaries.len())]
         }
-        _ if rng.gen_range(0..2u32) == 0 => clean,
-        _ => end,
+        _ => {
+            if rng.gen_range(0..2u32) == 0 {
+                clean
+            } else {
+                end
+            }
+        }
     }
 }
 
@@ -141,7 +153,10 @@ mod tests {
 
     #[test]
     fn durable_data_survives_and_dirty_data_survives_in_part() {
-        let (mut partial, mut torn, mut whole, mut nothing) = (0, 0, 0, 0);
+        let mut partial = 0;
+        let mut torn = 0;
+        let mut whole = 0;
+        let mut nothing = 0;
         for seed in 0..300 {
             let (content, lost) = dirty(seed);
             assert_eq!(content.read(0, 1_000), Bytes::from(vec![1; 1_000]));

@@ -204,7 +204,8 @@ fn describe_consumer(
     target: Option<&Assignment>,
     image: &MetadataImage,
 ) -> DescribedConsumer {
-    let (subscription, current) = (&member.subscription, &member.current);
+    let subscription = &member.subscription;
+    let current = &member.current;
     DescribedConsumer::default()
         .with_member_id(text(id))
         .with_instance_id(subscription.instance_id.as_deref().map(text))

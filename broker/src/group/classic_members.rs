@@ -59,7 +59,8 @@ fn respond(
     groups: &mut Groups,
     coordinator_partition: i32,
     to: ReplyTo,
-    (response, error): (Response, Option<ErrorCode>),
+    response: Response,
+    error: Option<ErrorCode>,
     failed: fn(Response, ErrorCode) -> Response,
     context: &mut CoordinatorContext<'_>,
 ) {
@@ -97,7 +98,8 @@ pub(super) fn join_consumer_group(
         members,
         coordinator_partition,
         &member,
-        (to.api_version, request),
+        to.api_version,
+        request,
         client,
         context,
     );
@@ -108,7 +110,7 @@ pub(super) fn join_consumer_group(
         .with_generation_id(generation)
         .with_protocol_type(Some(text(CONSUMER)))
         .with_protocol_name(Some(text(&protocol)));
-    respond(groups, coordinator_partition, to, (response.into(), error), join_failed, context);
+    respond(groups, coordinator_partition, to, response.into(), error, join_failed, context);
 }
 
 /// Adds or updates a classic member and returns the generation and assignor name for its JoinGroup response.
@@ -119,7 +121,8 @@ fn process_classic_join(
     members: &mut Members,
     coordinator_partition: i32,
     member: &Arc<str>,
-    (version, request): (i16, &JoinGroupRequest),
+    version: i16,
+    request: &JoinGroupRequest,
     client: &str,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<(i32, Arc<str>), ErrorCode> {
@@ -166,7 +169,8 @@ pub(super) fn sync_consumer_group(
         groups,
         coordinator_partition,
         to,
-        (synced.unwrap_or_default().into(), error),
+        synced.unwrap_or_default().into(),
+        error,
         sync_failed,
         context,
     );
@@ -181,8 +185,8 @@ fn process_classic_sync(
     request: &SyncGroupRequest,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<SyncGroupResponse, ErrorCode> {
-    let (id, member): (Arc<str>, Arc<str>) =
-        (request.group_id.as_str().into(), request.member_id.as_str().into());
+    let id: Arc<str> = request.group_id.as_str().into();
+    let member: Arc<str> = request.member_id.as_str().into();
     let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     let instance = request.group_instance_id.as_deref();
     let (known, classic) = group.classic_member(&member, instance, request.generation_id)?;
@@ -220,7 +224,8 @@ pub(super) fn heartbeat_consumer_group(
         groups,
         coordinator_partition,
         to,
-        (HeartbeatResponse::default().into(), error),
+        HeartbeatResponse::default().into(),
+        error,
         heartbeat_failed,
         context,
     );
@@ -235,8 +240,8 @@ fn process_classic_heartbeat(
     request: &HeartbeatRequest,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
-    let (id, member): (Arc<str>, Arc<str>) =
-        (request.group_id.as_str().into(), request.member_id.as_str().into());
+    let id: Arc<str> = request.group_id.as_str().into();
+    let member: Arc<str> = request.member_id.as_str().into();
     let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     let instance = request.group_instance_id.as_deref();
     let (known, _) = group.classic_member(&member, instance, request.generation_id)?;

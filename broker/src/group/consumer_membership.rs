@@ -118,7 +118,8 @@ fn process_consumer_heartbeat(
     let heartbeat = MemberHeartbeat::new(member.clone(), client, request);
     prepare_consumer_group(groups, members, coordinator_partition, id, &heartbeat, context)?;
     let may_rejoin = !groups.defects.has(Defect::RejectEpochZero);
-    let (known, mut chosen) = (groups.config.group_consumer_assignors.clone(), None);
+    let known = groups.config.group_consumer_assignors.clone();
+    let mut chosen = None;
     let mut epoch = JOIN_EPOCH;
     groups.update_consumer(coordinator_partition, id, context, |group| {
         epoch = group.members.get(&member).map_or(JOIN_EPOCH, |known| known.current.epoch);
@@ -182,8 +183,11 @@ pub(super) fn update_and_reconcile(
     owned: Option<&PartitionSet>,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<bool, ErrorCode> {
-    let (image, now, topics_version) = (context.image, context.now, members.topics_version);
-    let (known, access) = (groups.config.group_consumer_assignors.clone(), context.access.clone());
+    let image = context.image;
+    let now = context.now;
+    let topics_version = members.topics_version;
+    let known = groups.config.group_consumer_assignors.clone();
+    let access = context.access.clone();
     groups.update_consumer(coordinator_partition, id, context, |group| {
         Ok(group.resolve_regexes(image, topics_version, access.as_ref(), now))
     })?;

@@ -267,7 +267,8 @@ impl Groups {
             }
         };
         let value = Some(loaded.group.to_stored(context.now));
-        let (partition, record) = (loaded.partition, GroupRecord::Group { group: group.clone(), value });
+        let partition = loaded.partition;
+        let record = GroupRecord::Group { group: group.clone(), value };
         self.write(partition, vec![record], operation, context);
     }
 
@@ -415,7 +416,8 @@ impl Groups {
         records: Vec<GroupRecord>,
         context: &mut CoordinatorContext<'_>,
     ) -> Result<(), ErrorCode> {
-        let (empty, timeout) = (PendingOperation::NoResponse, self.config.offsets_commit_timeout);
+        let empty = PendingOperation::NoResponse;
+        let timeout = self.config.offsets_commit_timeout;
         let written =
             self.runtime.write(partition, records, empty, timeout, context.log, context.now, context.out);
         written.map_err(|(error, _)| error)

@@ -132,7 +132,7 @@ impl Members {
         let session = session
             .or_else(|| group_duration_config(id, "consumer.session.timeout.ms", context.image))
             .unwrap_or(groups.config.group_consumer_session_timeout);
-        self.schedule_timeouts((id, member), session, state_changed.then_some(rebalance), context.now);
+        self.schedule_timeouts(id, member, session, state_changed.then_some(rebalance), context.now);
     }
 
     /// Restarts the timers of a streams group member, as [`Members::schedule_consumer_timeouts`] does for a
@@ -152,7 +152,7 @@ impl Members {
             .filter(|known| known.current.state == MemberState::Unrevoked);
         let rebalance = must_revoke.map(|known| millis(known.metadata.rebalance_timeout_ms));
         let session = session.unwrap_or(groups.config.group_streams_session_timeout);
-        self.schedule_timeouts((id, member), session, state_changed.then_some(rebalance), context.now);
+        self.schedule_timeouts(id, member, session, state_changed.then_some(rebalance), context.now);
     }
 
     /// Restarts the session timer of a share group member.
@@ -165,7 +165,8 @@ impl Members {
     ) {
         let session = group_duration_config(id, "share.session.timeout.ms", context.image);
         self.schedule_timeouts(
-            (id, member),
+            id,
+            member,
             session.unwrap_or(groups.config.group_share_session_timeout),
             None,
             context.now,
@@ -176,7 +177,8 @@ impl Members {
     /// holds the rebalance timeout if the member has something to revoke.
     fn schedule_timeouts(
         &mut self,
-        (id, member): (&Arc<str>, &Arc<str>),
+        id: &Arc<str>,
+        member: &Arc<str>,
         session: Duration,
         moved: Option<Option<Duration>>,
         now: Instant,

@@ -40,7 +40,8 @@ fn to_consumer_records(group: &ClassicGroup, image: &MetadataImage) -> Option<Ve
         return None;
     }
     let epoch = group.generation();
-    let (mut records, mut topics) = (Vec::new(), VecSet::new());
+    let mut records = Vec::new();
+    let mut topics = VecSet::new();
     for (id, member) in group.members() {
         let (subscription, assigned) = to_consumer_member(member, group.protocol()?, image)?;
         topics.extend(subscription.topics.iter().cloned());
@@ -76,9 +77,10 @@ fn to_consumer_member(
     image: &MetadataImage,
 ) -> Option<(Subscription, Assignment)> {
     let subscribed: ConsumerProtocolSubscription = decode_versioned(member.metadata(protocol)).ok()?;
-    let assignment: ConsumerProtocolAssignment = match member.assignment.is_empty() {
-        true => ConsumerProtocolAssignment::default(),
-        false => decode_versioned(member.assignment.clone()).ok()?,
+    let assignment: ConsumerProtocolAssignment = if member.assignment.is_empty() {
+        ConsumerProtocolAssignment::default()
+    } else {
+        decode_versioned(member.assignment.clone()).ok()?
     };
     if assignment.user_data.is_some_and(|data| !data.is_empty()) {
         return None;
@@ -113,7 +115,8 @@ fn to_classic_group(
 ) -> ClassicGroup {
     let left = group.members.iter().filter(|(id, _)| !removed.contains(id));
     let members = left.filter_map(|(id, member)| {
-        let (subscribed, classic) = (&member.subscription, member.subscription.classic.as_ref()?);
+        let subscribed = &member.subscription;
+        let classic = member.subscription.classic.as_ref()?;
         let metadata = classic.protocols.first().map(|(_, metadata)| &metadata[..]).unwrap_or_default();
         let mut converted = Member::new(classic.protocols.clone());
         converted.instance_id = subscribed.instance_id.clone();

@@ -92,11 +92,12 @@ pub(super) fn accept_offsets(
             .iter()
             .any(|partition| exists(&topic.name, partition.partition_index, context).is_ok())
     });
-    let allowed = match has_any {
-        true => verified
+    let allowed = if has_any {
+        verified
             .unwrap_or(Ok(()))
-            .and_then(|()| check_commit(groups, &group, request, version, verified.is_some(), context)),
-        false => Err(ErrorCode::UnknownTopicOrPartition),
+            .and_then(|()| check_commit(groups, &group, request, version, verified.is_some(), context))
+    } else {
+        Err(ErrorCode::UnknownTopicOrPartition)
     };
     let mut records = Vec::new();
     let mut response = OffsetCommitResponse::default();
@@ -148,7 +149,8 @@ fn check_commit(
     context: &mut CoordinatorContext<'_>,
 ) -> Result<i32, ErrorCode> {
     let partition = groups.coordinator_partition(group, context.image)?;
-    let (id, generation) = (&*request.member_id, request.generation_id_or_member_epoch);
+    let id = &*request.member_id;
+    let generation = request.generation_id_or_member_epoch;
     let has_group_errors =
         version >= if is_transactional { TXN_GROUP_ERRORS_VERSION } else { GROUP_NOT_FOUND_VERSION };
     if groups.share_group(partition, group).is_some() {
@@ -207,7 +209,9 @@ fn check_member_epoch(
     version: i16,
     context: &CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
-    let (group, id, epoch) = (&*request.group_id, &*request.member_id, request.generation_id_or_member_epoch);
+    let group = &*request.group_id;
+    let id = &*request.member_id;
+    let epoch = request.generation_id_or_member_epoch;
     let partitions = request.topics.iter().flat_map(|topic| {
         let is_taken = |partition: &&OffsetCommitRequestPartition| {
             exists(&topic.name, partition.partition_index, context)
@@ -389,7 +393,8 @@ fn committed(
         metadata: Arc::from(requested.committed_metadata.as_deref().unwrap_or("")),
         commit_timestamp_ms: context.now.as_unix_ms(),
     };
-    let (group, topic) = (group.clone(), topic.clone());
+    let group = group.clone();
+    let topic = topic.clone();
     GroupRecord::Offset { group, topic, partition: requested.partition_index, value: Some(value) }
 }
 

@@ -22,7 +22,8 @@ pub(super) fn on_topics_deleted(
             shard.offsets.iter().flat_map(|(group, offsets)| offsets.keys().map(move |key| (group, key)));
         let affected = offsets.filter(|(_, (topic, _))| deleted.contains(topic));
         let record = |(group, (topic, partition)): (&Arc<str>, &(Arc<str>, i32))| {
-            let (group, topic) = (group.clone(), topic.clone());
+            let group = group.clone();
+            let topic = topic.clone();
             GroupRecord::Offset { group, topic, partition: *partition, value: None }
         };
         affected.map(record).collect()
@@ -32,7 +33,8 @@ pub(super) fn on_topics_deleted(
     for (partition, records) in shards.into_iter().filter(|(_, records)| !records.is_empty()) {
         for record in &records {
             if let GroupRecord::Offset { group, topic, partition, .. } = record {
-                let (group, partition) = (group.clone(), TopicPartition::new(topic.clone(), *partition));
+                let group = group.clone();
+                let partition = TopicPartition::new(topic.clone(), *partition);
                 context.out.emit(Observation::OffsetForgotten { group, partition });
             }
         }
@@ -70,7 +72,8 @@ pub(super) fn expire_offsets(groups: &mut Groups, context: &mut CoordinatorConte
             .filter(|(key, offset)| is_expired(key, offset.commit_timestamp_ms))
             .filter(|((topic, partition), _)| !shard.written.pending.has(&id, topic, *partition))
             .map(|((topic, partition), _)| {
-                let (group, topic) = (id.clone(), topic.clone());
+                let group = id.clone();
+                let topic = topic.clone();
                 GroupRecord::Offset { group, topic, partition: *partition, value: None }
             })
             .collect();

@@ -174,7 +174,8 @@ impl GroupCoordinator {
     fn load(&mut self, coordinator_partition: i32, context: &mut CoordinatorContext<'_>) {
         self.groups.load(coordinator_partition, context);
         let Ok(shard) = self.groups.runtime.shard(coordinator_partition) else { return };
-        let (mut events, mut members) = (Vec::new(), Vec::new());
+        let mut events = Vec::new();
+        let mut members = Vec::new();
         for (id, group) in &shard.written.consumers {
             events.push(membership_snapshot(id, group, context.image));
             members.extend(group.members.keys().map(|member| (id.clone(), member.clone())));
@@ -215,8 +216,8 @@ impl GroupCoordinator {
     /// Notifies the coordinator that topics were created or deleted. `deleted` names the deleted ones, whose
     /// offsets are removed.
     pub fn topics_changed(&mut self, deleted: &[Arc<str>], context: &mut CoordinatorContext<'_>) {
-        (self.members.topics_version, self.topic_count) =
-            (context.image.applied_offset, context.image.topics.len());
+        self.members.topics_version = context.image.applied_offset;
+        self.topic_count = context.image.topics.len();
         retention::on_topics_deleted(&mut self.groups, deleted, context);
     }
 
@@ -278,7 +279,7 @@ impl GroupCoordinator {
             if client_id.is_none_or(|wanted| wanted == &**own) { Some(member.clone()) } else { None }
         };
         let classic = self.groups.classic.get(id).into_iter().flat_map(|loaded| loaded.group.client_ids());
-        for member in Vec::from_iter(classic.filter_map(selected)) {
+        for member in classic.filter_map(selected).collect::<Vec<_>>() {
             self.groups
                 .update_classic(id, context, |group, context| group.on_session_timeout(&member, context));
         }
@@ -292,7 +293,7 @@ impl GroupCoordinator {
             .map(|(member, state)| (member, &state.subscription.client_id))
             .chain(threads.map(|(member, state)| (member, &state.metadata.client_id)))
             .chain(workers.map(|(member, state)| (member, &state.subscription.client_id)));
-        for member in Vec::from_iter(members.filter_map(selected)) {
+        for member in members.filter_map(selected).collect::<Vec<_>>() {
             self.on_member_timeout(MemberTimer::session(id, &member), context);
         }
     }
@@ -300,7 +301,8 @@ impl GroupCoordinator {
     /// Handles a member timer by removing the member if it has missed the timeout.
     fn on_member_timeout(&mut self, timer: MemberTimer, context: &mut CoordinatorContext<'_>) {
         let GroupCoordinator { groups, members, .. } = self;
-        let (id, member) = (&timer.group, &timer.member);
+        let id = &timer.group;
+        let member = &timer.member;
         let Some(coordinator_partition) = groups
             .coordinator_partition(id, context.image)
             .ok()

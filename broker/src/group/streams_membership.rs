@@ -106,8 +106,10 @@ fn process_streams_heartbeat(
     heartbeat: &MemberHeartbeat<'_>,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<(StreamsGroupHeartbeatResponse, Vec<TopicInfo>), ErrorCode> {
-    let (request, image) = (heartbeat.request, context.image);
-    let (id, member) = (&request.group_id, &request.member_id);
+    let request = heartbeat.request;
+    let image = context.image;
+    let id = &request.group_id;
+    let member = &request.member_id;
     let (before, layout) = admit_member(groups, coordinator_partition, heartbeat, context)?;
     groups.emit_on_commit(
         coordinator_partition,
@@ -125,13 +127,14 @@ fn process_streams_heartbeat(
 
     let now =
         groups.streams_member(coordinator_partition, id, member).ok_or(ErrorCode::UnknownMemberId)?.clone();
-    let (endpoint, has_other_tasks) =
-        (&now.metadata.user_endpoint, now.current.assigned != before.current.assigned);
+    let endpoint = &now.metadata.user_endpoint;
+    let has_other_tasks = now.current.assigned != before.current.assigned;
     let transient = groups.transient(coordinator_partition, id);
     let endpoint_changed =
         *endpoint != before.metadata.user_endpoint || has_other_tasks && endpoint.is_some();
     transient.endpoint_epoch += i32::from(endpoint_changed);
-    let (endpoint_epoch, shutdown_by) = (transient.endpoint_epoch, transient.shutdown_by.clone());
+    let endpoint_epoch = transient.endpoint_epoch;
+    let shutdown_by = transient.shutdown_by.clone();
     let group = groups.streams_group(coordinator_partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
     let stale = group.topology.as_ref().filter(|own| own.epoch > now.metadata.topology_epoch);
     let status = [
@@ -184,7 +187,9 @@ fn admit_member(
     heartbeat: &MemberHeartbeat<'_>,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<(StreamsMember, ConfiguredTopology), ErrorCode> {
-    let (request, id, initial) = (heartbeat.request, &heartbeat.request.group_id, StreamsGroup::initial());
+    let request = heartbeat.request;
+    let id = &heartbeat.request.group_id;
+    let initial = StreamsGroup::initial();
     let is_taken = groups.consumer_group(coordinator_partition, id).is_some()
         || groups.share_group(coordinator_partition, id).is_some()
         || groups.classic.get(id).is_some_and(|loaded| loaded.group.state() != GroupState::Empty);
@@ -208,7 +213,8 @@ fn admit_member(
     let until = context.now + wait.unwrap_or(groups.config.group_streams_initial_rebalance_delay);
     let transient = groups.transient(coordinator_partition, id);
     if was_empty {
-        (transient.initial_delay_until, transient.shutdown_by) = (until, None);
+        transient.initial_delay_until = until;
+        transient.shutdown_by = None;
     }
     transient.record_heartbeat(request);
     Ok((before.unwrap_or_default(), layout))
@@ -268,7 +274,8 @@ fn process_streams_leave(
     request: &StreamsGroupHeartbeatRequest,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<StreamsGroupHeartbeatResponse, ErrorCode> {
-    let (id, member) = (&request.group_id, &request.member_id);
+    let id = &request.group_id;
+    let member = &request.member_id;
     let group = groups.streams_group(coordinator_partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
     let current = group
         .validate_member(member, request.instance_id.as_deref())
@@ -283,7 +290,8 @@ fn process_streams_leave(
     } else {
         remove_member(groups, members, coordinator_partition, id, member, context)?;
     }
-    let (member_id, member_epoch) = (member.clone(), request.member_epoch);
+    let member_id = member.clone();
+    let member_epoch = request.member_epoch;
     Ok(StreamsGroupHeartbeatResponse {
         member_id,
         member_epoch,

@@ -232,7 +232,7 @@ fn a_group_with_only_offsets_is_empty_after_a_coordinator_change_and_expires() {
     harness.set_leadership(None);
     harness.set_leadership(Some(2));
     let listed = super::admin::list_groups(&harness.coordinator.groups, &ListGroupsRequest::default());
-    assert_eq!(Vec::from_iter(listed.groups.iter().map(|group| group.group_state.as_str())), ["Empty"]);
+    assert_eq!(listed.groups.iter().map(|group| group.group_state.as_str()).collect::<Vec<_>>(), ["Empty"]);
     harness.now += Duration::from_secs(8 * 86_400);
     harness.call(GroupCoordinator::handle_timer);
     harness.set_leadership(Some(2));
@@ -261,7 +261,8 @@ fn rejected_commits_return_the_right_error_codes() {
 
 #[test]
 fn admin_requests_list_groups_and_delete_empty_ones() {
-    let (mut harness, coordinator_partition) = (Harness::new(), partition_of("g", PARTITIONS));
+    let mut harness = Harness::new();
+    let coordinator_partition = partition_of("g", PARTITIONS);
     harness.commit("g", 0, 5, -1);
     harness.call(|groups, context| groups.update_leadership(coordinator_partition, Some((1, 1)), context));
     let listed = crate::group::admin::list_groups(&harness.coordinator.groups, &ListGroupsRequest::default());

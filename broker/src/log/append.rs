@@ -159,7 +159,8 @@ impl PartitionLog {
         origin: AppendOrigin,
         now: Instant,
     ) -> Result<Vec<BatchHeader>, AppendError> {
-        let (is_metadata, max) = (self.id.is_metadata(), self.settings.max_message_bytes);
+        let is_metadata = self.id.is_metadata();
+        let max = self.settings.max_message_bytes;
         let mut headers = Vec::with_capacity(1);
         for batch in batches(records.clone()) {
             let batch = batch?;
@@ -225,7 +226,8 @@ impl PartitionLog {
         log_append_time: i64,
     ) -> Result<Bytes, BatchError> {
         let mut bytes = into_mut(records);
-        let (mut position, mut offset) = (0, self.log_end_offset());
+        let mut position = 0;
+        let mut offset = self.log_end_offset();
         for header in headers {
             let batch = &mut bytes[position..position + header.size_bytes()];
             stamp_header(batch, offset, epoch);
@@ -261,8 +263,11 @@ impl PartitionLog {
     ) -> Result<AppendInfo, AppendError> {
         self.expire_producers(now, out);
         let base_offset = self.log_end_offset();
-        let (mut chunk, mut failure) = (Vec::new(), None);
-        let (mut begin, mut end, mut expected) = (0, 0, base_offset);
+        let mut chunk = Vec::new();
+        let mut failure = None;
+        let mut begin = 0;
+        let mut end = 0;
+        let mut expected = base_offset;
         for batch in batches(records.clone()) {
             let header = match batch.and_then(|batch| batch.validate().map(|()| batch.header)) {
                 Ok(header) if header.base_offset == expected => header,
@@ -319,7 +324,8 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(), DiskError> {
-        let (interval, active) = (self.settings.index_interval_bytes, self.active_mut());
+        let interval = self.settings.index_interval_bytes;
+        let active = self.active_mut();
         active.index_size.catch_up(&active.index, interval);
         let is_due = self.should_roll(self.active(), headers, now);
         if self.roll_next || is_due {
@@ -429,7 +435,8 @@ impl PartitionLog {
 /// Parses the transaction markers among the batches, in order. Does not allocate in the common case that
 /// there are none.
 fn markers(bytes: &Bytes, headers: &[BatchHeader]) -> Vec<Option<Marker>> {
-    let (mut position, mut found) = (0, Vec::new());
+    let mut position = 0;
+    let mut found = Vec::new();
     for header in headers {
         let end = position + header.size_bytes();
         if is_marker(header) {
@@ -607,7 +614,8 @@ mod tests {
 
     #[test]
     fn log_1_follower_appends_only_batches_that_continue_its_log() {
-        let (mut leader, mut follower) = (log(), log());
+        let mut leader = log();
+        let mut follower = log();
         leader.append_epochs(&[1, 1, 3]);
         let all = leader.read(0, 3, 10_000, true);
         let info = follower.append_as_follower(all.slice(..all.len() - 1)).unwrap();
@@ -625,7 +633,8 @@ mod tests {
 
     #[test]
     fn a_follower_keeps_the_good_batches_before_a_bad_one() {
-        let (mut leader, mut follower) = (log(), log());
+        let mut leader = log();
+        let mut follower = log();
         leader.append_epochs(&[1, 1]);
         let mut bytes = BytesMut::from(&leader.read(0, 2, 10_000, true)[..]);
         let last = bytes.len() - 1;
@@ -636,7 +645,8 @@ mod tests {
 
     #[test]
     fn idm_4_follower_tracks_producer_state() {
-        let (mut leader, mut follower) = (log(), log());
+        let mut leader = log();
+        let mut follower = log();
         for sequence in 0..7 {
             leader.append(idempotent_batch(3, 1, sequence, 1), 0).unwrap();
         }
@@ -665,7 +675,8 @@ mod tests {
     fn disk_error_leaves_the_log_unchanged() {
         let mut log = log();
         log.append(idempotent_batch(1, 0, 0, 1), 0).unwrap();
-        let (epochs, producers) = (log.log.epochs().clone(), log.log.producers().clone());
+        let epochs = log.log.epochs().clone();
+        let producers = log.log.producers().clone();
         log.disk.fail_writes_with(Some(DiskError::Full));
         assert_eq!(log.append(idempotent_batch(1, 0, 1, 1), 6), Err(AppendError::Disk(DiskError::Full)));
         assert_eq!(

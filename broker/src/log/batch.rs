@@ -431,7 +431,8 @@ mod tests {
 
     #[test]
     fn a_torn_tail_is_reported_once() {
-        let (first, second) = (batch(1, 5), batch(2, 5));
+        let first = batch(1, 5);
+        let second = batch(2, 5);
         let mut all = BytesMut::from(&first[..]);
         all.extend_from_slice(&second[..second.len() - 1]);
         let mut truncated = batches(all.freeze());

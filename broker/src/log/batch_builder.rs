@@ -119,7 +119,8 @@ impl BatchBuilder {
         crate::invariant!(value.len() >= ID_BYTES, "a value of {} bytes has no id", value.len());
         let mut value = value.to_vec();
         while count > 0 {
-            let (start, offset_bytes) = (self.bytes.len(), varlong_bytes(self.count.into()));
+            let start = self.bytes.len();
+            let offset_bytes = varlong_bytes(self.count.into());
             self.push(timestamp_ms, None, Some(&value), &[]);
             // The null key and the number of headers take one byte each.
             let len = self.bytes.len() - start;

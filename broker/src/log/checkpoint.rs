@@ -58,7 +58,8 @@ pub fn write_offset_checkpoint(
 ) -> Result<SyncToken, DiskError> {
     let mut text = format!("0\n{}\n", offsets.len());
     text.reserve(offsets.iter().map(|(partition, _)| partition.topic.len() + 12).sum());
-    let (mut number, mut value) = (itoa::Buffer::new(), itoa::Buffer::new());
+    let mut number = itoa::Buffer::new();
+    let mut value = itoa::Buffer::new();
     for (partition, offset) in offsets {
         text.extend([
             &partition.topic,
@@ -83,7 +84,7 @@ pub(super) fn remove_partition(
     for path in &[HIGH_WATERMARKS, RECOVERY_POINTS].map(|name| log_dir.path(name)) {
         let mut offsets = read_offset_checkpoint(path, disk);
         if offsets.remove(partition).is_some_and(|offset| offset > 0) {
-            write_offset_checkpoint(path, &Vec::from_iter(offsets), disk)?;
+            write_offset_checkpoint(path, &offsets.into_iter().collect::<Vec<_>>(), disk)?;
         }
     }
     Ok(())
@@ -103,7 +104,7 @@ mod tests {
         assert_eq!(content, "0\n2\na 0 5\nb-1 12 9223372036854775807\n");
         assert_eq!(
             read_offset_checkpoint("replication-offset-checkpoint", &disk),
-            VecMap::from_iter(offsets)
+            offsets.into_iter().collect::<VecMap<_, _>>()
         );
     }
 

@@ -45,7 +45,8 @@ impl Fixture {
     }
 
     pub fn with_id(id: LogId, settings: LogSettings) -> Fixture {
-        let (mut disk, mut out) = (MemoryDisk::new(), Outbox::default());
+        let mut disk = MemoryDisk::new();
+        let mut out = Outbox::default();
         let log =
             PartitionLog::open(id, settings, RecoveryHints::default(), NOW, &mut disk, &mut out).unwrap();
         Fixture { disk, log, out }

@@ -244,7 +244,8 @@ impl PartitionLog {
         }
         self.sync.side.append(&mut detached);
         if was_mine && result.is_err() {
-            (self.pass, self.replaced) = (None, None); // recovery cleans up their files
+            self.pass = None;
+            self.replaced = None; // recovery cleans up their files
         }
         for flush in finished {
             self.finish(flush, out);

@@ -168,7 +168,8 @@ impl FutureLog {
             let bytes = (segment.size - copy.size).min(*budget);
             if bytes > 0 {
                 disk.append(copy.file, disk.read(segment.file, copy.size, bytes as usize)?)?;
-                (copy.size, *budget) = (copy.size + bytes, *budget - bytes);
+                copy.size += bytes;
+                *budget -= bytes;
             }
             self.segments.insert(segment.file, copy);
         }
@@ -193,7 +194,9 @@ impl FutureLog {
         let write = log.sync.next_write();
         for segment in &mut log.segments {
             let copy = &self.segments[&segment.file];
-            (segment.path, segment.file, segment.dirty) = (copy.path.clone(), copy.file, Some(write));
+            segment.path = copy.path.clone();
+            segment.file = copy.file;
+            segment.dirty = Some(write);
         }
         log.sync.detach_flushes();
         log.sync.note_directory_change();
@@ -279,7 +282,8 @@ mod tests {
 
     /// Runs appends, move steps and syncs in random order, and stops at a random point.
     fn moving(rng: &mut ChaCha8Rng, disk: &mut MemoryDisk) -> PartitionLog {
-        let (mut log, out) = (open(disk), &mut Outbox::default());
+        let mut log = open(disk);
+        let out = &mut Outbox::default();
         let mut future = FutureLog::begin(&mut log, LogDir(1), disk).unwrap();
         let mut last = MoveStatus::InProgress;
         for _ in 0..rng.gen_range(0..60) {
@@ -310,7 +314,8 @@ mod tests {
     fn crash_during_a_move_loses_nothing_and_power_loss_keeps_flushed_records() {
         let mut homes = VecSet::new();
         for seed in 0..3_000 {
-            let (mut rng, mut disk) = (ChaCha8Rng::seed_from_u64(seed), MemoryDisk::new());
+            let mut rng = ChaCha8Rng::seed_from_u64(seed);
+            let mut disk = MemoryDisk::new();
             let before = moving(&mut rng, &mut disk);
             let (remains, due) = match seed % 3 {
                 0 => (UnsyncedData::Kept, before.log_end_offset()),

@@ -147,7 +147,7 @@ mod tests {
         assert_eq!(index.max_timestamp(), max_timestamp(plain));
         for at in 0..=plain.len() {
             assert_eq!(index.get(at), plain.get(at).copied());
-            assert_eq!(Vec::from_iter(index.iter_from(at)), plain[at..]);
+            assert_eq!(index.iter_from(at).collect::<Vec<_>>(), plain[at..]);
             assert_eq!(index.partition_point(|entry| entry.header.base_offset < 5 * at as i64), at);
         }
     }
@@ -161,7 +161,8 @@ mod tests {
             max_timestamp: 1_000 - (n - 70).abs(),
             ..BatchHeader::default()
         };
-        let (mut index, mut plain) = (BatchIndex::default(), Vec::<IndexEntry>::new());
+        let mut index = BatchIndex::default();
+        let mut plain = Vec::<IndexEntry>::new();
         for n in 0..600 {
             index.push(header(n));
             plain.push(IndexEntry {

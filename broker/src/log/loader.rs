@@ -132,7 +132,8 @@ impl PartitionLog {
         };
         log.remove_when_durable(loaded.replaced, disk);
         for segment in &mut log.segments {
-            (segment.first_write_at, segment.modified_at) = (now, now);
+            segment.first_write_at = now;
+            segment.modified_at = now;
         }
         log.high_watermark = hints.high_watermark.clamp(log_start, log_end);
         log.find_continued_segments();
@@ -189,7 +190,8 @@ impl PartitionLog {
         transactions.truncate_from_start(self.log_start);
         let expiration = self.settings.producer_id_expiration;
         producers.expire(self.settings.wall_clock_ms(self.producers_checked), expiration, &transactions);
-        (self.producers, self.transactions) = (producers, transactions);
+        self.producers = producers;
+        self.transactions = transactions;
         Ok(())
     }
 
@@ -202,7 +204,8 @@ impl PartitionLog {
     }
 
     fn emit_opened(&mut self, existed: bool, claimed_end: Offset, out: &mut Outbox) {
-        let (log, log_end) = (self.id.clone(), self.log_end_offset());
+        let log = self.id.clone();
+        let log_end = self.log_end_offset();
         if !existed {
             out.emit(Observation::LogCreated { log });
             return;
@@ -461,7 +464,8 @@ mod tests {
     #[test]
     fn in_memory_state_is_rebuilt_from_disk() {
         let mut log = log();
-        let (epochs, producers) = (log.log.epochs().clone(), log.log.producers().clone());
+        let epochs = log.log.epochs().clone();
+        let producers = log.log.producers().clone();
         let events: Vec<_> = log.log.batch_summaries().collect();
         log.reopen(hints(false, 1, 2)).unwrap();
         assert_eq!((log.log.epochs(), log.log.producers()), (&epochs, &producers));

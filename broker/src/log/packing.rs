@@ -68,7 +68,8 @@ impl BatchHeader {
 
     /// Appends the difference from this header to the `next` one: a bit for each unexpected field, and its deviation.
     pub(super) fn pack_next(&self, next: &BatchHeader, code: &mut Vec<u8>) {
-        let (expected, actual) = (self.expected_fields(), next.fields());
+        let expected = self.expected_fields();
+        let actual = next.fields();
         let unexpected = || (0..actual.len()).filter(|field| actual[*field] != expected[*field]);
         put_varlong(code, unexpected().map(|field| 1 << field).sum());
         for field in unexpected() {
@@ -78,7 +79,8 @@ impl BatchHeader {
 
     /// Reads the header that [`BatchHeader::pack_next`] stored after this one.
     pub(super) fn unpack_next(&self, code: &mut &[u8]) -> BatchHeader {
-        let (mut fields, unexpected) = (self.expected_fields(), take_number(code));
+        let mut fields = self.expected_fields();
+        let unexpected = take_number(code);
         for (_, field) in fields.iter_mut().enumerate().filter(|(bit, _)| unexpected >> bit & 1 == 1) {
             *field = field.wrapping_add(take_number(code));
         }
@@ -92,7 +94,8 @@ impl BatchHeader {
 fn take_record<'a>(body: &mut &'a [u8], index: i64) -> Option<(i64, &'a [u8])> {
     let before = body.len();
     let (0, mut record) = take_bytes(body).ok()??.split_first()? else { return None };
-    let (timestamp, offset) = (take_varlong(&mut record).ok()?, take_varlong(&mut record).ok()?);
+    let timestamp = take_varlong(&mut record).ok()?;
+    let offset = take_varlong(&mut record).ok()?;
     let length = record_length(timestamp, index, record);
     if offset == index && before - body.len() == varlong_bytes(length as i64) + length {
         Some((timestamp, record))
@@ -171,12 +174,15 @@ impl Run<'_> {
 
 /// Appends the code of a batch's records. Returns `None` if they could not be restored from it.
 fn pack_records(mut body: &[u8], code: &mut Vec<u8>) -> Option<()> {
-    let (mut expected, mut run, mut index) = (Payload::default(), None::<Run>, 0);
+    let mut expected = Payload::default();
+    let mut run = None::<Run>;
+    let mut index = 0;
     while !body.is_empty() {
         let bytes = body;
         let (timestamp, payload) =
             take_record(&mut body, index).filter(|(_, payload)| !payload.is_empty())?;
-        let (len, is_predicted) = (bytes.len() - body.len(), payload == expected.bytes);
+        let len = bytes.len() - body.len();
+        let is_predicted = payload == expected.bytes;
         if !is_predicted {
             expected.set(payload, payload.len());
         }
@@ -190,15 +196,18 @@ fn pack_records(mut body: &[u8], code: &mut Vec<u8>) -> Option<()> {
             }
         }
         expected.advance(count);
-        (body, index) = (&bytes[count * len..], index + count as i64);
+        body = &bytes[count * len..];
+        index += count as i64;
     }
     run.map(|last| last.pack(code))
 }
 
 fn unpack_records(mut code: &[u8], out: &mut Vec<u8>) {
-    let (mut payload, mut index) = (Payload::default(), 0);
+    let mut payload = Payload::default();
+    let mut index = 0;
     while !code.is_empty() {
-        let (timestamp, end) = (take_number(&mut code), index + take_number(&mut code));
+        let timestamp = take_number(&mut code);
+        let end = index + take_number(&mut code);
         if let len @ 1.. = take_number(&mut code) {
             payload.set(take_slice(&mut code), len as usize);
         }
@@ -242,10 +251,13 @@ impl PackedAppends {
 
     /// Packs non-empty appends of any content.
     pub fn new<'a>(appends: impl Iterator<Item = &'a Bytes>) -> PackedAppends {
-        let (mut code, mut records, mut len) = (Vec::new(), Vec::new(), 0);
+        let mut code = Vec::new();
+        let mut records = Vec::new();
+        let mut len = 0;
         let mut previous = BatchHeader::default();
         for append in appends {
-            let (mut rest, mut flags) = (&append[..], Self::STARTS_APPEND);
+            let mut rest = &append[..];
+            let mut flags = Self::STARTS_APPEND;
             while !rest.is_empty() {
                 let header = BatchHeader::parse(rest).ok().filter(|header| header.size_bytes() <= rest.len());
                 let (part, later) = rest.split_at(header.map_or(rest.len(), |header| header.size_bytes()));
@@ -260,7 +272,8 @@ impl PackedAppends {
                     code.push(flags);
                     put_slice(&mut code, part);
                 }
-                (rest, flags) = (later, 0);
+                rest = later;
+                flags = 0;
             }
             len += append.len();
         }
@@ -273,11 +286,14 @@ impl PackedAppends {
     }
 
     fn parts(&self) -> impl Iterator<Item = Part<'_>> {
-        let (mut code, mut previous, mut end) = (&self.code[..], BatchHeader::default(), 0);
+        let mut code = &self.code[..];
+        let mut previous = BatchHeader::default();
+        let mut end = 0;
         std::iter::from_fn(move || {
             let flags = *code.split_off_first()?;
             let header = (flags & Self::IS_BATCH != 0).then(|| previous.unpack_next(&mut code));
-            let (body, start) = (take_slice(&mut code), end);
+            let body = take_slice(&mut code);
+            let start = end;
             previous = header.unwrap_or(previous);
             end += header.map_or(body.len(), |header| header.size_bytes());
             Some(Part { range: start..end, starts_append: flags & Self::STARTS_APPEND != 0, header, body })
@@ -336,7 +352,7 @@ mod tests {
 
     #[test]
     fn a_batch_of_generated_records_takes_fewer_than_50_bytes() {
-        let appends = Vec::from_iter((0..20).map(|n| generated(n * 134..(n + 1) * 134, None)));
+        let appends: Vec<_> = (0..20).map(|n| generated(n * 134..(n + 1) * 134, None)).collect();
         let size = PackedAppends::new(appends.iter()).packed_len();
         assert!(size < 20 * 50, "{size}");
     }
@@ -372,20 +388,21 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn every_range_and_every_start_of_an_append_is_restored(
-            appends in proptest::collection::vec(append(), 1..5),
-            ends in any::<[prop::sample::Index; 2]>(),
-        ) {
-            let (packed, all) = (PackedAppends::new(appends.iter()), appends.concat());
-            let [first, second] = ends.map(|end| end.index(all.len() + 1));
-            for range in [0..all.len(), first.min(second)..first.max(second)] {
-                let mut out = Vec::new();
-                packed.unpack(range.clone(), &mut out);
-                prop_assert_eq!(&out[..], &all[range]);
+            #[test]
+            fn every_range_and_every_start_of_an_append_is_restored(
+                appends in proptest::collection::vec(append(), 1..5),
+                ends in any::<[prop::sample::Index; 2]>(),
+            ) {
+                let packed = PackedAppends::new(appends.iter());
+    let all = appends.concat();
+                let [first, second] = ends.map(|end| end.index(all.len() + 1));
+                for range in [0..all.len(), first.min(second)..first.max(second)] {
+                    let mut out = Vec::new();
+                    packed.unpack(range.clone(), &mut out);
+                    prop_assert_eq!(&out[..], &all[range]);
+                }
+                let starts = (0..appends.len()).map(|count| appends[..count].concat().len());
+                prop_assert!(packed.starts().eq(starts));
             }
-            let starts = (0..appends.len()).map(|count| appends[..count].concat().len());
-            prop_assert!(packed.starts().eq(starts));
         }
-    }
 }

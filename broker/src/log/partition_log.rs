@@ -345,7 +345,8 @@ impl PartitionLog {
     /// `leader` is the leader's view of its replicas at that time, for the emitted event. Source:
     /// `UnifiedLog.updateHighWatermark`, P-8.
     pub fn set_high_watermark(&mut self, to: Offset, leader: Option<LeaderView>, out: &mut Outbox) {
-        let (log_start, log_end) = (self.log_start_offset(), self.log_end_offset());
+        let log_start = self.log_start_offset();
+        let log_end = self.log_end_offset();
         let to = to.clamp(self.log_start, log_end);
         if to == self.high_watermark {
             return;
@@ -378,7 +379,9 @@ impl PartitionLog {
             last_sequence: state.last_sequence(),
             last_offset: state.last_offset(),
         });
-        let (log, log_end, states) = (self.id.clone(), self.log_end_offset(), states.collect());
+        let log = self.id.clone();
+        let log_end = self.log_end_offset();
+        let states = states.collect();
         out.emit(Observation::ProducerStates { log, log_end, states });
     }
 
@@ -457,7 +460,8 @@ mod tests {
         log.log.set_high_watermark(1, Some(view.clone()), &mut log.out);
         log.log.set_high_watermark(1, None, &mut log.out);
         log.log.set_high_watermark(5, None, &mut log.out);
-        let (id, leader) = (log_id(), Some(view));
+        let id = log_id();
+        let leader = Some(view);
         let moved = Observation::HighWatermark { log: id, from: 0, to: 1, log_start: 0, log_end: 1, leader };
         assert_eq!(log.events(), [moved]);
     }

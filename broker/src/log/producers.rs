@@ -54,7 +54,8 @@ impl ProducerState {
     }
 
     fn check_epoch(&self, header: &BatchHeader) -> Result<(), AppendError> {
-        let (known, found) = (self.epoch, header.producer_epoch);
+        let known = self.epoch;
+        let found = header.producer_epoch;
         if found < known { Err(AppendError::InvalidProducerEpoch { known, found }) } else { Ok(()) }
     }
 
@@ -296,7 +297,8 @@ mod tests {
         let mut states = after(&[(0, 3)]);
         states.update(&header(2, 0, 1, 103), None);
         assert_eq!(states.get(9).map(|state| (state.epoch, state.batches.len())), Some((2, 1)));
-        let (day, now) = (Duration::from_secs(86_400), NOW.as_unix_ms());
+        let day = Duration::from_secs(86_400);
+        let now = NOW.as_unix_ms();
         states.expire(now + 86_399_999, day, &Transactions::default());
         assert!(states.get(9).is_some());
         states.expire(now + 86_400_000, day, &Transactions::default());

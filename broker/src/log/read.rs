@@ -31,7 +31,8 @@ impl PartitionLog {
         at_least_one: bool,
         disk: &dyn Disk,
     ) -> Result<Bytes, LogError> {
-        let (start, end) = (self.log_start_offset(), self.log_end_offset());
+        let start = self.log_start_offset();
+        let end = self.log_end_offset();
         if from < self.log_start || from > end {
             return Err(LogError::OutOfRange { offset: from, start, end });
         }
@@ -181,7 +182,8 @@ mod tests {
     #[test]
     fn a_batch_is_read_without_a_copy() {
         let (log, size) = log();
-        let (once, twice) = (log.read(3, 6, size, true), log.read(3, 6, size, true));
+        let once = log.read(3, 6, size, true);
+        let twice = log.read(3, 6, size, true);
         assert_eq!(once.as_ptr(), twice.as_ptr());
     }
 

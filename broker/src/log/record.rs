@@ -81,13 +81,14 @@ impl<'a> Records<'a> {
         else {
             return 0;
         };
-        let (len, position) =
-            (bytes.len() - self.rest.len(), |part: &[u8]| part.as_ptr().addr() - bytes.as_ptr().addr());
+        let len = bytes.len() - self.rest.len();
+        let position = |part: &[u8]| part.as_ptr().addr() - bytes.as_ptr().addr();
         let later_offsets = i64::from(self.last_offset_delta) - (first.offset - self.base_offset);
         let limit = later_offsets.min(self.remaining.into()) as usize;
         let count =
             Layout::new(len, position(first.after_timestamp), position(value)).count_successors(bytes, limit);
-        (self.rest, self.remaining) = (&self.rest[count * len..], self.remaining - count as i32);
+        self.rest = &self.rest[count * len..];
+        self.remaining -= count as i32;
         count
     }
 

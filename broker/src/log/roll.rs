@@ -30,7 +30,8 @@ impl IndexSize {
         for entry in index.iter_from(self.batches) {
             self.largest_timestamp = self.largest_timestamp.max(entry.header.max_timestamp);
             if entry.position - self.position > interval_bytes.max(0) as u64 {
-                (self.position, self.offsets) = (entry.position, self.offsets + 1);
+                self.position = entry.position;
+                self.offsets += 1;
                 self.note_time();
             }
         }

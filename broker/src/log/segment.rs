@@ -63,8 +63,10 @@ impl SegmentName {
 
     pub fn path(&self, dir: &str) -> String {
         let SegmentName { generation, base_offset, previous } = self;
+        if *generation == 0 {
+            return format!("{dir}/{base_offset:020}.log");
+        }
         match previous {
-            _ if *generation == 0 => format!("{dir}/{base_offset:020}.log"),
             None => format!("{dir}/{base_offset:020}.{generation}.root.log"),
             Some(previous) => format!("{dir}/{base_offset:020}.{generation}.{previous}.log"),
         }

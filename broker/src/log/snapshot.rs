@@ -120,16 +120,20 @@ impl Field for ProducerState {
     }
 
     fn read(from: &mut FieldReader<'_>) -> Result<Self, Malformed> {
-        let (epoch, batches) = (from.get()?, from.get::<Vec<_>>()?.into());
+        let epoch = from.get()?;
+        let batches = from.get::<Vec<_>>()?.into();
         Ok(ProducerState { epoch, batches, last_timestamp: from.get()?, coordinator_epoch: from.get()? })
     }
 }
 
 impl Field for LogSnapshot {
     fn write(&self, out: &mut FieldWriter) {
-        out.put(&Vec::from_iter(self.epochs.entries().iter().map(|entry| (entry.epoch, entry.start_offset))));
-        out.put(&Vec::from_iter(self.producers.by_id.clone())).put(&self.producers.has_expired_producers);
-        out.put(&Vec::from_iter(self.transactions.open.clone()));
+        out.put(
+            &self.epochs.entries().iter().map(|entry| (entry.epoch, entry.start_offset)).collect::<Vec<_>>(),
+        );
+        out.put(&self.producers.by_id.clone().into_iter().collect::<Vec<_>>())
+            .put(&self.producers.has_expired_producers);
+        out.put(&self.transactions.open.clone().into_iter().collect::<Vec<_>>());
     }
 
     fn read(from: &mut FieldReader<'_>) -> Result<Self, Malformed> {

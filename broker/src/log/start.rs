@@ -65,7 +65,8 @@ impl LogStartCheckpoint {
         }
         let mut fields = lines.next()?.split(' ');
         let offset = fields.next()?.parse().ok()?;
-        let (generation, base_offset) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+        let generation = fields.next()?.parse().ok()?;
+        let base_offset = fields.next()?.parse().ok()?;
         let is_whole = fields.next().is_none() && lines.next().is_none();
         // The generation must leave room for a successor.
         if is_whole && generation < u64::MAX && 0 <= base_offset && base_offset <= offset {
@@ -165,7 +166,8 @@ impl PartitionLog {
             self.set_local_start(to.max(self.log_start), remote, disk)?;
         } else {
             self.abort_cleaning(disk)?;
-            (self.log_start, self.start.is_stale) = (to, true);
+            self.log_start = to;
+            self.start.is_stale = true;
             self.transactions.truncate_from_start(to);
         }
         if self.epochs.truncate_from_start(to) {
@@ -208,7 +210,8 @@ impl PartitionLog {
         let token = disk.replace(&start_path(&self.dir), content.into())?;
         self.start =
             StartState { writing: Some(token), recorded: Some(recorded), may_remove: false, is_stale: false };
-        (self.log_start, self.remote) = (to, remote.map(Box::new));
+        self.log_start = to;
+        self.remote = remote.map(Box::new);
         self.transactions.truncate_from_start(to);
         Ok(())
     }

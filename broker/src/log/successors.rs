@@ -28,7 +28,8 @@ impl Layout {
 
     /// Counts the successors, up to `limit`, that follow the record at the start of `bytes`.
     pub fn count_successors(self, bytes: &[u8], limit: usize) -> usize {
-        let (Layout { len, offset_at, id_at }, (first, rest)) = (self, bytes.split_at(self.len));
+        let Layout { len, offset_at, id_at } = self;
+        let (first, rest) = bytes.split_at(self.len);
         let is_successor = |(next, distance): &(&[u8], u8)| {
             next[id_at] == first[id_at] + distance
                 && next[offset_at] == first[offset_at] + 2 * distance
@@ -88,7 +89,8 @@ mod tests {
 
     #[test]
     fn a_run_is_written_like_single_records_and_read_in_few_steps() {
-        let (mut run, mut single) = (BatchBuilder::new(), BatchBuilder::new());
+        let mut run = BatchBuilder::new();
+        let mut single = BatchBuilder::new();
         run.push_run(7, &value(250), 200);
         for id in 250..450 {
             single.push(7, None, Some(&value(id)), &[]);
@@ -96,30 +98,31 @@ mod tests {
         let bytes = run.build();
         assert_eq!(bytes, single.build());
         let batch = Batch::parse(&bytes).unwrap();
-        assert_eq!(Vec::from_iter(batch.records().runs().map(|run| run.unwrap().1)), [6, 58, 64, 64, 8]);
+        assert_eq!(batch.records().runs().map(|run| run.unwrap().1).collect::<Vec<_>>(), [6, 58, 64, 64, 8]);
     }
 
     proptest! {
-        #[test]
-        fn runs_have_the_same_records_and_errors_whichever_byte_is_changed(
-            at in any::<prop::sample::Index>(),
-            byte in any::<u8>(),
-            record_count in 5..9,
-            last_offset_delta in 4..8,
-        ) {
-            let mut builder = BatchBuilder::new();
-            builder.push_run(7, &value(250), 7);
-            let mut bytes = builder.build().to_vec();
-            let at = HEADER_BYTES + at.index(bytes.len() - HEADER_BYTES);
-            bytes[at] = byte;
-            let mut batch = Batch::parse(&bytes.into()).unwrap();
-            (batch.header.record_count, batch.header.last_offset_delta) = (record_count, last_offset_delta);
-            let expand = |run: Result<(Record<'_>, usize), BatchError>| match run {
-                Ok((first, count)) => Vec::from_iter((0..count).map(|distance| Ok(fields(&first, distance)))),
-                Err(error) => vec![Err(error)],
-            };
-            let single = Vec::from_iter(batch.records().map(|record| Ok(fields(&record?, 0))));
-            prop_assert_eq!(Vec::from_iter(batch.records().runs().flat_map(expand)), single);
+            #[test]
+            fn runs_have_the_same_records_and_errors_whichever_byte_is_changed(
+                at in any::<prop::sample::Index>(),
+                byte in any::<u8>(),
+                record_count in 5..9,
+                last_offset_delta in 4..8,
+            ) {
+                let mut builder = BatchBuilder::new();
+                builder.push_run(7, &value(250), 7);
+                let mut bytes = builder.build().to_vec();
+                let at = HEADER_BYTES + at.index(bytes.len() - HEADER_BYTES);
+                bytes[at] = byte;
+                let mut batch = Batch::parse(&bytes.into()).unwrap();
+                batch.header.record_count = record_count;
+    batch.header.last_offset_delta = last_offset_delta;
+                let expand = |run: Result<(Record<'_>, usize), BatchError>| match run {
+                    Ok((first, count)) => (0..count).map(|distance| Ok(fields(&first, distance))).collect::<Vec<_>>(),
+                    Err(error) => vec![Err(error)],
+                };
+                let single: Vec<_> = batch.records().map(|record| Ok(fields(&record?, 0))).collect();
+                prop_assert_eq!(batch.records().runs().flat_map(expand).collect::<Vec<_>>(), single);
+            }
         }
-    }
 }

@@ -113,7 +113,8 @@ impl PartitionLog {
     ) -> impl Iterator<Item = LocalSegment> {
         let is_unbounded = self.settings.defects.has(Defect::UnstableSegmentUploaded);
         let bound = if is_unbounded { self.log_end_offset() } else { self.last_stable_offset() };
-        let (tiering, now_ms) = (self.settings.tiering, self.settings.wall_clock_ms(now));
+        let tiering = self.settings.tiering;
+        let now_ms = self.settings.wall_clock_ms(now);
         self.local_segments().skip_while(move |segment| segment.end <= uploaded + 1).take_while(
             move |segment| {
                 !segment.is_active
@@ -155,8 +156,10 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(), LogError> {
-        let (from, now_ms) = (self.log_start, self.settings.wall_clock_ms(now));
-        let (mut to, mut must_roll) = (from, false);
+        let from = self.log_start;
+        let now_ms = self.settings.wall_clock_ms(now);
+        let mut to = from;
+        let mut must_roll = false;
         let breaching =
             self.local_segments().take_while(|segment| segment.breaches_local_retention(tiering, now_ms));
         for segment in breaching.take_while(|segment| segment.end <= self.high_watermark) {

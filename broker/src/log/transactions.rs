@@ -30,7 +30,8 @@ pub struct Marker {
 impl Marker {
     /// Builds the control batch that ends the given producer's transaction.
     pub fn to_batch(self, id: ProducerId, epoch: ProducerEpoch, now: Instant) -> Bytes {
-        let (mut key, mut value) = (BytesMut::new(), BytesMut::new());
+        let mut key = BytesMut::new();
+        let mut value = BytesMut::new();
         key.put_i16(VERSION);
         key.put_i16(if self.is_commit { COMMIT } else { ABORT });
         value.put_i16(VERSION);

@@ -44,7 +44,8 @@ impl PartitionLog {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) -> Result<(), LogError> {
-        let (start, from) = (self.log_start_offset(), self.log_end_offset());
+        let start = self.log_start_offset();
+        let from = self.log_end_offset();
         let first = self.batch_summaries().next();
         self.forget_uploads_from(to);
         if to < start || first.map_or(to < from, |first| to <= first.last_offset) {
@@ -166,11 +167,13 @@ impl PartitionLog {
         }
         self.sync.lower(offset);
         self.segments = vec![segment];
-        (self.log_start, self.start) = (offset, StartState::default());
+        self.log_start = offset;
+        self.start = StartState::default();
         self.roll_next = false;
         let state = remote.as_ref().map(|remote| remote.state.clone()).unwrap_or_default();
-        (self.producers, self.transactions, self.epochs) =
-            (state.producers, state.transactions, state.epochs);
+        self.producers = state.producers;
+        self.transactions = state.transactions;
+        self.epochs = state.epochs;
         if self.remote.take().is_some() || remote.is_some() {
             self.set_local_start(offset, remote, disk)?;
         }

@@ -34,8 +34,9 @@ impl RecordRules {
         if self.needs_keys && record.key.is_none() {
             return Some(RecordValidationError::NoKey);
         }
-        let (timestamp, earliest, latest) =
-            (record.timestamp, *self.timestamps.start(), *self.timestamps.end());
+        let timestamp = record.timestamp;
+        let earliest = *self.timestamps.start();
+        let latest = *self.timestamps.end();
         if timestamp >= 0 && !self.timestamps.contains(&timestamp) {
             Some(RecordValidationError::Timestamp { timestamp, earliest, latest })
         } else {
@@ -72,7 +73,9 @@ pub(super) fn validate_content(batch: &Batch, rules: &RecordRules) -> Result<i64
 }
 
 fn validate_records(batch: &Batch, records: Records<'_>, rules: &RecordRules) -> Result<i64, AppendError> {
-    let (mut errors, mut largest, mut index) = (Vec::new(), -1, 0);
+    let mut errors = Vec::new();
+    let mut largest = -1;
+    let mut index = 0;
     for run in records.runs() {
         let (record, count) = run.map_err(|_| AppendError::InvalidRecord("malformed record"))?;
         if record.offset != batch.header.base_offset + i64::from(index) {

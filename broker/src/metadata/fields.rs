@@ -126,7 +126,8 @@ impl Field for QuotaLimit {
     }
 
     fn read(from: &mut FieldReader<'_>) -> Result<Self, Malformed> {
-        let (value, is_removed): (f64, bool) = (from.get()?, from.get()?);
+        let value: f64 = from.get()?;
+        let is_removed: bool = from.get()?;
         Ok(QuotaLimit((!is_removed).then_some(Quota::of(value))))
     }
 }

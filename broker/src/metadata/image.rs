@@ -389,7 +389,8 @@ mod tests {
     }
 
     fn fold(records: Vec<MetadataRecord>) -> (MetadataImage, MetadataDelta) {
-        let (mut image, mut delta) = (MetadataImage::default(), MetadataDelta::default());
+        let mut image = MetadataImage::default();
+        let mut delta = MetadataDelta::default();
         for (offset, record) in (0..).zip(&records) {
             image.apply(offset, record, &mut delta);
         }

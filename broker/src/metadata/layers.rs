@@ -144,7 +144,8 @@ mod tests {
 
     #[test]
     fn static_retention_hours_take_effect_and_are_reported_as_a_default() {
-        let (image, hours) = (MetadataImage::default(), [("log.retention.hours".into(), "2".into())]);
+        let image = MetadataImage::default();
+        let hours = [("log.retention.hours".into(), "2".into())];
         let static_config = BrokerConfig::from_map(&hours.into()).unwrap();
         let config = ConfigDef::find("topic", "retention.ms").unwrap();
         let found = ConfigLayers::new(&image, None, &static_config).resolve(

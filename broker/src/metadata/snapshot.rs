@@ -80,9 +80,11 @@ impl MetadataImage {
             );
         }
         for ((resource_type, resource_name), values) in configs {
-            let (resource_type, resource_name) = (*resource_type, resource_name.clone());
+            let resource_type = *resource_type;
+            let resource_name = resource_name.clone();
             records.extend(values.iter().map(|(name, value)| {
-                let (name, value) = (name.clone(), Some(value.clone()));
+                let name = name.clone();
+                let value = Some(value.clone());
                 ConfigRecord { resource_type, resource_name: resource_name.clone(), name, value }.into()
             }));
         }
@@ -96,7 +98,8 @@ impl MetadataImage {
         records.extend(scram_credentials.values().cloned().map(MetadataRecord::from));
         if *next_producer_id > 0 {
             // The image does not store which broker got the last block, only where the next one starts.
-            let (broker_id, broker_epoch) = (NodeId(-1), -1);
+            let broker_id = NodeId(-1);
+            let broker_epoch = -1;
             let next_producer_id = *next_producer_id;
             records.push(ProducerIdsRecord { broker_id, broker_epoch, next_producer_id }.into());
         }
@@ -118,7 +121,8 @@ impl MetadataImage {
     ///
     /// Fails if a record cannot be decoded.
     pub fn from_snapshot(snapshot: &MetadataSnapshot) -> Result<MetadataImage, RecordError> {
-        let (mut image, mut delta) = (MetadataImage::default(), MetadataDelta::default());
+        let mut image = MetadataImage::default();
+        let mut delta = MetadataDelta::default();
         let last = snapshot.end_offset - 1;
         for record in &snapshot.records {
             image.apply(last, &MetadataRecord::decode(record.clone())?, &mut delta);
@@ -254,7 +258,8 @@ mod tests {
     }
 
     fn next_record(image: &MetadataImage, offset: Offset, what: u8, a: i32, b: i32) -> MetadataRecord {
-        let (node, topic_id) = (NodeId(a), Uuid::from_u128(a as u128 + 100));
+        let node = NodeId(a);
+        let topic_id = Uuid::from_u128(a as u128 + 100);
         let name = format!("topic-{a}");
         match what % 10 {
             0 => RegisterBrokerRecord {
@@ -349,54 +354,56 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn q_17_a_snapshot_and_the_rest_of_the_log_are_the_whole_log(
-            choices in prop::collection::vec(any::<(u8, u8, u8)>(), 1..120),
-            split in any::<prop::sample::Index>(),
-        ) {
-            let (records, mut whole) = (history(&choices), MetadataImage::default());
-            fold(&mut whole, 0, &records);
-            let split = split.index(records.len()) + 1;
-            let mut first = MetadataImage::default();
-            fold(&mut first, 0, &records[..split]);
-            let snapshot = first.to_snapshot();
-            prop_assert_eq!(snapshot.digest(), first.digest());
-            let mut image = MetadataImage::from_snapshot(&snapshot).unwrap();
-            prop_assert_eq!(comparable(image.clone()), comparable(first));
-            fold(&mut image, split, &records[split..]);
-            prop_assert_eq!(image.digest(), whole.digest());
-            prop_assert_eq!(comparable(image), comparable(whole));
-        }
+            #[test]
+            fn q_17_a_snapshot_and_the_rest_of_the_log_are_the_whole_log(
+                choices in prop::collection::vec(any::<(u8, u8, u8)>(), 1..120),
+                split in any::<prop::sample::Index>(),
+            ) {
+                let records = history(&choices);
+    let mut whole = MetadataImage::default();
+                fold(&mut whole, 0, &records);
+                let split = split.index(records.len()) + 1;
+                let mut first = MetadataImage::default();
+                fold(&mut first, 0, &records[..split]);
+                let snapshot = first.to_snapshot();
+                prop_assert_eq!(snapshot.digest(), first.digest());
+                let mut image = MetadataImage::from_snapshot(&snapshot).unwrap();
+                prop_assert_eq!(comparable(image.clone()), comparable(first));
+                fold(&mut image, split, &records[split..]);
+                prop_assert_eq!(image.digest(), whole.digest());
+                prop_assert_eq!(comparable(image), comparable(whole));
+            }
 
-        #[test]
-        fn a_delta_between_two_states_names_what_the_records_touched(
-            choices in prop::collection::vec(any::<(u8, u8, u8)>(), 1..120),
-            split in any::<prop::sample::Index>(),
-        ) {
-            let records = history(&choices);
-            let split = split.index(records.len());
-            let mut before = MetadataImage::default();
-            fold(&mut before, 0, &records[..split]);
-            let (mut after, mut noted) = (before.clone(), MetadataDelta::default());
-            for (offset, record) in (split as Offset..).zip(&records[split..]) {
-                after.apply(offset, record, &mut noted);
+            #[test]
+            fn a_delta_between_two_states_names_what_the_records_touched(
+                choices in prop::collection::vec(any::<(u8, u8, u8)>(), 1..120),
+                split in any::<prop::sample::Index>(),
+            ) {
+                let records = history(&choices);
+                let split = split.index(records.len());
+                let mut before = MetadataImage::default();
+                fold(&mut before, 0, &records[..split]);
+                let mut after = before.clone();
+    let mut noted = MetadataDelta::default();
+                for (offset, record) in (split as Offset..).zip(&records[split..]) {
+                    after.apply(offset, record, &mut noted);
+                }
+                let between = MetadataDelta::between(&before, &after);
+                prop_assert!(between.changed_partitions.is_subset(&noted.changed_partitions));
+                prop_assert!(between.changed_brokers.is_subset(&noted.changed_brokers));
+                for (topic, number, registration) in after.partitions() {
+                    let is_same = before.partition(&topic.id, number) == Some(registration);
+                    prop_assert_eq!(between.changed_partitions.contains(&(topic.id, number)), !is_same);
+                }
+                let deleted: Vec<_> = noted.deleted_topics.iter().filter(|(id, _)| {
+                    before.topics.contains_key(id) && !after.topics.contains_key(id)
+                }).map(|(id, _)| *id).collect();
+                for (id, _) in &between.deleted_topics {
+                    prop_assert!(deleted.contains(id));
+                }
+                prop_assert_eq!(MetadataDelta::between(&after, &after), MetadataDelta::default());
             }
-            let between = MetadataDelta::between(&before, &after);
-            prop_assert!(between.changed_partitions.is_subset(&noted.changed_partitions));
-            prop_assert!(between.changed_brokers.is_subset(&noted.changed_brokers));
-            for (topic, number, registration) in after.partitions() {
-                let is_same = before.partition(&topic.id, number) == Some(registration);
-                prop_assert_eq!(between.changed_partitions.contains(&(topic.id, number)), !is_same);
-            }
-            let deleted: Vec<_> = noted.deleted_topics.iter().filter(|(id, _)| {
-                before.topics.contains_key(id) && !after.topics.contains_key(id)
-            }).map(|(id, _)| *id).collect();
-            for (id, _) in &between.deleted_topics {
-                prop_assert!(deleted.contains(id));
-            }
-            prop_assert_eq!(MetadataDelta::between(&after, &after), MetadataDelta::default());
         }
-    }
 
     #[test]
     fn different_states_have_different_digests() {

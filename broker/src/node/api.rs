@@ -75,7 +75,9 @@ pub(super) fn api_versions(
     config: &NodeConfig,
     image: Option<&MetadataImage>,
 ) -> ApiVersionsResponse {
-    let (version, release, coordination) = (to.api_version, config.broker.release, config.coordination());
+    let version = to.api_version;
+    let release = config.broker.release;
+    let coordination = config.coordination();
     let offered = wire::SUPPORTED.iter().filter(|key| coordination.offers(**key)).filter_map(|&key| {
         let max = wire::handled_by(to.listener, key).and(release.max_version(key))?;
         // Produce v0 is advertised although unsupported: otherwise librdkafka assumes that the broker does not

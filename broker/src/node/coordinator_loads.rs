@@ -69,7 +69,8 @@ impl CoordinatorLoads {
             TRANSACTION_STATE_TOPIC => data.transactions_partition,
             _ => 0,
         };
-        let (key, bytes) = ((update.topic, update.partition), update.bytes + declared);
+        let key = (update.topic, update.partition);
+        let bytes = update.bytes + declared;
         let Some(time) = DataVolumes::read_time(bytes, data.load_rate) else { return };
         let earlier = self.loading.values().filter(|(_, other)| other.topic == update.topic);
         let end = earlier.fold(now, |start, (end, _)| start.max(*end)) + time;

@@ -62,7 +62,8 @@ impl BrokerRole {
             while let Some(update) =
                 self.replica.next_coordinator_update().or_else(|| self.loads.pop_finished(now, out))
             {
-                let (partition, leadership) = (update.partition, update.leadership);
+                let partition = update.partition;
+                let leadership = update.leadership;
                 if self.loads.update(update, now, out) {
                     match update.topic {
                         OFFSETS_TOPIC => self.groups.mark_loading(partition),

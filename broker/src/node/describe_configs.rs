@@ -59,7 +59,8 @@ fn resource_of(
     config: &NodeConfig,
     image: &MetadataImage,
 ) -> Result<ResourceType, (ErrorCode, String)> {
-    let (name, me) = (requested.resource_name.as_str(), config.node_id);
+    let name = requested.resource_name.as_str();
+    let me = config.node_id;
     let invalid = |message| Err((ErrorCode::InvalidRequest, message));
     match ResourceType::from_code(requested.resource_type) {
         Some(ResourceType::Topic) if image.topic_id(name).is_none() => Err(match topic_name_error(name) {
@@ -83,7 +84,8 @@ fn describe(
     image: &MetadataImage,
 ) -> Vec<DescribeConfigsResourceResult> {
     let layers = ConfigLayers::new(image, Some(config.node_id), &config.broker);
-    let (own, known) = (image.config(resource, name), ConfigDef::all(resource.name()));
+    let own = image.config(resource, name);
+    let known = ConfigDef::all(resource.name());
     let cluster_defaults = ConfigLayers::cluster_defaults(image, &config.broker);
     let (source, own, mut all) = match resource {
         // The cluster-wide resource lists only the defaults that were set explicitly.
@@ -173,7 +175,8 @@ pub(super) fn list_config_resources(
     version: i16,
     image: &MetadataImage,
 ) -> ListConfigResourcesResponse {
-    let (requested, response) = (&request.resource_types, ListConfigResourcesResponse::default());
+    let requested = &request.resource_types;
+    let response = ListConfigResourcesResponse::default();
     if requested.iter().any(|code| ResourceType::from_code(*code).is_none()) {
         return response.with_error_code(ErrorCode::UnsupportedVersion.code());
     }

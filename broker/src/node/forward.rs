@@ -146,7 +146,8 @@ pub(super) fn clear_v2_quorum_fields(response: &mut DescribeQuorumResponse) {
 fn to_client_version(version: i16, request: &Request, response: Response) -> Response {
     match (request, response) {
         (Request::UpdateFeatures(update_request), Response::UpdateFeatures(mut body)) if version < 2 => {
-            let (code, message) = (body.error_code, body.error_message.clone());
+            let code = body.error_code;
+            let message = body.error_message.clone();
             let result = |update: &FeatureUpdateKey| {
                 UpdatableFeatureResult::default()
                     .with_feature(update.feature.clone())

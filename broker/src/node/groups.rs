@@ -18,7 +18,9 @@ impl BrokerRole {
         out: &mut Outbox,
         call: impl FnOnce(&mut GroupCoordinator, &mut CoordinatorContext<'_>),
     ) {
-        let (topic, replica, image) = (OFFSETS_TOPIC, &mut self.replica, &self.image);
+        let topic = OFFSETS_TOPIC;
+        let replica = &mut self.replica;
+        let image = &self.image;
         let mut log = InternalLog { topic, replica, image, now, disk };
         call(&mut self.groups, &mut CoordinatorContext { log: &mut log, image, now, out, access: None });
     }

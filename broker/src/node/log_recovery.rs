@@ -32,7 +32,8 @@ impl LogRecovery {
         let data = config.data?;
         let dirs = config.broker.effective_log_dirs().len() as u32;
         let threads = u64::from(config.broker.recovery_threads.unsigned_abs());
-        let (mut bytes, mut busiest_thread) = (data.unflushed, 0);
+        let mut bytes = data.unflushed;
+        let mut busiest_thread = 0;
         for dir in (0..dirs).map(LogDir) {
             let sizes =
                 || replica.logs().filter(|log| log.log_dir() == dir).map(|log| log.bytes_to_recover());

@@ -39,7 +39,8 @@ impl MetadataResponseCache {
         timing: ProcessTiming,
         out: &mut Outbox,
     ) {
-        let (api_version, applied_offset) = (to.api_version, image.applied_offset);
+        let api_version = to.api_version;
+        let applied_offset = image.applied_offset;
         let is_same = |cached: &&CachedResponse| {
             (cached.api_version, cached.applied_offset) == (api_version, applied_offset)
                 && cached.request == request
@@ -92,7 +93,8 @@ mod tests {
 
     #[test]
     fn the_cached_response_is_reused_until_it_is_stale() {
-        let (mut cache, mut image) = (MetadataResponseCache::default(), MetadataImage::default());
+        let mut cache = MetadataResponseCache::default();
+        let mut image = MetadataImage::default();
         let first = request_metadata(&mut cache, 12, &image);
         assert_eq!(first.as_ptr(), request_metadata(&mut cache, 12, &image).as_ptr(), "the same bytes");
         request_metadata(&mut cache, 9, &image);

@@ -162,7 +162,9 @@ impl Node {
         disk: &mut dyn Disk,
         call: impl FnOnce(&mut dyn ControlPlane, &mut Context<'_>) -> R,
     ) -> R {
-        let (config, broker, out) = (&self.config, self.broker.as_mut(), &mut self.outbox);
+        let config = &self.config;
+        let broker = self.broker.as_mut();
+        let out = &mut self.outbox;
         call(&mut *self.control, &mut Context { config, broker, now, disk, out })
     }
 
@@ -208,10 +210,12 @@ impl Node {
         out: &mut Effects,
     ) {
         self.server.accepted(connection, listener, session);
-        match self.is_booting && listener == Listener::Client {
-            true if self.config.advertised.is_some() => self.server.hold(connection),
-            true => self.server.disconnect(connection, out),
-            false => {}
+        if self.is_booting && listener == Listener::Client {
+            if self.config.advertised.is_some() {
+                self.server.hold(connection);
+            } else {
+                self.server.disconnect(connection, out);
+            }
         }
     }
 

@@ -145,8 +145,8 @@ mod tests {
     /// Regression test: an isolated broker kept returning an expired backoff as its next deadline.
     #[test]
     fn an_expired_backoff_is_not_a_deadline_even_without_a_controller() {
-        let (mut ids, mut out) =
-            (ProducerIdManager::new(NodeId(1), Duration::from_secs(30)), Outbox::default());
+        let mut ids = ProducerIdManager::new(NodeId(1), Duration::from_secs(30));
+        let mut out = Outbox::default();
         let to = reply_to(ApiKey::InitProducerId, 5, Listener::Client);
         ids.init(to, &mut out);
         ids.poll(Some(NodeId(9)), 1, Instant(0), &mut out);

@@ -50,7 +50,8 @@ impl Node {
     /// does not offer the API, or this node lacks the component, the connection is closed (as in Kafka's
     /// `SocketServer`).
     pub(super) fn dispatch(&mut self, to: ReplyTo, request: Request, now: Instant, disk: &mut dyn Disk) {
-        let (component, access) = (self.component(to), self.access(to));
+        let component = self.component(to);
+        let access = self.access(to);
         let error = component.and_then(|_| self.immediate_error(&request));
         let out = &mut self.outbox;
         if let Some(response) = error.and_then(|error| refusal(&request, to.api_version, error)) {
@@ -126,7 +127,8 @@ impl Node {
                 if let Some(access) = &access {
                     return broker.restricted_metadata(to, &request, access, &self.config, out);
                 }
-                let (image, config) = (&broker.image, &self.config.broker);
+                let image = &broker.image;
+                let config = &self.config.broker;
                 broker.topics.create_missing(&request, image, broker.controller, config, out);
                 broker.metadata_cache.respond(
                     to,

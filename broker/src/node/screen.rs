@@ -43,7 +43,9 @@ impl Node {
             return Some(request);
         }
         let Some(broker) = &self.broker else { return Some(request) };
-        let (image, out, mut amendment) = (&broker.image, &mut self.outbox, Amendment::default());
+        let image = &broker.image;
+        let out = &mut self.outbox;
+        let mut amendment = Amendment::default();
         if let Some((security, session)) =
             self.config.security.as_deref().zip(self.server.session(to.connection))
         {
@@ -201,7 +203,8 @@ fn end_fetch_session(request: &mut Request) -> Option<ErrorCode> {
     if !matches!(fetch.session_epoch, SESSIONLESS_EPOCH | 0) {
         return Some(ErrorCode::FetchSessionIdNotFound);
     }
-    (fetch.session_id, fetch.session_epoch) = (0, SESSIONLESS_EPOCH);
+    fetch.session_id = 0;
+    fetch.session_epoch = SESSIONLESS_EPOCH;
     None
 }
 

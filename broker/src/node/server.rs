@@ -211,7 +211,8 @@ impl Server {
     pub fn unmute(&mut self, to: ReplyTo) -> bool {
         match self.connections.get_mut(&to.connection) {
             Some(accepted) if accepted.in_progress == Some(to) => {
-                (accepted.in_progress, accepted.amendment) = (None, None);
+                accepted.in_progress = None;
+                accepted.amendment = None;
                 true
             }
             _ => false,
@@ -241,9 +242,10 @@ impl Server {
     fn decode_request(&mut self, connection: ConnectionId, frame: Bytes, out: &mut Effects) -> NextRequest {
         let Some(accepted) = self.connections.get_mut(&connection) else { return NextRequest::Nothing };
         accepted.request_bytes = frame.len().saturating_sub(LENGTH_PREFIX);
-        let decoded = match accepted.session.as_ref().is_some_and(|session| session.expects_bare_token()) {
-            true => Ok(bare_token(frame)),
-            false => wire::decode_request(frame),
+        let decoded = if accepted.session.as_ref().is_some_and(|session| session.expects_bare_token()) {
+            Ok(bare_token(frame))
+        } else {
+            wire::decode_request(frame)
         };
         match decoded {
             Ok((head, request)) => {
@@ -276,7 +278,8 @@ impl Server {
 
 /// Wraps a SASL message that follows SaslHandshake v0 in a request.
 fn bare_token(frame: Bytes) -> (RequestHead, Request) {
-    let (api_key, api_version) = (ApiKey::SaslAuthenticate, BARE_TOKEN_VERSION);
+    let api_key = ApiKey::SaslAuthenticate;
+    let api_version = BARE_TOKEN_VERSION;
     let token = frame.slice(LENGTH_PREFIX.min(frame.len())..);
     let request = SaslAuthenticateRequest::default().with_auth_bytes(token);
     (RequestHead { api_key, api_version, correlation_id: 0, client_id: None }, request.into())

@@ -17,7 +17,9 @@ impl BrokerRole {
         out: &mut Outbox,
         call: impl FnOnce(&mut ShareCoordinator, &mut CoordinatorContext<'_>) -> R,
     ) -> R {
-        let (topic, replica, image) = (SHARE_STATE_TOPIC, &mut self.replica, &self.image);
+        let topic = SHARE_STATE_TOPIC;
+        let replica = &mut self.replica;
+        let image = &self.image;
         let mut log = InternalLog { topic, replica, image, now, disk };
         call(
             &mut self.share_coordinator,

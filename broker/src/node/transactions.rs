@@ -18,7 +18,9 @@ impl BrokerRole {
         out: &mut Outbox,
         call: impl FnOnce(&mut TransactionCoordinator, &mut CoordinatorContext<'_>),
     ) {
-        let (topic, replica, image) = (TRANSACTION_STATE_TOPIC, &mut self.replica, &self.image);
+        let topic = TRANSACTION_STATE_TOPIC;
+        let replica = &mut self.replica;
+        let image = &self.image;
         let mut log = InternalLog { topic, replica, image, now, disk };
         let mut new_producer_id = || self.producer_ids.take();
         let new_producer_id = &mut new_producer_id;

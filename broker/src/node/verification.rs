@@ -207,9 +207,10 @@ impl BrokerRole {
         disk: &mut dyn Disk,
         out: &mut Outbox,
     ) {
-        let verifications = match request.transactional_id.as_ref().is_none_or(|id| id.is_empty()) {
-            true => Vec::new(),
-            false => self.replica.verifications(&request, to.api_version, &self.image),
+        let verifications = if request.transactional_id.as_ref().is_none_or(|id| id.is_empty()) {
+            Vec::new()
+        } else {
+            self.replica.verifications(&request, to.api_version, &self.image)
         };
         let is_adding = to.api_version >= ADDING_PRODUCE_VERSION;
         self.verify_and_execute(

@@ -137,7 +137,7 @@ mod tests {
     #[test]
     fn an_authenticated_user_has_its_own_quota() {
         let alice = entity(QuotaName::Named("alice".into()), QuotaName::Any);
-        let quotas = ClientQuotas::from_iter([(alice, limits(QuotaKey::ProducerByteRate, 4))]);
+        let quotas: ClientQuotas = [(alice, limits(QuotaKey::ProducerByteRate, 4))].into_iter().collect();
         let of = |principal: Option<&str>| {
             manager()
                 .quota(&ClientIdentity { principal: principal.map(Arc::from), ..anonymous("p") }, &quotas)
@@ -152,19 +152,21 @@ mod tests {
     }
 
     fn limits(key: QuotaKey, limit: i64) -> VecMap<QuotaKey, Quota> {
-        VecMap::from_iter([(key, Quota::of(limit as f64))])
+        [(key, Quota::of(limit as f64))].into_iter().collect()
     }
 
     #[test]
     fn most_specific_quota_applies() {
         use QuotaName::*;
         let of = QuotaKey::ProducerByteRate;
-        let quotas = ClientQuotas::from_iter([
+        let quotas: ClientQuotas = [
             (entity(Any, Default), limits(of, 1)),
             (entity(Any, Named("p".into())), limits(of, 2)),
             (entity(Default, Any), limits(QuotaKey::ConsumerByteRate, 3)),
             (entity(Named("alice".into()), Any), limits(of, 4)),
-        ]);
+        ]
+        .into_iter()
+        .collect();
         let manager = manager();
         assert_eq!(manager.quota(&anonymous("p"), &quotas), Some(((String::new(), "p".into()), 2)));
         assert_eq!(manager.quota(&anonymous("q"), &quotas), Some(((String::new(), "q".into()), 1)));
@@ -177,7 +179,8 @@ mod tests {
         use QuotaName::*;
         let throttled = |entity: QuotaEntity| {
             let mut manager = manager();
-            let quotas = ClientQuotas::from_iter([(entity, limits(QuotaKey::ProducerByteRate, 1_000))]);
+            let quotas: ClientQuotas =
+                [(entity, limits(QuotaKey::ProducerByteRate, 1_000))].into_iter().collect();
             ["p", "q"]
                 .map(|client| manager.record(&anonymous(client), 8_000, &quotas, Instant::ZERO).as_millis())
         };
@@ -187,10 +190,10 @@ mod tests {
 
     #[test]
     fn unsent_bytes_do_not_count() {
-        let quotas = ClientQuotas::from_iter([(
-            entity(QuotaName::Any, QuotaName::Default),
-            limits(QuotaKey::ProducerByteRate, 1_000),
-        )]);
+        let quotas: ClientQuotas =
+            [(entity(QuotaName::Any, QuotaName::Default), limits(QuotaKey::ProducerByteRate, 1_000))]
+                .into_iter()
+                .collect();
         let mut manager = manager();
         let mut record =
             |bytes| manager.record_if_sent(&anonymous("c"), bytes, &quotas, Instant::ZERO).as_millis();

@@ -73,7 +73,8 @@ impl Rate {
         let sum: i64 = self.samples.iter().map(|sample| sample.sum).sum();
         // Over a window W the rate is sum / W; after X more of silence it is sum / (W + X).
         let elapsed = i128::from(self.elapsed_ms(window, now_ms));
-        let (limit, excess) = (i128::from(limit), i128::from(sum) * 1_000 - i128::from(limit) * elapsed);
+        let excess = i128::from(sum) * 1_000 - i128::from(limit) * elapsed;
+        let limit = i128::from(limit);
         if excess <= 0 || limit <= 0 {
             return Duration::ZERO;
         }

@@ -149,9 +149,10 @@ pub fn describe_quorum(
         } else {
             leader.progress.describe(*id)
         };
-        match voter.directory_id.is_nil() {
-            true => described,
-            false => described.with_replica_directory_id(voter.directory_id),
+        if voter.directory_id.is_nil() {
+            described
+        } else {
+            described.with_replica_directory_id(voter.directory_id)
         }
     };
     let seen = leader.progress.replicas.iter();

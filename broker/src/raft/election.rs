@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn a_majority_elects_and_a_majority_rejects() {
-        let voters = VecSet::from_iter([1, 2, 3, 4, 5].map(NodeId));
+        let voters: VecSet<_> = [1, 2, 3, 4, 5].map(NodeId).into_iter().collect();
         let mut election = Election::new(NodeId(1), &voters, Instant(0));
         election.record(NodeId(2), true);
         assert!(!election.is_won() && !election.is_lost());
@@ -121,6 +121,8 @@ mod tests {
 
     #[test]
     fn a_lone_voter_wins_at_once() {
-        assert!(Election::new(NodeId(1), &VecSet::from_iter([NodeId(1)]), Instant(0)).is_won());
+        assert!(
+            Election::new(NodeId(1), &[NodeId(1)].into_iter().collect::<VecSet<_>>(), Instant(0)).is_won()
+        );
     }
 }

@@ -187,7 +187,8 @@ pub fn read_fetch_response(response: &FetchResponse) -> Option<FetchResult> {
         return None;
     }
     let [p] = topic.partitions.as_slice() else { return None };
-    let (d, id) = (&p.diverging_epoch, &p.snapshot_id);
+    let d = &p.diverging_epoch;
+    let id = &p.snapshot_id;
     Some(FetchResult {
         head: ResponseHead::new(p.error_code, p.current_leader.leader_epoch, p.current_leader.leader_id.0),
         high_watermark: (p.high_watermark >= 0).then_some(p.high_watermark),

@@ -102,7 +102,8 @@ impl Fetcher {
             if batches(fetched.records.clone()).any(|batch| batch.is_ok_and(is_later)) {
                 return Ok(false);
             }
-            let (from, records) = (state.log.end(), fetched.records);
+            let from = state.log.end();
+            let records = fetched.records;
             let appended = state.log.append_fetched(records.clone(), now, disk, &mut state.held.outbox);
             state.note_appended(from, records);
             match appended {
@@ -244,7 +245,8 @@ impl Follower {
             Some(RaftResponse::Fetch(fetched))
                 if fetched.head.error == NO_ERROR && fetch_offset == Some(state.log.end()) =>
             {
-                (self.has_fetched, self.fetcher.is_discovering) = (true, false);
+                self.has_fetched = true;
+                self.fetcher.is_discovering = false;
                 let fetch_now = self.fetcher.apply_fetched(fetched, state, now, disk)?;
                 state.deliver_committed(disk)?;
                 fetch_now

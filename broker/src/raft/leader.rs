@@ -263,7 +263,9 @@ impl Leader {
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
         if !self.has_started {
-            (self.has_started, self.epoch, self.epoch_start) = (true, state.quorum.epoch, state.log.end());
+            self.has_started = true;
+            self.epoch = state.quorum.epoch;
+            self.epoch_start = state.log.end();
             let voters = state.membership.voters().iter().copied();
             let message = leader_change(state.me, voters, self.granting.iter().copied());
             state.log.append_control(self.epoch, &[message], now, disk, &mut state.held.outbox)?;
@@ -304,7 +306,8 @@ impl Leader {
         now: Instant,
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
-        (self.append_deadline, self.queued_records) = (None, 0);
+        self.append_deadline = None;
+        self.queued_records = 0;
         for records in self.queue.drain(..) {
             state.log.append(state.quorum.epoch, &records, now, disk, &mut state.held.outbox)?;
         }
@@ -320,9 +323,10 @@ impl Leader {
     ) -> Result<(), RaftError> {
         // Differs from Kafka: the leader of the quorum counts its own flushed offset towards the high
         // watermark, not its log end offset.
-        let own_end = match state.defects.has(Defect::LeaderCountsUnsynced) {
-            true => state.log.end(),
-            false => state.log.flushed(),
+        let own_end = if state.defects.has(Defect::LeaderCountsUnsynced) {
+            state.log.end()
+        } else {
+            state.log.flushed()
         };
         if self.has_started
             && let Some(reached) = self.next_high_watermark(own_end)
@@ -355,7 +359,8 @@ impl Leader {
     /// the request.
     pub fn on_fetch(
         &mut self,
-        (to, fetch): (ReplyTo, ReplicaFetch),
+        to: ReplyTo,
+        fetch: ReplicaFetch,
         state: &mut RaftState,
         now: Instant,
         disk: &dyn Disk,
@@ -386,7 +391,7 @@ impl Leader {
             FetchValidation::OutOfRange => Some(FetchOutcome::Refused(ErrorCode::OffsetOutOfRange)),
         };
         if let Some(outcome) = unusable {
-            self.fetches.reply((to, &fetch), outcome, self.high_watermark, state);
+            self.fetches.reply(to, &fetch, outcome, self.high_watermark, state);
             return Ok(());
         }
         if is_voter {
@@ -394,7 +399,7 @@ impl Leader {
         }
         self.progress.record_fetch(fetch.replica, fetch.directory_id, fetch.offset, state.log.end(), now);
         self.advance_high_watermark(state, disk)?;
-        self.fetches.complete_or_park((to, fetch), self.high_watermark, state, now, disk)?;
+        self.fetches.complete_or_park(to, fetch, self.high_watermark, state, now, disk)?;
         self.fetches.complete_ready(self.high_watermark, state, now, disk)
     }
 

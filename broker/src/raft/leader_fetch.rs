@@ -127,7 +127,8 @@ impl FetchPurgatory {
     /// Returns any disk error.
     pub fn complete_or_park(
         &mut self,
-        (to, fetch): (ReplyTo, ReplicaFetch),
+        to: ReplyTo,
+        fetch: ReplicaFetch,
         high_watermark: Option<Offset>,
         state: &mut RaftState,
         now: Instant,
@@ -174,7 +175,7 @@ impl FetchPurgatory {
         if parked.deadline <= now || fetch.offset < state.log.end() || known < high_watermark {
             let records =
                 state.log.read(fetch.offset, usize::try_from(fetch.max_bytes).unwrap_or(0), disk)?;
-            self.reply((parked.to, fetch), FetchOutcome::Records(records), high_watermark, state);
+            self.reply(parked.to, fetch, FetchOutcome::Records(records), high_watermark, state);
         } else {
             self.parked.push(parked);
         }
@@ -184,7 +185,8 @@ impl FetchPurgatory {
     /// Responds to a fetch immediately.
     pub fn reply(
         &mut self,
-        (to, fetch): (ReplyTo, &ReplicaFetch),
+        to: ReplyTo,
+        fetch: &ReplicaFetch,
         reply: FetchOutcome,
         high_watermark: Option<Offset>,
         state: &mut RaftState,
@@ -285,7 +287,8 @@ mod tests {
         while !responses(&harness.tick()) {}
         assert_eq!(harness.now.saturating_since(parked_at).as_millis(), 500);
         assert_eq!(harness.fetch(2, epoch, 1, epoch), None);
-        let (now, mut out) = (harness.now, crate::rpc::Outbox::default());
+        let now = harness.now;
+        let mut out = crate::rpc::Outbox::default();
         harness.raft.resign(now, &mut harness.disk, &mut out);
         assert!(responses(&out.list));
     }

@@ -441,7 +441,8 @@ impl Raft {
         disk: &mut dyn Disk,
     ) -> Result<(), RaftError> {
         let Raft { role, state, .. } = self;
-        let (at, leader_status) = (role.leadership(state), role.leader().map(Leader::status));
+        let at = role.leadership(state);
+        let leader_status = role.leader().map(Leader::status);
         let response: Response = match request {
             Request::Vote(request) => voting::on_vote_request(&request, role, state, now).into(),
             Request::BeginQuorumEpoch(request) => {
@@ -452,7 +453,7 @@ impl Raft {
                 Ok(fetch) => {
                     return role
                         .leader_mut()
-                        .map_or(Ok(()), |leader| leader.on_fetch((to, fetch), state, now, disk));
+                        .map_or(Ok(()), |leader| leader.on_fetch(to, fetch, state, now, disk));
                 }
                 Err(refusal) => (*refusal).into(),
             },

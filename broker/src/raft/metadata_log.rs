@@ -205,8 +205,13 @@ impl MetadataLog {
         let Some(latest) = self.snapshots.latest() else {
             return match offset {
                 0 if start == 0 => FetchValidation::Prefix,
-                _ if offset < start => FetchValidation::OutOfRange,
-                _ => self.compare(offset, last_epoch),
+                _ => {
+                    if offset < start {
+                        FetchValidation::OutOfRange
+                    } else {
+                        self.compare(offset, last_epoch)
+                    }
+                }
             };
         };
         let is_below = start > 0
@@ -413,7 +418,8 @@ mod tests {
         let epoch = harness.elect();
         harness.fetch(2, epoch, 1, epoch);
         let metadata = MetadataSnapshot { end_offset: 1, epoch, records: vec![Bytes::from_static(b"s")] };
-        let (now, mut out) = (harness.now, Outbox::default());
+        let now = harness.now;
+        let mut out = Outbox::default();
         harness.raft.write_snapshot(metadata, now, &mut harness.disk, &mut out);
         harness.sync();
         harness

@@ -83,7 +83,8 @@ mod tests {
 
     #[test]
     fn kip_853_a_rejection_carries_the_endpoint_of_an_unconfigured_leader() {
-        let (newcomer, address) = (NodeId(9), Address::new("nine", 9093));
+        let newcomer = NodeId(9);
+        let address = Address::new("nine", 9093);
         let mut peer = Harness::new(2);
         peer.send_and_sync(with_leader_endpoint(begin_request("c", TWO, newcomer, 6), Some(&address)));
         let (mut harness, requests) = timed_out_follower([]);

@@ -30,9 +30,10 @@ impl Resigned {
 
     /// Handles the completion of an EndQuorumEpoch call. It is retried if the voter did not respond.
     pub fn on_response(&mut self, voter: NodeId, has_responded: bool, state: &RaftState, now: Instant) {
-        match has_responded {
-            true => self.calls.done(voter),
-            false => self.calls.retry_at(voter, now + state.timing.fetch_timeout / 2),
+        if has_responded {
+            self.calls.done(voter);
+        } else {
+            self.calls.retry_at(voter, now + state.timing.fetch_timeout / 2);
         }
     }
 }
@@ -49,7 +50,8 @@ mod tests {
     use crate::wire::Request;
 
     fn shut_down(harness: &mut Harness) -> Outbox {
-        let (now, mut out) = (harness.now, Outbox::default());
+        let now = harness.now;
+        let mut out = Outbox::default();
         harness.raft.shut_down(now, &mut harness.disk, &mut out);
         harness.events.extend(harness.raft.take_events());
         out

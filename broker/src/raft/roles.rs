@@ -158,10 +158,13 @@ impl Role {
             Role::Unattached { election_deadline: Some(at), .. } if *at <= now => {
                 self.start_election(0, state, now)
             }
-            Role::Follower(follower) if follower.fetch_deadline <= now => match state.membership.is_voter() {
-                true => self.start_election(0, state, now),
-                false => follower.discover_leader(state, now),
-            },
+            Role::Follower(follower) if follower.fetch_deadline <= now => {
+                if state.membership.is_voter() {
+                    self.start_election(0, state, now)
+                } else {
+                    follower.discover_leader(state, now)
+                }
+            }
             Role::Prospective(prospective) if prospective.election_deadline <= now => {
                 self.pre_vote_lost(state, now)
             }
@@ -227,9 +230,10 @@ impl Role {
         if log_epoch > recorded.epoch {
             self.become_unattached(log_epoch, state, now);
         } else if recorded.leader == Some(state.me) {
-            match state.defects.has(Defect::LeaderResumesItsEpoch) {
-                true => self.become_leader(vec![state.me], state, now),
-                false => self.become_resigned(Vec::new(), state, now),
+            if state.defects.has(Defect::LeaderResumesItsEpoch) {
+                self.become_leader(vec![state.me], state, now)
+            } else {
+                self.become_resigned(Vec::new(), state, now)
             }
         } else if state.membership.is_voter()
             && recorded.leader.is_none()
@@ -285,10 +289,13 @@ impl Role {
     /// Enters `epoch` without a leader and without a vote.
     pub fn become_unattached(&mut self, epoch: LeaderEpoch, state: &mut RaftState, now: Instant) {
         let left = self.election_deadline();
-        let election_deadline = match left {
-            _ if !state.membership.is_voter() => None,
-            Some(deadline) => Some(deadline),
-            None => Some(initial_election_deadline(state, now)),
+        let election_deadline = if !state.membership.is_voter() {
+            None
+        } else {
+            match left {
+                Some(deadline) => Some(deadline),
+                None => Some(initial_election_deadline(state, now)),
+            }
         };
         state.quorum = QuorumState { epoch, leader: None, voted_for: None };
         self.set_role(Role::Unattached { election_deadline, fetcher: Fetcher::new(now) }, state);
@@ -369,7 +376,8 @@ impl Role {
     fn become_leader(&mut self, granting: Vec<NodeId>, state: &mut RaftState, now: Instant) {
         state.quorum.leader = Some(state.me);
         let timeout = state.timing.check_quorum_timeout();
-        let (end, defects) = (state.log.end(), &state.defects);
+        let end = state.log.end();
+        let defects = &state.defects;
         let leader = Leader::new(state.me, state.membership.voters(), granting, end, timeout, defects, now);
         self.set_role(Role::Leader(Box::new(leader)), state);
     }

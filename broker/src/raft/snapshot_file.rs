@@ -63,7 +63,8 @@ impl SnapshotContent {
 
     /// Encodes the snapshot as the content of its file.
     pub fn encode(&self) -> Bytes {
-        let (mut file, mut offset) = (BytesMut::new(), 0);
+        let mut file = BytesMut::new();
+        let mut offset = 0;
         let mut add = |batch: BatchBuilder| {
             let count = batch.len() as Offset;
             file.extend_from_slice(&batch.base_offset(offset).leader_epoch(self.metadata.epoch).build());
@@ -87,8 +88,10 @@ impl SnapshotContent {
 
     /// Decodes a snapshot file. Returns `None` if it is corrupt or incomplete.
     pub fn decode(id: SnapshotId, file: Bytes) -> Option<SnapshotContent> {
-        let (mut voters, mut records) = (None, Vec::new());
-        let (mut is_begun, mut is_complete) = (false, false);
+        let mut voters = None;
+        let mut records = Vec::new();
+        let mut is_begun = false;
+        let mut is_complete = false;
         for batch in batches(file) {
             let batch = batch.ok()?;
             batch.validate().ok()?;

@@ -97,7 +97,8 @@ pub fn snapshot_response(result: Result<SnapshotChunk, ErrorCode>, at: Leadershi
             partition.snapshot_id = fetch_snapshot_response::SnapshotId::default()
                 .with_end_offset(chunk.id.end_offset)
                 .with_epoch(chunk.id.epoch);
-            (partition.size, partition.position) = (chunk.size, chunk.position);
+            partition.size = chunk.size;
+            partition.position = chunk.position;
             partition.unaligned_records = chunk.bytes;
         }
     }

@@ -119,7 +119,8 @@ impl RaftState {
     pub fn call(&mut self, to: NodeId, request: impl Into<Request>) -> u64 {
         self.next_call += 1;
         let timeout = self.timing.request_timeout;
-        let (id, request) = (self.next_call, request.into());
+        let id = self.next_call;
+        let request = request.into();
         let call = Call { caller: Caller::Raft, id, to, listener: Listener::Controller, request, timeout };
         self.held.outbox.call(call);
         id
@@ -181,7 +182,9 @@ impl RaftState {
 
     /// Delivers a snapshot to the node and adopts its voter set. Later batches continue from its end offset.
     fn load(&mut self, SnapshotContent { metadata, voters }: SnapshotContent) {
-        let (offset, epoch, digest) = (metadata.end_offset, metadata.epoch, metadata.digest());
+        let offset = metadata.end_offset;
+        let epoch = metadata.epoch;
+        let digest = metadata.digest();
         let before = self.membership.sets().latest().clone();
         self.membership.sets_mut().reset(offset, voters);
         if *self.membership.sets().latest() != before {

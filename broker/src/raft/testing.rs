@@ -55,7 +55,8 @@ impl Harness {
     }
 
     fn boot(config: NodeConfig) -> Harness {
-        let (mut disk, now) = (MemoryDisk::new(), Instant(1_000));
+        let mut disk = MemoryDisk::new();
+        let now = Instant(1_000);
         let raft = Raft::boot(&config, 1, now, &mut disk, &mut Outbox::default()).unwrap();
         Harness { raft, disk, now, events: Vec::new(), sent: Vec::new(), config }
     }
@@ -88,7 +89,8 @@ impl Harness {
 
     /// Sends a request to the node and returns its immediate outputs.
     pub fn send(&mut self, request: impl Into<Request>) -> Vec<Outgoing> {
-        let (request, mut out) = (request.into(), Outbox::default());
+        let request = request.into();
+        let mut out = Outbox::default();
         let to = reply_to(request.api_key(), 0, Listener::Controller);
         self.raft.handle_request(to, request, self.now, &mut self.disk, &mut out);
         self.collect(out)

@@ -57,10 +57,12 @@ pub fn on_vote_request(
         }
     }
     if granted {
-        let (epoch, candidate) = (candidacy.epoch, candidacy.candidate);
-        state.held.emit(match candidacy.pre_vote {
-            true => Observation::PreVoteGranted { epoch, candidate },
-            false => Observation::VoteGranted { epoch, candidate },
+        let epoch = candidacy.epoch;
+        let candidate = candidacy.candidate;
+        state.held.emit(if candidacy.pre_vote {
+            Observation::PreVoteGranted { epoch, candidate }
+        } else {
+            Observation::VoteGranted { epoch, candidate }
         });
     }
     let at = role.leadership(state);

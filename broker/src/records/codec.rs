@@ -61,17 +61,19 @@ impl FieldWriter {
     /// Writes the length of an array or byte string, or null for `None`. The length always fits, because
     /// stored data came from requests with the same limits.
     pub fn length(&mut self, length: Option<usize>) {
-        match self.is_flexible {
-            true => self.varint(length.map_or(0, |length| length as u32 + 1)),
-            false => self.bytes.put_i32(length.map_or(-1, |length| length as i32)),
+        if self.is_flexible {
+            self.varint(length.map_or(0, |length| length as u32 + 1));
+        } else {
+            self.bytes.put_i32(length.map_or(-1, |length| length as i32));
         }
     }
 
     /// Writes a nullable string.
     pub fn text(&mut self, text: Option<&str>) {
-        match self.is_flexible {
-            true => self.length(text.map(str::len)),
-            false => self.bytes.put_i16(text.map_or(-1, |text| text.len() as i16)),
+        if self.is_flexible {
+            self.length(text.map(str::len));
+        } else {
+            self.bytes.put_i16(text.map_or(-1, |text| text.len() as i16));
         }
         self.raw(text.unwrap_or_default().as_bytes());
     }
@@ -173,17 +175,19 @@ impl<'a> FieldReader<'a> {
     /// Reads the length of an array or byte string, or `None` for null. The length is untrusted and must not
     /// be used to allocate memory.
     pub fn length(&mut self) -> Result<Option<usize>, Malformed> {
-        match self.is_flexible {
-            true => Ok(self.varint()?.checked_sub(1).map(|length| length as usize)),
-            false => Ok(usize::try_from(i32::from_be_bytes(self.array()?)).ok()),
+        if self.is_flexible {
+            Ok(self.varint()?.checked_sub(1).map(|length| length as usize))
+        } else {
+            Ok(usize::try_from(i32::from_be_bytes(self.array()?)).ok())
         }
     }
 
     /// Reads a nullable string.
     pub fn text(&mut self) -> Result<Option<&'a str>, Malformed> {
-        let length = match self.is_flexible {
-            true => self.length()?,
-            false => usize::try_from(i16::from_be_bytes(self.array()?)).ok(),
+        let length = if self.is_flexible {
+            self.length()?
+        } else {
+            usize::try_from(i16::from_be_bytes(self.array()?)).ok()
         };
         let Some(length) = length else { return Ok(None) };
         std::str::from_utf8(self.raw(length)?).map(Some).map_err(|_| Malformed("text that is not UTF-8"))
@@ -194,7 +198,8 @@ impl<'a> FieldReader<'a> {
     pub fn end(&mut self, tagged: &mut [(u32, &mut dyn Slot)]) -> Result<(), Malformed> {
         let count = if self.is_flexible { self.varint()? } else { 0 };
         for _ in 0..count {
-            let (tag, length) = (self.varint()?, self.varint()?);
+            let tag = self.varint()?;
+            let length = self.varint()?;
             let mut value = FieldReader::flexible(self.raw(length as usize)?);
             if let Some((_, slot)) = tagged.iter_mut().find(|(known, _)| *known == tag) {
                 slot.fill(&mut value)?;

@@ -52,9 +52,10 @@ pub fn write_value(mut out: FieldWriter, version: i16, value: &impl Field) -> By
 ///
 /// Fails if the version is not `version` or the value is malformed.
 pub fn read_value<F: Field>(mut from: FieldReader<'_>, version: i16) -> Result<F, Malformed> {
-    match from.get::<i16>()? == version {
-        true => F::read_struct(&mut from),
-        false => Err(Malformed("a value of an unknown version")),
+    if from.get::<i16>()? == version {
+        F::read_struct(&mut from)
+    } else {
+        Err(Malformed("a value of an unknown version"))
     }
 }
 

@@ -33,7 +33,7 @@ type Facts = BTreeMap<(&'static str, &'static str), Vec<Option<&'static str>>>;
 static FACTS: LazyLock<Facts> = LazyLock::new(|| {
     let mut facts = Facts::new();
     for line in include_str!("facts.tsv").lines().filter(|line| !line.starts_with('#')) {
-        let cells = Vec::from_iter(line.split('\t'));
+        let cells: Vec<_> = line.split('\t').collect();
         let values = cells[2..].iter().map(|cell| (*cell != "-").then_some(*cell));
         facts.insert((cells[0], cells[1]), values.collect());
     }
@@ -149,7 +149,8 @@ impl Release {
     /// simulated clients and brokers send because they do not negotiate versions. `serve` advertises the
     /// versions of its release.
     pub fn max_version(self, api: ApiKey) -> Option<i16> {
-        let (implemented, name) = (wire::versions(api).1, format!("{api:?}"));
+        let implemented = wire::versions(api).1;
+        let name = format!("{api:?}");
         if !FACTS.contains_key(&("api", &name)) {
             return Some(implemented);
         }
@@ -223,9 +224,10 @@ impl FromStr for Release {
                 .unwrap_or(Release(0)),
             None => Release::LATEST,
         };
-        match minor_version(nearest.name()) == wanted {
-            true => Ok(nearest),
-            false => Err(UnknownRelease { version: version.to_owned(), nearest }),
+        if minor_version(nearest.name()) == wanted {
+            Ok(nearest)
+        } else {
+            Err(UnknownRelease { version: version.to_owned(), nearest })
         }
     }
 }
@@ -256,7 +258,7 @@ mod tests {
 
     #[test]
     fn the_facts_have_a_column_for_each_row() {
-        let measured = Vec::from_iter(Release::all().map(|release| Some(release.measured())));
+        let measured: Vec<_> = Release::all().map(|release| Some(release.measured())).collect();
         assert_eq!(FACTS[&("kind", "name")], measured);
         assert!(FACTS.values().all(|values| values.len() == ROWS.len()));
     }
@@ -273,7 +275,8 @@ mod tests {
 
     #[test]
     fn a_new_cluster_has_the_measured_levels() {
-        let levels = |feature| Vec::from_iter(Release::all().map(|release| release.default_level(feature)));
+        let levels =
+            |feature| Release::all().map(|release| release.default_level(feature)).collect::<Vec<_>>();
         assert_eq!(levels(METADATA_VERSION)[..8], [19, 20, 21, 25, 27, 29, 30, 33]);
         assert_eq!(levels("transaction.version")[..8], [0, 0, 0, 2, 2, 2, 2, 2]);
         assert_eq!(levels(GROUP_VERSION)[..8], [0, 0, 0, 1, 1, 1, 1, 1]);

@@ -37,7 +37,8 @@ impl Reconciler<'_> {
         if request.request_type == FULL_REQUEST {
             self.drop_strays(request, scope);
         }
-        let (logs, mut response) = (self.log_ids(), LeaderAndIsrResponse::default());
+        let logs = self.log_ids();
+        let mut response = LeaderAndIsrResponse::default();
         for topic in &request.topic_states {
             let mut partition_errors = Vec::new();
             for state in &topic.partition_states {
@@ -94,13 +95,15 @@ impl Reconciler<'_> {
             None if !state.is_new && self.partitions.log_dirs().has_failed() => {
                 Err(ErrorCode::KafkaStorageError)
             }
-            _ if state.leader_epoch < current || state.leader_epoch == current && !is_kraft => {
-                Err(ErrorCode::StaleControllerEpoch)
+            _ => {
+                if state.leader_epoch < current || state.leader_epoch == current && !is_kraft {
+                    Err(ErrorCode::StaleControllerEpoch)
+                } else if !state.replicas.contains(&self.partitions.rules().me) {
+                    Err(ErrorCode::UnknownTopicOrPartition)
+                } else {
+                    Ok(())
+                }
             }
-            _ if !state.replicas.contains(&self.partitions.rules().me) => {
-                Err(ErrorCode::UnknownTopicOrPartition)
-            }
-            _ => Ok(()),
         }
     }
 
@@ -114,7 +117,8 @@ impl Reconciler<'_> {
         request: &StopReplicaRequest,
         scope: &mut Scope<'_>,
     ) -> StopReplicaResponse {
-        let (logs, mut response) = (self.log_ids(), StopReplicaResponse::default());
+        let logs = self.log_ids();
+        let mut response = StopReplicaResponse::default();
         for topic in &request.topic_states {
             for state in &topic.partition_states {
                 let id = TopicPartition::new(topic.topic_name.clone(), state.partition_index);

@@ -99,7 +99,8 @@ impl DelayedProduce {
         error: Option<ErrorCode>,
         leader: Option<&LeaderHint>,
     ) {
-        let (response, to) = (&mut self.response, &self.to);
+        let response = &mut self.response;
+        let to = &self.to;
         self.awaited.retain(|awaited| {
             if awaited.key != *key || awaited.required > up_to {
                 return true;
@@ -153,7 +154,8 @@ impl DelayedProduces {
     /// Adds a produce to the purgatory. It must await at least one partition.
     fn park(&mut self, produce: DelayedProduce) {
         crate::invariant!(!produce.awaited.is_empty(), "a delayed produce awaits no partition");
-        let (until, deadline) = (produce.until, produce.deadline);
+        let until = produce.until;
+        let deadline = produce.deadline;
         let id = self.produces.park(produce, deadline);
         for awaited in self.produces.get(id).into_iter().flat_map(|produce| &produce.awaited) {
             self.watched.insert((awaited.key, until, awaited.required, id));
@@ -176,12 +178,12 @@ impl DelayedProduces {
         error: Option<ErrorCode>,
         out: &mut Outbox,
     ) {
-        self.complete_up_to(key, (AwaitedOffset::HighWatermark, high_watermark), error, None, out);
+        self.complete_up_to(key, AwaitedOffset::HighWatermark, high_watermark, error, None, out);
     }
 
     /// Completes this partition in all produces that wait for a flush up to `recovery_point` or less.
     pub fn flushed(&mut self, key: &PartitionKey, recovery_point: Offset, out: &mut Outbox) {
-        self.complete_up_to(key, (AwaitedOffset::RecoveryPoint, recovery_point), None, None, out);
+        self.complete_up_to(key, AwaitedOffset::RecoveryPoint, recovery_point, None, None, out);
     }
 
     /// Fails this partition in all delayed produces with NOT_LEADER_OR_FOLLOWER after leadership is lost.
@@ -189,14 +191,15 @@ impl DelayedProduces {
     pub fn fail(&mut self, key: &PartitionKey, leader: &LeaderHint, out: &mut Outbox) {
         let error = ErrorCode::NotLeaderOrFollower;
         for until in [AwaitedOffset::HighWatermark, AwaitedOffset::RecoveryPoint] {
-            self.complete_up_to(key, (until, Offset::MAX), Some(error), Some(leader), out);
+            self.complete_up_to(key, until, Offset::MAX, Some(error), Some(leader), out);
         }
     }
 
     fn complete_up_to(
         &mut self,
         key: &PartitionKey,
-        (until, up_to): (AwaitedOffset, Offset),
+        until: AwaitedOffset,
+        up_to: Offset,
         error: Option<ErrorCode>,
         leader: Option<&LeaderHint>,
         out: &mut Outbox,
@@ -303,7 +306,8 @@ mod tests {
 
     #[test]
     fn a_produce_to_two_partitions_waits_for_both() {
-        let (mut purgatory, mut out) = (DelayedProduces::default(), Outbox::default());
+        let mut purgatory = DelayedProduces::default();
+        let mut out = Outbox::default();
         purgatory.park(produce(&[(A, 5), (B, 3)]));
         purgatory.replicated(&A, 4, None, &mut out);
         purgatory.replicated(&B, 3, None, &mut out);
@@ -315,7 +319,8 @@ mod tests {
 
     #[test]
     fn a_partition_named_twice_waits_for_the_later_records_too() {
-        let (mut purgatory, mut out) = (DelayedProduces::default(), Outbox::default());
+        let mut purgatory = DelayedProduces::default();
+        let mut out = Outbox::default();
         purgatory.park(produce(&[(A, 1), (A, 2)]));
         purgatory.replicated(&A, 1, None, &mut out);
         assert!(responses(&out).is_empty());
@@ -325,7 +330,8 @@ mod tests {
 
     #[test]
     fn timeout_fails_only_the_unreplicated_partitions() {
-        let (mut purgatory, mut out) = (DelayedProduces::default(), Outbox::default());
+        let mut purgatory = DelayedProduces::default();
+        let mut out = Outbox::default();
         purgatory.park(produce(&[(A, 5), (B, 3)]));
         purgatory.replicated(&B, 3, None, &mut out);
         purgatory.expire(Instant(99), &mut out);
@@ -339,7 +345,8 @@ mod tests {
 
     #[test]
     fn lost_leadership_fails_only_that_partition() {
-        let (mut purgatory, mut out) = (DelayedProduces::default(), Outbox::default());
+        let mut purgatory = DelayedProduces::default();
+        let mut out = Outbox::default();
         purgatory.park(produce(&[(A, 5), (B, 3)]));
         purgatory.fail(&A, &LeaderHint::no_leader(), &mut out);
         purgatory.replicated(&B, 3, None, &mut out);
@@ -348,7 +355,8 @@ mod tests {
 
     #[test]
     fn a_closed_connection_leaves_nothing_behind() {
-        let (mut purgatory, mut out) = (DelayedProduces::default(), Outbox::default());
+        let mut purgatory = DelayedProduces::default();
+        let mut out = Outbox::default();
         purgatory.park(produce(&[(A, 5)]));
         purgatory.connection_closed(ConnectionId::incoming(2));
         assert_eq!(waiting(&purgatory), 1);

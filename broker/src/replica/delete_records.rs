@@ -62,7 +62,8 @@ impl DelayedDeletes {
         scope: &mut Scope<'_>,
     ) {
         let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-        let (mut topics, mut awaited) = (Vec::with_capacity(request.topics.len()), Vec::new());
+        let mut topics = Vec::with_capacity(request.topics.len());
+        let mut awaited = Vec::new();
         for topic in request.topics {
             let id = scope.image.topic_id(topic.name.as_str());
             let mut results = Vec::with_capacity(topic.partitions.len());
@@ -177,7 +178,8 @@ pub(super) fn delete_below(
 ) -> Result<(PartitionKey, Offset), ErrorCode> {
     let id = id.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     scope.image.partition(&id, partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let (key, is_stopping) = ((id, partition), partitions.is_stopping());
+    let key = (id, partition);
+    let is_stopping = partitions.is_stopping();
     let led = partitions.get_mut(&key).filter(|partition| partition.is_leader());
     if is_stopping {
         return Err(ErrorCode::NotLeaderOrFollower);

@@ -202,7 +202,8 @@ pub(super) fn read_dirty_partitions(
             if read.is_remote && (budget.max_bytes > 0 || budget.at_least_one) {
                 let max_bytes =
                     budget.max_bytes.min(usize::try_from(requested.partition_max_bytes).unwrap_or(0));
-                let (at, budget) = ((&key, requested.fetch_offset), ReadLimit { max_bytes, ..budget });
+                let at = (&key, requested.fetch_offset);
+                let budget = ReadLimit { max_bytes, ..budget };
                 if !read_remote(partitions, at, budget, &job.remote, &mut read.data, scope)? {
                     pass.remote.push(key);
                     pass.bytes += max_bytes;
@@ -267,7 +268,8 @@ fn record_progress(
     let counts = !read.is_diverging || rules.defects.has(Defect::FetchStateOnDivergence);
     if let (FetchSender::Follower { id, broker_epoch }, true) = (session.reader, counts) {
         let log_start_changed = partition.update_follower_log_start(id, requested.log_start_offset);
-        let (offset, end) = (requested.fetch_offset, read.leader_end);
+        let offset = requested.fetch_offset;
+        let end = read.leader_end;
         let proposal = partition.update_follower_fetch_state(id, broker_epoch, offset, end, rules, scope);
         if let Some(proposal) = proposal {
             progress.proposals.submit(*key, proposal);

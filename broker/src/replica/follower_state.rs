@@ -66,10 +66,13 @@ impl FollowerState {
         broker_epoch: BrokerEpoch,
         now: Instant,
     ) {
-        let caught_up = match self.last_fetch {
-            _ if offset >= leader_end => Some(now),
-            Some((at, end_then)) if offset >= end_then => Some(at),
-            _ => None,
+        let caught_up = if offset >= leader_end {
+            Some(now)
+        } else {
+            match self.last_fetch {
+                Some((at, end_then)) if offset >= end_then => Some(at),
+                _ => None,
+            }
         };
         self.last_caught_up = self.last_caught_up.max(caught_up);
         self.log_end = Some(offset);

@@ -568,7 +568,8 @@ impl ReplicaManager {
 
     /// Applies the whole metadata image once it contains this broker's current registration.
     fn catch_up(&mut self, scope: &mut Scope<'_>) {
-        let (me, epoch) = (self.partitions.rules().me, self.partitions.broker_epoch());
+        let me = self.partitions.rules().me;
+        let epoch = self.partitions.broker_epoch();
         let is_recent =
             epoch >= 0 && scope.image.broker(me).is_some_and(|broker| broker.broker_epoch >= epoch);
         if is_recent && !self.is_caught_up && !self.partitions.is_stopping() {

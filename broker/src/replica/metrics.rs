@@ -42,18 +42,24 @@ impl Isr {
 
 /// Adds the gauges of each partition, and their sums.
 pub(super) fn scrape_partitions(partitions: &Partitions, image: &MetadataImage, scrape: &mut Scrape) {
-    let (mut count, mut leaders, mut reassigning) = (0, 0, 0);
-    let (mut under_replicated, mut under_min_isr, mut at_min_isr) = (0, 0, 0);
+    let mut count = 0;
+    let mut leaders = 0;
+    let mut reassigning = 0;
+    let mut under_replicated = 0;
+    let mut under_min_isr = 0;
+    let mut at_min_isr = 0;
     for (key, log) in partitions.logs() {
         let Some(partition) = partitions.get(key) else { continue };
-        let (mut is_under_replicated, mut is_under_min_isr) = (false, false);
+        let mut is_under_replicated = false;
+        let mut is_under_min_isr = false;
         if let Some(leadership) = partition.leadership() {
-            let (isr, replicas) = (leadership.isr.committed().len(), leadership.remotes.len() + 1);
+            let isr = leadership.isr.committed().len();
+            let replicas = leadership.remotes.len() + 1;
             let (adding, removing) = image
                 .partition(&key.0, key.1)
                 .map_or((0, 0), |state| (state.adding.len(), state.removing.len()));
-            (is_under_replicated, is_under_min_isr) =
-                (isr + adding < replicas, isr < partition.effective_min_isr());
+            is_under_replicated = isr + adding < replicas;
+            is_under_min_isr = isr < partition.effective_min_isr();
             leaders += 1;
             reassigning += i64::from(adding + removing > 0);
             at_min_isr += i64::from(isr == partition.effective_min_isr());

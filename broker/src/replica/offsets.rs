@@ -71,7 +71,8 @@ pub(super) fn list_offsets(
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
         let id = scope.image.topic_id(topic.name.0.as_str());
-        let (mut seen, mut handled) = (VecSet::new(), VecSet::new());
+        let mut seen = VecSet::new();
+        let mut handled = VecSet::new();
         let duplicates: VecSet<i32> = topic
             .partitions
             .iter()
@@ -93,14 +94,7 @@ pub(super) fn list_offsets(
                     }
                 };
                 let found = partition.and_then(|found| {
-                    find_offset(
-                        found,
-                        requested,
-                        is_client,
-                        is_read_committed,
-                        (partitions, reads),
-                        scope.disk,
-                    )
+                    find_offset(found, requested, is_client, is_read_committed, partitions, reads, scope.disk)
                 });
                 let response =
                     ListOffsetsPartitionResponse::default().with_partition_index(requested.partition_index);
@@ -170,7 +164,8 @@ fn find_offset(
     requested: &ListOffsetsPartition,
     is_client: bool,
     is_read_committed: bool,
-    (partitions, reads): (&Partitions, &RemoteReads),
+    partitions: &Partitions,
+    reads: &RemoteReads,
     disk: &dyn Disk,
 ) -> Result<TimestampAndOffset, ErrorCode> {
     let log = &partition.log;
@@ -201,19 +196,29 @@ fn find_offset(
     };
     match found {
         Some((timestamp, offset)) if offset < end => Ok((timestamp, offset, epoch_of(offset))),
-        _ if is_end_reliable => Ok(NOT_FOUND),
-        _ => Err(ErrorCode::OffsetNotAvailable),
+        _ => {
+            if is_end_reliable {
+                Ok(NOT_FOUND)
+            } else {
+                Err(ErrorCode::OffsetNotAvailable)
+            }
+        }
     }
 }
 
 /// Returns the last uploaded offset or the first one that awaits its upload, if the leader knows it.
 fn tiered_offset(log: &PartitionLog, timestamp: i64) -> Option<Offset> {
-    let (highest, start) =
-        (log.settings().tiering.map(|_| log.highest_uploaded_offset())?, log.log_start_offset());
+    let highest = log.settings().tiering.map(|_| log.highest_uploaded_offset())?;
+    let start = log.log_start_offset();
     match timestamp {
         special::LATEST_TIERED => Some(highest),
-        _ if highest >= 0 || !log.is_remote(start) => Some(start.max(highest + 1)),
-        _ => None,
+        _ => {
+            if highest >= 0 || !log.is_remote(start) {
+                Some(start.max(highest + 1))
+            } else {
+                None
+            }
+        }
     }
 }
 

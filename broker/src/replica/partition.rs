@@ -332,7 +332,8 @@ impl Partition {
         let isr = leadership.isr.committed();
         let mut outside = leadership.remotes.iter().filter(|remote| isr.binary_search(&remote.id).is_err());
         let joining = outside.find(|remote| remote.id == follower || remote.is_from_earlier_epoch)?;
-        let (joining_id, offset) = (joining.id, joining.log_end?);
+        let joining_id = joining.id;
+        let offset = joining.log_end?;
         // This leader's high watermark may be below the one at which records were acknowledged. Those records
         // were in the log when the epoch started, so the follower must reach that offset too (KAFKA-7128).
         let reached_epoch_start =

@@ -163,10 +163,11 @@ impl Partitions {
     /// [remove](Self::remove).
     pub fn fail_log_dir(&mut self, log_dir: LogDir, reason: String, out: &mut Outbox) -> Vec<PartitionKey> {
         self.log_dirs.fail(log_dir);
-        let (dir, key) = (self.log_dirs.get(log_dir), |log: &LogId| (log.topic_id, log.partition.partition));
+        let dir = self.log_dirs.get(log_dir);
+        let key = |log: &LogId| (log.topic_id, log.partition.partition);
         // These have just failed to open.
-        let unopened =
-            Vec::from_iter(self.offline.values().filter(|(_, id)| *id == dir.id).map(|(log, _)| log.clone()));
+        let unopened: Vec<_> =
+            self.offline.values().filter(|(_, id)| *id == dir.id).map(|(log, _)| log.clone()).collect();
         let logs: Vec<LogId> = self.logs_in(log_dir).map(|log| log.id().clone()).collect();
         self.offline.extend(logs.iter().map(|log| (key(log), (log.clone(), dir.id))));
         let keys = logs.iter().map(key).collect();
@@ -401,7 +402,8 @@ impl Partitions {
             None => {
                 let partition = TopicPartition::new(topic.clone(), key.1);
                 let id = LogId { partition, topic_id: key.0 };
-                let (location, hints) = (self.choose_location(&key, scope), RecoveryHints::default());
+                let location = self.choose_location(&key, scope);
+                let hints = RecoveryHints::default();
                 match PartitionLog::open_at(
                     location,
                     id.clone(),

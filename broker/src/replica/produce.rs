@@ -122,8 +122,13 @@ fn check_request(records: &Bytes, version: i16, has_transactional_id: bool) -> R
         Ok(header) if header.compression() == ZSTD && version < ZSTD_VERSION => {
             Err(ErrorCode::UnsupportedCompressionType)
         }
-        _ if records.is_empty() => Err(ErrorCode::InvalidRecord),
-        _ => Ok(()),
+        _ => {
+            if records.is_empty() {
+                Err(ErrorCode::InvalidRecord)
+            } else {
+                Ok(())
+            }
+        }
     }
 }
 
@@ -147,13 +152,15 @@ pub(super) fn produce(
         let topic_id = produced_topic(internal, to.api_version, &topic.name, topic.topic_id, scope.image);
         let mut entries = Vec::with_capacity(topic.partition_data.len());
         for data in topic.partition_data {
-            let (at, number) = ((response.responses.len(), entries.len()), data.index);
+            let at = (response.responses.len(), entries.len());
+            let number = data.index;
             let mut entry = PartitionProduceResponse::default()
                 .with_index(data.index)
                 .with_base_offset(-1)
                 .with_log_append_time_ms(-1);
             let appended = topic_id.map_err(AppendFailure::from).and_then(|id| {
-                let (key, records) = ((id, number), data.records.unwrap_or_default());
+                let key = (id, number);
+                let records = data.records.unwrap_or_default();
                 if partitions.get(&key).is_none() {
                     scope.image.partition(&id, number).ok_or(ErrorCode::UnknownTopicOrPartition)?;
                 }
@@ -199,12 +206,16 @@ pub(super) fn produce(
     match acks {
         0 if has_failed => scope.out.list.push(Outgoing::Disconnect { to }),
         0 => scope.out.list.push(Outgoing::NoReply { to }),
-        _ if !awaited.is_empty() => {
-            let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-            let (response, deadline) = (PendingResponse::Produce(response), scope.now + timeout);
-            return Some(DelayedProduce { to, response, until, awaited, deadline });
+        _ => {
+            if !awaited.is_empty() {
+                let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+                let response = PendingResponse::Produce(response);
+                let deadline = scope.now + timeout;
+                return Some(DelayedProduce { to, response, until, awaited, deadline });
+            } else {
+                scope.out.reply(to, response);
+            }
         }
-        _ => scope.out.reply(to, response),
     }
     None
 }
@@ -250,7 +261,8 @@ pub(super) fn append(
     writer: AppendOrigin,
     scope: &mut Scope<'_>,
 ) -> Result<AppendInfo, AppendFailure> {
-    let (acks, is_stopping) = (writer.acks(), partitions.is_stopping());
+    let acks = writer.acks();
+    let is_stopping = partitions.is_stopping();
     if !(-1..=1).contains(&acks) {
         return Err(ErrorCode::InvalidRequiredAcks.into());
     }

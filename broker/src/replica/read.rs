@@ -103,7 +103,8 @@ pub(super) fn read_partition(
     };
     check_reader(partition, requested, reader, image)?;
     let log = &partition.log;
-    let (offset, leader_end) = (requested.fetch_offset, log.log_end_offset());
+    let offset = requested.fetch_offset;
+    let leader_end = log.log_end_offset();
     let mut data = PartitionData::default()
         .with_partition_index(requested.partition)
         .with_high_watermark(log.high_watermark())

@@ -170,10 +170,8 @@ impl FetchManager {
         for (key, result) in remote.results(partitions).filter(|(_, result)| *result != Some(Ok(()))) {
             let requested = self.sessions.get(*session).and_then(|session| session.requested(key));
             if let Some((requested, partition)) = requested.zip(partitions.get(key)) {
-                let (offset, timeout) = (
-                    requested.fetch_offset,
-                    result.is_none().then_some(partitions.config().remote_fetch_max_wait),
-                );
+                let offset = requested.fetch_offset;
+                let timeout = result.is_none().then_some(partitions.config().remote_fetch_max_wait);
                 TieredChange::ReadFailed { client_id: client_id.clone(), offset, timeout }
                     .emit(partition.log.id(), out);
             }
@@ -307,7 +305,8 @@ impl FetchManager {
         is_by_name: bool,
         scope: &mut Scope<'_>,
     ) -> Result<Box<FetchSession>, ErrorCode> {
-        let (id, epoch) = (request.session_id, request.session_epoch);
+        let id = request.session_id;
+        let epoch = request.session_epoch;
         let mut session = if epoch > 0 {
             let mut session = self.take_session(id, epoch, is_by_name)?;
             self.drop_waiting(partitions, &mut session, scope.out);

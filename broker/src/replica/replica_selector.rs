@@ -25,7 +25,8 @@ pub(super) fn preferred_read_replica(
     image: &MetadataImage,
 ) -> Option<NodeId> {
     let partition = partitions.get(key).filter(|partition| may_redirect(partitions, session, partition))?;
-    let (leadership, requested) = (partition.leadership()?, session.requested(key)?);
+    let leadership = partition.leadership()?;
+    let requested = session.requested(key)?;
     let is_in_client_rack = |id: NodeId| {
         let broker = image.broker(id).filter(|broker| !broker.fenced);
         broker.is_some_and(|broker| broker.rack.as_deref() == Some(session.rack.as_str()))

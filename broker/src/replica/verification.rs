@@ -67,7 +67,8 @@ pub(super) fn verification_of(
     producer: (ProducerId, ProducerEpoch),
 ) -> Option<Verification> {
     let partition = partitions.get(&key).filter(|partition| partition.is_leader())?;
-    let (log, (id, epoch)) = (&partition.log, producer);
+    let log = &partition.log;
+    let (id, epoch) = producer;
     // An open transaction from an older producer epoch does not count: it has ended and only its marker is
     // outstanding.
     let known = log.producers().get(id).map(|state| state.epoch);

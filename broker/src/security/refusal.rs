@@ -151,7 +151,8 @@ fn of_coordinators(request: &Request, code: i16) -> Option<Response> {
 }
 
 fn of_share_groups(request: &Request, error: ErrorCode) -> Option<Response> {
-    let (error_code, throttle_time_ms) = (error.code(), 0);
+    let error_code = error.code();
+    let throttle_time_ms = 0;
     Some(match request {
         Request::ShareGroupHeartbeat(_) => {
             share::ShareGroupHeartbeatResponse { error_code, ..Default::default() }.into()

@@ -108,8 +108,10 @@ fn concerns_whole(request: &Request, version: i16, kind: ResourceKind) -> Vec<&s
         (Request::ConsumerGroupHeartbeat(r), Group) => &r.group_id,
         (Request::StreamsGroupHeartbeat(r), Group) => &r.group_id,
         (Request::ShareGroupHeartbeat(r), Group) => &r.group_id,
-        (Request::ShareFetch(r), Group) => return Vec::from_iter(r.group_id.as_deref()),
-        (Request::ShareAcknowledge(r), Group) => return Vec::from_iter(r.group_id.as_deref()),
+        (Request::ShareFetch(r), Group) => return r.group_id.as_deref().into_iter().collect::<Vec<_>>(),
+        (Request::ShareAcknowledge(r), Group) => {
+            return r.group_id.as_deref().into_iter().collect::<Vec<_>>();
+        }
         (Request::AlterShareGroupOffsets(r), Group) => &r.group_id,
         (Request::DeleteShareGroupOffsets(r), Group) => &r.group_id,
         (Request::OffsetCommit(r), Group) => &r.group_id,

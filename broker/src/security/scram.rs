@@ -101,8 +101,8 @@ impl Challenge {
     ) -> Option<(Challenge, String)> {
         let (acting_as, bare) = message.strip_prefix("n,")?.split_once(',')?;
         let mut attributes = bare.split(',');
-        let (name, client_nonce) =
-            (attributes.next()?.strip_prefix("n=")?, attributes.next()?.strip_prefix("r=")?);
+        let name = attributes.next()?.strip_prefix("n=")?;
+        let client_nonce = attributes.next()?.strip_prefix("r=")?;
         let is_same_user = acting_as.is_empty() || acting_as.strip_prefix("a=") == Some(name);
         if !is_same_user
             || client_nonce.is_empty()
@@ -123,7 +123,8 @@ impl Challenge {
         let Challenge { mechanism, credential, nonce, transcript } = self;
         let (without_proof, proof) = message.rsplit_once(",p=")?;
         let sent_nonce = without_proof.strip_prefix("c=")?.split(',').nth(1)?.strip_prefix("r=")?;
-        let (proof, signed) = (BASE64.decode(proof).ok()?, format!("{transcript},{without_proof}"));
+        let proof = BASE64.decode(proof).ok()?;
+        let signed = format!("{transcript},{without_proof}");
         let signature = mechanism.hmac(&credential.stored_key, signed.as_bytes());
         let client_key: Vec<u8> = proof.iter().zip(&signature).map(|(a, b)| a ^ b).collect();
         let is_proven = bool::from(mechanism.hash(&client_key)[..].ct_eq(&credential.stored_key[..]));

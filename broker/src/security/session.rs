@@ -87,9 +87,10 @@ impl Session {
     pub fn new(peer: &Peer, uses_sasl: bool) -> Session {
         let subject = if uses_sasl { None } else { peer.certificate_subject.as_deref() };
         let name = subject.unwrap_or(ANONYMOUS);
-        let state = match uses_sasl {
-            true => State::Handshake { has_versions: false },
-            false => State::Complete { expires_at: None },
+        let state = if uses_sasl {
+            State::Handshake { has_versions: false }
+        } else {
+            State::Complete { expires_at: None }
         };
         Session { host: peer.host, principal: format!("User:{name}").into(), mechanism: None, state }
     }
@@ -157,7 +158,8 @@ impl Session {
                 if self.mechanism.is_none() || principal == self.principal {
                     let lifetime = context.config.session_lifetime;
                     self.state = State::Complete { expires_at: lifetime.map(|time| context.now + time) };
-                    (self.principal, self.mechanism) = (principal, Some(mechanism));
+                    self.principal = principal;
+                    self.mechanism = Some(mechanism);
                     let response =
                         response.with_session_lifetime_ms(lifetime.unwrap_or_default().as_millis() as i64);
                     return Authentication::Respond(response.with_auth_bytes(message.into()).into());

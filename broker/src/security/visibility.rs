@@ -125,7 +125,9 @@ impl Access {
     fn restrict_created(&self, response: &mut CreateTopicsResponse) {
         for topic in response.topics.iter_mut().filter(|topic| topic.error_code == NO_ERROR) {
             if !self.permits(ApiKey::DescribeConfigs, Topic, &topic.name) {
-                (topic.num_partitions, topic.replication_factor, topic.configs) = (-1, -1, Some(Vec::new()));
+                topic.num_partitions = -1;
+                topic.replication_factor = -1;
+                topic.configs = Some(Vec::new());
                 topic.topic_config_error_code = Topic.denied().code();
             }
         }
@@ -169,9 +171,10 @@ impl Access {
                 return true;
             }
             let refused = MetadataResponseTopic::default().with_error_code(Topic.denied().code());
-            *topic = match is_by_id {
-                true => refused.with_name(None).with_topic_id(topic.topic_id),
-                false => refused.with_name(Some(name)),
+            *topic = if is_by_id {
+                refused.with_name(None).with_topic_id(topic.topic_id)
+            } else {
+                refused.with_name(Some(name))
             };
             !requested.is_empty()
         });

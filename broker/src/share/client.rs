@@ -162,7 +162,8 @@ impl<T> RetryingClient<T> {
     fn attempt(&mut self, id: u64, image: &MetadataImage, now: Instant, out: &mut Outbox) {
         let Some(pending) = self.pending.get_mut(&id) else { return };
         pending.attempts += 1;
-        let (caller, timeout) = (self.caller, self.timeout);
+        let caller = self.caller;
+        let timeout = self.timeout;
         match pending.operation.route(timeout, image, out) {
             Some((to, request)) => {
                 out.call(Call { caller, id, to, listener: Listener::Replication, request, timeout })

@@ -51,7 +51,8 @@ fn iso_duration(text: &str) -> Option<Duration> {
     {
         for (unit, factor) in units {
             if let Some((number, after)) = rest.split_once(*unit) {
-                (seconds, rest) = (seconds + number.parse::<f64>().ok()? * factor, after);
+                seconds += number.parse::<f64>().ok()? * factor;
+                rest = after;
             }
         }
         if !rest.is_empty() {

@@ -24,7 +24,8 @@ impl ShareKey {
     /// Parses `group:topic id:partition`. The group id may contain colons.
     pub fn parse(text: &str) -> Option<ShareKey> {
         let mut parts = text.rsplitn(3, ':');
-        let (partition, topic) = (parts.next()?.parse().ok()?, decode_id(parts.next()?)?);
+        let partition = parts.next()?.parse().ok()?;
+        let topic = decode_id(parts.next()?)?;
         let group = parts.next().filter(|group| !group.trim().is_empty())?;
         Some(ShareKey::new(&group.into(), topic, partition))
     }
@@ -111,14 +112,16 @@ pub(super) fn merge(known: &[StateBatch], new: &[StateBatch], start_offset: Offs
 fn overlay(sorted: &mut Vec<StateBatch>, new: StateBatch) {
     let from = sorted.partition_point(|old| old.last_offset < new.first_offset);
     let to = sorted.partition_point(|old| old.first_offset <= new.last_offset);
-    let (mut parts, mut next) = (Vec::new(), new.first_offset);
+    let mut parts = Vec::new();
+    let mut next = new.first_offset;
     let mut add = |like: StateBatch, first_offset: Offset, last_offset: Offset| {
         if first_offset <= last_offset {
             parts.push(StateBatch { first_offset, last_offset, ..like });
         }
     };
     for old in &sorted[from..to] {
-        let (first, last) = (old.first_offset.max(new.first_offset), old.last_offset.min(new.last_offset));
+        let first = old.first_offset.max(new.first_offset);
+        let last = old.last_offset.min(new.last_offset);
         let is_newer = (new.delivery_count, new.state) > (old.delivery_count, old.state);
         add(*old, old.first_offset, first - 1);
         add(new, next, first - 1);
@@ -141,11 +144,13 @@ mod tests {
     fn merging_equals_the_maximum_at_each_offset() {
         let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(1);
         for _ in 0..500 {
-            let (mut merged, mut plain) = (Vec::new(), [None::<(i16, RecordState)>; 20]);
+            let mut merged = Vec::new();
+            let mut plain = [None::<(i16, RecordState)>; 20];
             let start = rng.gen_range(0..4);
             for _ in 0..6 {
                 let first = rng.gen_range(0..20);
-                let (last, count) = (rng.gen_range(first..20), rng.gen_range(1..3));
+                let last = rng.gen_range(first..20);
+                let count = rng.gen_range(1..3);
                 let state = [Available, Acknowledged, Archived][rng.gen_range(0..3)];
                 let batch =
                     StateBatch { first_offset: first, last_offset: last, state, delivery_count: count };
@@ -161,7 +166,7 @@ mod tests {
             let seen = merged
                 .iter()
                 .map(|batch| (batch.first_offset, batch.last_offset, batch.state, batch.delivery_count));
-            assert_eq!(Vec::from_iter(seen), Vec::from_iter(expected.flatten()));
+            assert_eq!(seen.into_iter().collect::<Vec<_>>(), expected.flatten().collect::<Vec<_>>());
         }
     }
 

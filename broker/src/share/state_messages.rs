@@ -11,7 +11,8 @@ use crate::wire::{ApiKey, ErrorCode, NO_ERROR, Request, Response};
 
 /// Builds the request for one operation.
 pub(super) fn request(key: &ShareKey, operation: &StateOperation) -> Request {
-    let (group_id, (topic, partition)) = (key.group.clone(), key.partition);
+    let group_id = key.group.clone();
+    let (topic, partition) = key.partition;
     match *operation {
         StateOperation::Initialize { state_epoch, start_offset } => {
             let topics = by_topic([(topic, InitializedPartition { partition, state_epoch, start_offset })]);
@@ -28,7 +29,8 @@ pub(super) fn request(key: &ShareKey, operation: &StateOperation) -> Request {
             complete_count,
             ref batches,
         }) => {
-            let (complete_count, state_batches) = (InVersion(complete_count), batches.clone());
+            let complete_count = InVersion(complete_count);
+            let state_batches = batches.clone();
             let entry = WrittenPartition {
                 partition,
                 state_epoch,
@@ -77,7 +79,8 @@ pub(super) fn operations(request: &Request) -> Option<Vec<(ShareKey, StateOperat
         }),
         Request::WriteShareGroupState(r) => each(&r.group_id, &r.topics, |partition| {
             let WrittenPartition { state_epoch, leader_epoch, start_offset, .. } = *partition;
-            let (complete_count, batches) = (partition.complete_count.0, partition.state_batches.clone());
+            let complete_count = partition.complete_count.0;
+            let batches = partition.state_batches.clone();
             let change = PartitionState { state_epoch, leader_epoch, start_offset, complete_count, batches };
             (partition.partition, StateOperation::Write(change))
         }),
@@ -155,8 +158,8 @@ pub(super) fn result(response: &Response) -> Option<(i16, PartitionState)> {
         Response::WriteShareGroupState(r) => plain(&r.results),
         Response::DeleteShareGroupState(r) => plain(&r.results),
         Response::ReadShareGroupState(r) => each_partition(&r.results).next().map(|(_, result)| {
-            let (ReadPartition { state_epoch, start_offset, .. }, batches) =
-                (result, result.state_batches.clone());
+            let ReadPartition { state_epoch, start_offset, .. } = result;
+            let batches = result.state_batches.clone();
             let state = PartitionState {
                 state_epoch: *state_epoch,
                 start_offset: *start_offset,
@@ -167,7 +170,8 @@ pub(super) fn result(response: &Response) -> Option<(i16, PartitionState)> {
         }),
         Response::ReadShareGroupStateSummary(r) => each_partition(&r.results).next().map(|(_, result)| {
             let PartitionSummary { state_epoch, leader_epoch, start_offset, .. } = *result;
-            let (complete_count, batches) = (result.complete_count.0, Vec::new());
+            let complete_count = result.complete_count.0;
+            let batches = Vec::new();
             (
                 result.error_code,
                 PartitionState { state_epoch, leader_epoch, start_offset, complete_count, batches },

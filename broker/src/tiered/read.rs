@@ -64,8 +64,10 @@ impl<'a> RemoteLog<'a> {
         let is_corrected = self.log.settings().defects.corrects(TieringDefect::DivergentRead);
         let mut empty = None;
         for (segment, own) in self.chain(from) {
-            let (all, until) = (segment.records(disk)?, if is_corrected { own.end } else { Offset::MAX });
-            let (mut bytes, mut offsets) = (0..0, from..from);
+            let all = segment.records(disk)?;
+            let until = if is_corrected { own.end } else { Offset::MAX };
+            let mut bytes = 0..0;
+            let mut offsets = from..from;
             for header in batches(all.clone()).map_while(Result::ok).map(|batch| batch.header) {
                 let end = bytes.end + header.size_bytes();
                 if header.last_offset() < from {
@@ -73,7 +75,8 @@ impl<'a> RemoteLog<'a> {
                 } else if header.base_offset < until
                     && (end - bytes.start <= max_bytes || at_least_one && bytes.is_empty())
                 {
-                    (bytes.end, offsets.end) = (end, header.next_offset());
+                    bytes.end = end;
+                    offsets.end = header.next_offset();
                 } else {
                     break;
                 }

@@ -128,7 +128,8 @@ impl RemoteSegment {
     }
 
     fn key(&self, extension: &str) -> String {
-        let (TopicPartition { topic, partition }, start) = (&self.log.partition, self.offsets.start);
+        let TopicPartition { topic, partition } = &self.log.partition;
+        let start = self.offsets.start;
         format!(
             "{topic}-{partition}-{}/{start:020}-{}.{extension}",
             encode_id(self.log.topic_id),
@@ -244,7 +245,8 @@ impl SegmentRecord {
                 }
                 let log =
                     LogId { partition: TopicPartition::new(of.topic, of.partition), topic_id: of.topic_id };
-                let (offsets, bytes) = (first..last + 1, bytes.unsigned_abs().into());
+                let offsets = first..last + 1;
+                let bytes = bytes.unsigned_abs().into();
                 Ok(SegmentRecord::Added(RemoteSegment { log, id, offsets, max_timestamp, bytes, epochs }))
             }
             _ => Err(Malformed("unknown type of remote log metadata")),

@@ -135,7 +135,8 @@ impl StoreCalls {
         ];
         self.due = None;
         self.unfinished.retain(|id, call| {
-            let (operation, free) = (call.pool.operation(), &mut free[call.pool as usize]);
+            let operation = call.pool.operation();
+            let free = &mut free[call.pool as usize];
             if call.ends_at.is_none() && *free > 0 {
                 call.ends_at = store.map(|store| now + store.latency());
             }

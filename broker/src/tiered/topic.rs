@@ -155,7 +155,12 @@ impl MetadataTopic {
             if !self.busy.contains_key(&to) {
                 self.busy.insert(to, None);
                 let led = self.positions.iter().filter(|(partition, _)| leader(**partition) == Some(to));
-                call(Caller::RemoteMetadataConsumer, 0, to, consume(topic, &Vec::from_iter(led)));
+                call(
+                    Caller::RemoteMetadataConsumer,
+                    0,
+                    to,
+                    consume(topic, &led.into_iter().collect::<Vec<_>>()),
+                );
             }
         }
     }
@@ -169,12 +174,14 @@ impl MetadataTopic {
         out: &mut Outbox,
     ) {
         if caller == Caller::RemoteMetadataConsumer {
-            match result.is_ok_and(|response| self.on_consumed(&response, out)) {
-                true => self.busy.remove(&from),
-                false => self.busy.insert(from, Some(now + BACKOFF)),
+            if result.is_ok_and(|response| self.on_consumed(&response, out)) {
+                self.busy.remove(&from);
+            } else {
+                self.busy.insert(from, Some(now + BACKOFF));
             };
         } else if let Some(write) = self.writes.get_mut(&id) {
-            (write.sent_to, write.offset) = (None, result.ok().as_ref().and_then(acknowledged_offset));
+            write.sent_to = None;
+            write.offset = result.ok().as_ref().and_then(acknowledged_offset);
             if self.retry_at.is_none() && write.offset.is_none() {
                 self.retry_at = Some(now + BACKOFF);
             }
@@ -251,7 +258,7 @@ fn consume(topic: &TopicImage, positions: &[(&i32, &Position)]) -> Request {
             let latest = ListOffsetsPartition::default().with_partition_index(**partition).with_timestamp(-1);
             latest.with_current_leader_epoch(epoch(partition))
         });
-    let new = Vec::from_iter(new);
+    let new: Vec<_> = new.into_iter().collect();
     if !new.is_empty() {
         let name = TopicName(StrBytes::from_static_str(REMOTE_METADATA_TOPIC));
         let topic = ListOffsetsTopic::default().with_name(name).with_partitions(new);

@@ -36,7 +36,8 @@ impl TransactionCoordinator {
         let unknown = request.state_filters.iter().filter(|name| !TransactionState::is_name(name));
         let oldest_ms = context.now.as_unix_ms() - request.duration_filter.max(0);
         let is_wanted = |id: &str, value: &TransactionMetadata| {
-            let (ids, states) = (&request.producer_id_filters, &request.state_filters);
+            let ids = &request.producer_id_filters;
+            let states = &request.state_filters;
             (ids.is_empty() || ids.iter().any(|id| *id == value.producer.id))
                 && (states.is_empty() || states.iter().any(|name| **name == *value.state.name()))
                 && (request.duration_filter < 0 || value.start_ms < oldest_ms)

@@ -130,7 +130,7 @@ mod tests {
     /// Returns the metadata of a producer in this epoch with an open transaction.
     fn open(epoch: i16) -> TransactionMetadata {
         let new = TransactionMetadata { producer: at(epoch), ..TransactionMetadata::new(ID, 60_000, 5) };
-        let partitions = VecSet::from_iter([TopicPartition::new("orders", 0)]);
+        let partitions: VecSet<_> = [TopicPartition::new("orders", 0)].into_iter().collect();
         new.with_partitions(at(epoch), &partitions, 6)
             .expect("the producer is not fenced")
             .expect("the partition is new")
@@ -152,7 +152,7 @@ mod tests {
         let complete = committed.prepare_complete(8);
         assert_eq!(end(&complete, 3, true), Ok(None), "a retry after completion");
         assert_eq!(end(&complete, 3, false), Err(ErrorCode::InvalidTxnState));
-        let partitions = VecSet::from_iter([TopicPartition::new("orders", 1)]);
+        let partitions: VecSet<_> = [TopicPartition::new("orders", 1)].into_iter().collect();
         let next = complete.with_partitions(at(4), &partitions, 9).unwrap().unwrap();
         assert_eq!(end(&next, 3, true), Err(ErrorCode::ProducerFenced));
         assert_eq!(end(&next, 4, true).unwrap().unwrap().producer_after_end(), at(5));

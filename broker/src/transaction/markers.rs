@@ -189,7 +189,8 @@ impl MarkerChannelManager {
     /// Sends the pending markers to each partition leader that has no request in flight and is not in
     /// backoff.
     pub(super) fn send(&mut self, image: &MetadataImage, now: Instant, out: &mut Outbox) {
-        (self.is_dirty, self.metadata_offset) = (false, image.applied_offset);
+        self.is_dirty = false;
+        self.metadata_offset = image.applied_offset;
         self.channels.retain(|_, channel| !matches!(channel, Channel::BackingOff { until } if *until <= now));
         let mut requests: VecMap<NodeId, Vec<(Arc<str>, WritableTxnMarker)>> = VecMap::new();
         for (id, prepared) in &mut self.prepared {

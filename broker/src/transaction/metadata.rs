@@ -113,7 +113,8 @@ impl TransactionMetadata {
             Some(expected) if expected == self.previous => (self.producer, expected),
             Some(_) => return Err(ErrorCode::ProducerFenced),
         };
-        let (partitions, start_ms) = (VecSet::new(), NEVER_MS);
+        let partitions = VecSet::new();
+        let start_ms = NEVER_MS;
         let empty = self.transition_to(Empty, now_ms);
         Ok(TransactionMetadata { producer, previous, timeout_ms, partitions, start_ms, ..empty })
     }
@@ -123,9 +124,10 @@ impl TransactionMetadata {
         new_id: impl FnOnce() -> Result<ProducerId, ErrorCode>,
     ) -> Result<ProducerIdAndEpoch, ErrorCode> {
         let ProducerIdAndEpoch { id, epoch } = self.producer;
-        match epoch >= LAST_EPOCH {
-            true => Ok(ProducerIdAndEpoch { id: new_id()?, epoch: 0 }),
-            false => Ok(ProducerIdAndEpoch { id, epoch: epoch + 1 }),
+        if epoch >= LAST_EPOCH {
+            Ok(ProducerIdAndEpoch { id: new_id()?, epoch: 0 })
+        } else {
+            Ok(ProducerIdAndEpoch { id, epoch: epoch + 1 })
         }
     }
 
@@ -146,10 +148,12 @@ impl TransactionMetadata {
     ///
     /// INVALID_PRODUCER_ID_MAPPING or PRODUCER_FENCED.
     pub(super) fn check(&self, producer: ProducerIdAndEpoch) -> Result<(), ErrorCode> {
-        match producer {
-            _ if producer.id != self.producer.id => Err(ErrorCode::InvalidProducerIdMapping),
-            _ if producer.epoch != self.producer.epoch => Err(ErrorCode::ProducerFenced),
-            _ => Ok(()),
+        if producer.id != self.producer.id {
+            Err(ErrorCode::InvalidProducerIdMapping)
+        } else if producer.epoch != self.producer.epoch {
+            Err(ErrorCode::ProducerFenced)
+        } else {
+            Ok(())
         }
     }
 
@@ -204,7 +208,8 @@ impl TransactionMetadata {
     pub fn prepare_complete(&self, now_ms: i64) -> Self {
         let state = if self.state == PrepareCommit { CompleteCommit } else { CompleteAbort };
         let producer = self.next_id.map_or(self.producer, |id| ProducerIdAndEpoch { id, epoch: 0 });
-        let (partitions, next_id) = (VecSet::new(), None);
+        let partitions = VecSet::new();
+        let next_id = None;
         TransactionMetadata { producer, partitions, next_id, ..self.transition_to(state, now_ms) }
     }
 

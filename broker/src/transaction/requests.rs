@@ -83,8 +83,8 @@ impl TransactionCoordinator {
                     // An open transaction must be aborted first, so the client has to retry.
                     _ => init_failed(client.response, ErrorCode::ConcurrentTransactions),
                 };
-                let (producer, is_abort) =
-                    ((value.producer.id, value.producer.epoch), value.state != TransactionState::Empty);
+                let producer = (value.producer.id, value.producer.epoch);
+                let is_abort = value.state != TransactionState::Empty;
                 let client = PendingResponse { response: done, ..client };
                 if self.write(coordinator_partition, id, Some(value), Some(client), context) {
                     context.out.emit(Observation::ProducerInitialized {
@@ -139,8 +139,8 @@ impl TransactionCoordinator {
         let mut is_known = true;
         let mut results = Vec::new();
         for topic in &request.v3_and_below_topics {
-            let (name, image): (Arc<str>, _) =
-                (Arc::from(topic.name.as_str()), context.image.topic_by_name(&topic.name));
+            let name: Arc<str> = Arc::from(topic.name.as_str());
+            let image = context.image.topic_by_name(&topic.name);
             let result = |&partition: &i32| {
                 partitions.insert(TopicPartition::new(name.clone(), partition));
                 let exists = image.is_some_and(|topic| topic.partitions.contains_key(&partition));
@@ -197,7 +197,8 @@ impl TransactionCoordinator {
             Some(topic) => partition_in(topic, &request.group_id, context.image),
             None => partition_of(&request.group_id, self.config.offsets_topic_partitions),
         };
-        let partitions = VecSet::from_iter([TopicPartition::new(OFFSETS_TOPIC, coordinator_partition)]);
+        let partitions: VecSet<_> =
+            [TopicPartition::new(OFFSETS_TOPIC, coordinator_partition)].into_iter().collect();
         let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
         self.change(&request.transactional_id, client, context, |value, now_ms| {
             value.with_partitions(producer, &partitions, now_ms)

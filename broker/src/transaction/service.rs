@@ -187,10 +187,12 @@ impl TransactionCoordinator {
     ) -> Result<(i32, Option<Arc<TransactionMetadata>>), ErrorCode> {
         let coordinator_partition = self.coordinator_partition(id, image)?;
         let shard = self.runtime.shard(coordinator_partition)?;
-        let (written, committed) = (shard.written.transactions.get(id), shard.committed.transactions.get(id));
-        match written.map(Arc::as_ptr) == committed.map(Arc::as_ptr) {
-            true => Ok((coordinator_partition, written.cloned())),
-            false => Err(ErrorCode::ConcurrentTransactions),
+        let written = shard.written.transactions.get(id);
+        let committed = shard.committed.transactions.get(id);
+        if written.map(Arc::as_ptr) == committed.map(Arc::as_ptr) {
+            Ok((coordinator_partition, written.cloned()))
+        } else {
+            Err(ErrorCode::ConcurrentTransactions)
         }
     }
 
@@ -207,8 +209,8 @@ impl TransactionCoordinator {
     ) -> bool {
         let timeout = value.as_ref().map_or(0, |value| value.timeout_ms.max(0) as u64);
         let record = TransactionRecord { id, value: value.map(Arc::new) };
-        let (records, operation) =
-            (vec![record.clone()], PendingOperation::Changed { coordinator_partition, record });
+        let records = vec![record.clone()];
+        let operation = PendingOperation::Changed { coordinator_partition, record };
         let written = self.runtime.write(
             coordinator_partition,
             records,
@@ -282,7 +284,8 @@ impl TransactionCoordinator {
         context: &mut CoordinatorContext<'_>,
     ) {
         let Ok(shard) = self.runtime.shard(coordinator_partition) else { return };
-        let (coordinator_epoch, TransactionRecord { id, value }) = (shard.epoch, record);
+        let coordinator_epoch = shard.epoch;
+        let TransactionRecord { id, value } = record;
         if let Some(prepared) = value.as_ref().filter(|value| value.state.is_prepared()) {
             self.markers.prepared(coordinator_partition, id.clone(), prepared, coordinator_epoch);
         }

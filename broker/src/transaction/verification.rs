@@ -129,9 +129,12 @@ fn unknown_partition_result(
     let exists = |topic: &str, partition| {
         context.image.topic_by_name(topic).is_some_and(|known| known.partitions.contains_key(&partition))
     };
-    let error = |partition: &TopicPartition| match exists(&partition.topic, partition.partition) {
-        true => Err(ErrorCode::OperationNotAttempted),
-        false => Err(ErrorCode::UnknownTopicOrPartition),
+    let error = |partition: &TopicPartition| {
+        if exists(&partition.topic, partition.partition) {
+            Err(ErrorCode::OperationNotAttempted)
+        } else {
+            Err(ErrorCode::UnknownTopicOrPartition)
+        }
     };
     let is_known = transaction
         .topics

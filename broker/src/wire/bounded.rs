@@ -60,14 +60,16 @@ pub(super) fn decode_bounded<M, E>(
     decode: impl Fn(&mut BoundedBytes) -> Result<M, E>,
 ) -> Result<(M, usize), E> {
     let is_long = bytes.len() > ALWAYS_ACCEPTED_COUNT;
-    let (strings, hidden) = (VecSet::new(), None);
+    let strings = VecSet::new();
+    let hidden = None;
     let mut body = BoundedBytes { rest: bytes, layout, pass: Pass::Strict, strings, hidden };
     if layout == Layout::Flexible && !is_long {
         return decode(&mut body).map(|message| (message, body.rest.len()));
     }
     let bytes = std::mem::take(&mut body.rest);
     let mut run = |pass| {
-        (body.rest, body.pass) = (bytes.clone(), pass);
+        body.rest = bytes.clone();
+        body.pass = pass;
         decode(&mut body).map(|message| (message, body.rest.len()))
     };
     let mut message = run(Pass::Strict);

@@ -51,7 +51,8 @@ mod tests {
         let partition = PartitionData::default().with_records(Some(vec![0; 100_000].into()));
         let topic = FetchableTopicResponse::default().with_partitions(vec![partition; 10]);
         let response = Response::from(FetchResponse::default().with_responses(vec![topic; 3]));
-        let (size, capacity) = (response.size(17), of_response(&response, 17));
+        let size = response.size(17);
+        let capacity = of_response(&response, 17);
         assert!((size..size + 300).contains(&capacity), "{capacity} bytes are reserved for {size}");
     }
 }

@@ -70,7 +70,9 @@ const RESPONSE: Side = |newer| newer.response;
 
 /// Decodes a message body with `decode`, which gets a version that the structs support.
 fn take_body<M>(
-    (api_key, version, side): (ApiKey, i16, Side),
+    api_key: ApiKey,
+    version: i16,
+    side: Side,
     body: Bytes,
     decode: fn(ApiKey, i16, &mut BoundedBytes) -> Result<M, WireError>,
 ) -> Result<M, WireError> {
@@ -86,7 +88,9 @@ fn take_body<M>(
 
 /// Appends a message body with `encode`, which gets a version that the structs support.
 fn put_body(
-    (api_key, version, side): (ApiKey, i16, Side),
+    api_key: ApiKey,
+    version: i16,
+    side: Side,
     out: &mut Vec<u8>,
     encode: impl FnOnce(i16, &mut Vec<u8>) -> Result<(), WireError>,
 ) -> Result<(), WireError> {
@@ -121,7 +125,7 @@ pub fn decode_request(frame: Bytes) -> Result<(RequestHead, Request), WireError>
     }
     let header = RequestHeader::decode(&mut body, api_key.request_header_version(version))
         .map_err(|e| WireError::Malformed(e.to_string()))?;
-    let request = take_body((api_key, version, REQUEST), body, Request::decode)?;
+    let request = take_body(api_key, version, REQUEST, body, Request::decode)?;
     let head = RequestHead { api_key, api_version: version, correlation_id, client_id: header.client_id };
     Ok((head, request))
 }
@@ -148,7 +152,7 @@ pub fn encode_request(
     header
         .encode(&mut out, api_key.request_header_version(version))
         .map_err(|e| WireError::Unencodable(e.to_string()))?;
-    put_body((api_key, version, REQUEST), &mut out, |version, out| request.encode(version, out))?;
+    put_body(api_key, version, REQUEST, &mut out, |version, out| request.encode(version, out))?;
     Ok(seal(out))
 }
 
@@ -176,9 +180,7 @@ fn response_head(
 pub fn encode_response(response: &Response, version: i16, correlation_id: i32) -> Result<Bytes, WireError> {
     let mut out =
         response_head(response.api_key(), version, correlation_id, capacity::of_response(response, version))?;
-    put_body((response.api_key(), version, RESPONSE), &mut out, |version, out| {
-        response.encode(version, out)
-    })?;
+    put_body(response.api_key(), version, RESPONSE, &mut out, |version, out| response.encode(version, out))?;
     Ok(seal(out))
 }
 
@@ -189,9 +191,7 @@ pub fn encode_response(response: &Response, version: i16, correlation_id: i32) -
 /// As for [`encode_response`].
 pub fn encode_body(response: &Response, version: i16) -> Result<Bytes, WireError> {
     let mut out = Vec::with_capacity(capacity::of_response(response, version));
-    put_body((response.api_key(), version, RESPONSE), &mut out, |version, out| {
-        response.encode(version, out)
-    })?;
+    put_body(response.api_key(), version, RESPONSE, &mut out, |version, out| response.encode(version, out))?;
     Ok(out.into())
 }
 
@@ -217,14 +217,15 @@ pub fn decode_response(api_key: ApiKey, version: i16, frame: Bytes) -> Result<(i
     let mut body = strip_length(frame)?;
     let header = ResponseHeader::decode(&mut body, api_key.response_header_version(version))
         .map_err(|e| WireError::Malformed(e.to_string()))?;
-    Ok((header.correlation_id, take_body((api_key, version, RESPONSE), body, Response::decode)?))
+    Ok((header.correlation_id, take_body(api_key, version, RESPONSE, body, Response::decode)?))
 }
 
 /// Encodes the response to an ApiVersions request of an unsupported version (KIP-511): UNSUPPORTED_VERSION
 /// (35) in the v0 layout, which any client can read, with the supported versions of ApiVersions so that the
 /// client can retry.
 pub fn unsupported_version_response(correlation_id: i32) -> Result<Bytes, WireError> {
-    let (key, (min, max)) = (ApiKey::ApiVersions as i16, versions(ApiKey::ApiVersions));
+    let key = ApiKey::ApiVersions as i16;
+    let (min, max) = versions(ApiKey::ApiVersions);
     let own = ApiVersion::default().with_api_key(key).with_min_version(min).with_max_version(max);
     let body = ApiVersionsResponse::default()
         .with_error_code(ErrorCode::UnsupportedVersion.code())

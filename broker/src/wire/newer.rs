@@ -109,7 +109,8 @@ fn convert_struct(
     }
     let mut tagged = Vec::new();
     for _ in 0..from.varint()? {
-        let (tag, length) = (from.varint()?, from.varint()?);
+        let tag = from.varint()?;
+        let length = from.varint()?;
         tagged.push((tag, Some(Bytes::copy_from_slice(from.raw(length as usize)?))));
     }
     if let Some(Added(_, defaults)) = parts.last() {

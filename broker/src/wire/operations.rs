@@ -29,8 +29,10 @@ impl Operations {
             idempotent_write,
         ] = std::array::from_fn(|index| 1 << (3 + index));
         let common = describe | describe_configs | alter_configs;
+        if !is_requested {
+            return i32::MIN;
+        }
         match self {
-            _ if !is_requested => i32::MIN,
             Operations::Cluster => common | create | alter | cluster_action | idempotent_write,
             Operations::Topic => common | read | write | create | delete | alter,
             Operations::Group => common | read | delete,

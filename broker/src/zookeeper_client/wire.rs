@@ -410,7 +410,8 @@ fn put_multi_results(ops: &[Op], results: &MultiResults, out: &mut Vec<u8>) {
 }
 
 fn get_multi_results(input: &mut Bytes) -> Result<MultiResults, Malformed> {
-    let (mut results, mut rolled_back) = (Vec::new(), 0);
+    let mut results = Vec::new();
+    let mut rolled_back = 0;
     while let (code, false, _) = get::<(i32, bool, i32)>(input)? {
         if code != ERROR {
             results.push(get_result(code, input)?);

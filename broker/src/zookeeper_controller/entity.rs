@@ -89,7 +89,8 @@ impl Entity {
 
     /// Returns the metadata records that change this entity's config from `before` to `after`.
     pub fn records(&self, before: &EntityConfig, after: &EntityConfig) -> Vec<MetadataRecord> {
-        let (before, after): (_, &BTreeMap<_, _>) = (&before.config, &after.config);
+        let before = &before.config;
+        let after: &BTreeMap<_, _> = &after.config;
         let removed = before.keys().filter(|name| !after.contains_key(*name));
         let changed = after.keys().filter(|name| before.get(*name) != after.get(*name));
         removed.chain(changed).filter_map(|name| self.record(name, after.get(name))).collect()

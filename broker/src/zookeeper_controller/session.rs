@@ -47,7 +47,8 @@ pub struct Session {
 impl Session {
     /// Starts to open a session for the requests made through `zk`.
     pub fn new(config: &NodeConfig, zk: Zk, seed: u64, now: Instant) -> Session {
-        let (servers, timeout) = (config.zookeeper.clone(), config.broker.zookeeper_session_timeout);
+        let servers = config.zookeeper.clone();
+        let timeout = config.broker.zookeeper_session_timeout;
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut client = Client::new(servers.clone(), timeout, rng.next_u64(), now);
         client.timing = config.timing;

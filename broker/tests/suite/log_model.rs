@@ -166,7 +166,8 @@ fn batch(
 impl World {
     fn new() -> World {
         let mut disk = MemoryDisk::new();
-        let (hints, mut out) = (RecoveryHints::default(), Outbox::default());
+        let hints = RecoveryHints::default();
+        let mut out = Outbox::default();
         let log = PartitionLog::open(log_id(), settings(), hints, NOW, &mut disk, &mut out).unwrap();
         World { disk, log, model: Model::default(), versions: vec![Model::default()] }
     }
@@ -197,13 +198,15 @@ impl World {
         let mut out = Outbox::default();
         match op {
             Op::BecomeLeader => {
-                let (epoch, end) = (self.epoch() + 1, self.log.log_end_offset());
+                let epoch = self.epoch() + 1;
+                let end = self.log.log_end_offset();
                 self.log.assign_epoch(epoch, end, &mut self.disk).unwrap();
                 assert_eq!(self.log.latest_epoch(), Some(epoch));
             }
             Op::Produce { records, bytes, producer } => {
                 let producer = producer.map(|id| (i64::from(id), self.next_sequence(i64::from(id))));
-                let (epoch, end) = (self.epoch(), self.log.log_end_offset());
+                let epoch = self.epoch();
+                let end = self.log.log_end_offset();
                 let info = self.append(batch(0, 0, producer, *records, *bytes)).unwrap();
                 assert_eq!((info.base_offset, info.duplicate), (end, false));
                 self.expect_appended(&[batch(end, epoch, producer, *records, *bytes)]);
@@ -221,7 +224,8 @@ impl World {
                 let id = i64::from(*producer);
                 let mut record = BatchBuilder::new().producer(id, 0, self.next_sequence(id)).transactional();
                 record.push(NOW.as_unix_ms(), None, None, &[]);
-                let (epoch, end) = (self.epoch(), self.log.log_end_offset());
+                let epoch = self.epoch();
+                let end = self.log.log_end_offset();
                 let record = record.build();
                 self.append(record.clone()).unwrap();
                 self.expect_appended(&[stamp(record, end, epoch)]);
@@ -229,7 +233,8 @@ impl World {
             Op::EndTransaction { producer, is_commit } => {
                 let marker = Marker { is_commit: *is_commit, coordinator_epoch: 0 };
                 let marker = marker.to_batch(i64::from(*producer), 0, NOW);
-                let (epoch, end) = (self.epoch(), self.log.log_end_offset());
+                let epoch = self.epoch();
+                let end = self.log.log_end_offset();
                 self.log.append_as_coordinator(marker.clone(), epoch, NOW, &mut self.disk, &mut out).unwrap();
                 self.expect_appended(&[stamp(marker, end, epoch)]);
             }
@@ -275,8 +280,10 @@ impl World {
     }
 
     fn follow(&mut self, batches: &[(u8, u8, bool)]) {
-        let (mut end, mut epoch) = (self.log.log_end_offset(), self.epoch());
-        let (mut sent, mut all) = (Vec::new(), BytesMut::new());
+        let mut end = self.log.log_end_offset();
+        let mut epoch = self.epoch();
+        let mut sent = Vec::new();
+        let mut all = BytesMut::new();
         for (records, bytes, is_new_epoch) in batches {
             epoch += i32::from(*is_new_epoch);
             let bytes = batch(end, epoch, None, *records, *bytes);
@@ -341,8 +348,9 @@ impl World {
     fn check(&self) {
         let events: Vec<BatchSummary> = self.log.batch_summaries().collect();
         assert_eq!(events, self.model.batches);
-        let (start, end, hw) =
-            (self.log.log_start_offset(), self.log.log_end_offset(), self.log.high_watermark());
+        let start = self.log.log_start_offset();
+        let end = self.log.log_end_offset();
+        let hw = self.log.high_watermark();
         assert_eq!((start, end), (self.model.start, self.model.end()));
         assert!(start <= hw && hw <= end, "P-8: {start} {hw} {end}");
         assert!(self.log.recovery_point() <= end);
@@ -357,7 +365,8 @@ impl World {
         }
         assert_eq!(producers, self.model.producers());
 
-        let (mut read, mut transactions) = (Vec::new(), Naive::default());
+        let mut read = Vec::new();
+        let mut transactions = Naive::default();
         let mut from = start;
         while from < end {
             let bytes = self.log.read(from, end, 300, true, &self.disk).unwrap();
@@ -378,7 +387,8 @@ impl World {
     /// Checks TXN-7. A transaction once below the high watermark stays decided when a follower's high
     /// watermark falls, hence the two bounds.
     fn check_transactions(&self, naive: &Naive) {
-        let (stable, high_watermark) = (self.log.last_stable_offset(), self.log.high_watermark());
+        let stable = self.log.last_stable_offset();
+        let high_watermark = self.log.high_watermark();
         let open = naive.open.values().min().copied().unwrap_or(Offset::MAX);
         assert!(stable <= open.min(high_watermark), "{stable}: open from {open} on");
         let undecided = naive.ended.iter().filter(|(_, marker, _)| *marker >= high_watermark);

@@ -146,7 +146,8 @@ impl Clients {
             self.close(ctx, old);
         }
         let connection = self.connections.get_mut(&id)?;
-        (connection.session, connection.timeout_ms) = (session, timeout_ms);
+        connection.session = session;
+        connection.timeout_ms = timeout_ms;
         Some(message)
     }
 

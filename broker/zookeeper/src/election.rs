@@ -105,12 +105,15 @@ impl Election {
         self.received.insert(other.from, other);
         let Notification { round, vote, .. } = self.state;
         if other.role == ServerRole::Looking && (other.round, other.vote) > (round, vote) {
-            (self.state.round, self.state.vote) = (other.round, other.vote.max(self.own));
-            (self.decide_at, self.notify_at) = (None, ctx.now + FINALIZE_WAIT);
+            self.state.round = other.round;
+            self.state.vote = other.vote.max(self.own);
+            self.decide_at = None;
+            self.notify_at = ctx.now + FINALIZE_WAIT;
             self.broadcast(ctx);
         }
         if let Some(leader) = self.established_leader(ctx.config.quorum()) {
-            (self.state.round, self.state.vote) = (leader.round, leader.vote);
+            self.state.round = leader.round;
+            self.state.vote = leader.vote;
             self.decide_at = Some(ctx.now);
         } else if self.supporters() >= ctx.config.quorum() {
             self.decide_at.get_or_insert(ctx.now + FINALIZE_WAIT);

@@ -85,17 +85,19 @@ impl Follower {
         if self.phase > Phase::Connecting || self.attempts == CONNECT_ATTEMPTS {
             return Err(Stop::Look);
         }
-        (self.phase, self.deadline) = (Phase::Backoff, ctx.now + CONNECT_BACKOFF);
+        self.phase = Phase::Backoff;
+        self.deadline = ctx.now + CONNECT_BACKOFF;
         Ok(())
     }
 
     pub fn on_timer(&mut self, ctx: &mut Context) -> Result<(), Stop> {
-        match self.phase {
-            _ if ctx.now < self.deadline => {}
-            Phase::Backoff => {
-                *self = Follower { attempts: self.attempts + 1, ..Follower::new(ctx, self.leader) }
+        if (ctx.now >= self.deadline) {
+            match self.phase {
+                Phase::Backoff => {
+                    *self = Follower { attempts: self.attempts + 1, ..Follower::new(ctx, self.leader) }
+                }
+                _ => return Err(Stop::Look),
             }
-            _ => return Err(Stop::Look),
         }
         Ok(())
     }
@@ -118,7 +120,9 @@ impl Follower {
             Message::Proposal { txn } if self.phase > Phase::AwaitingHistory => db.append(ctx, txn)?,
             Message::Commit { zxid } if self.phase >= Phase::Synchronized => {
                 if std::mem::replace(&mut self.phase, Phase::Serving) != Phase::Serving {
-                    let (epoch, leader, last_zxid) = (self.epoch, Some(self.leader), db.storage.last_zxid);
+                    let epoch = self.epoch;
+                    let leader = Some(self.leader);
+                    let last_zxid = db.storage.last_zxid;
                     let role = ServerRole::Following;
                     ctx.observe(ZooKeeperEvent::RoleChanged { role, epoch, leader, last_zxid });
                     clients.start_serving(epoch);

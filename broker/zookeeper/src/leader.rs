@@ -111,7 +111,8 @@ impl Leader {
 
     /// Pings the followers every half tick, checks the quorum every tick, and expires sessions.
     pub fn on_timer(&mut self, ctx: &mut Context, db: &mut Database) -> Result<(), Stop> {
-        let (now, config) = (ctx.now, ctx.config);
+        let now = ctx.now;
+        let config = ctx.config;
         if now >= self.ping_at {
             self.ping_at = config.timing.next(Periodic::ZooKeeperLeaderTick, config.tick_time / 2, now);
             self.disconnect(ctx, |learner| {
@@ -337,7 +338,9 @@ impl Leader {
     /// Commits the whole history, and gives every session a full timeout.
     fn start_broadcast(&mut self, ctx: &mut Context, db: &mut Database, clients: &mut Clients) {
         self.phase = Phase::Broadcast;
-        let (epoch, leader, last_zxid) = (self.epoch, Some(ctx.config.id), db.storage.last_zxid);
+        let epoch = self.epoch;
+        let leader = Some(ctx.config.id);
+        let last_zxid = db.storage.last_zxid;
         ctx.observe(ZooKeeperEvent::RoleChanged { role: ServerRole::Leading, epoch, leader, last_zxid });
         db.commit(ctx, last_zxid, clients, true);
         for (session, timeout_ms) in db.tree.sessions.iter() {

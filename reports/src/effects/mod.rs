@@ -302,10 +302,17 @@ fn level(effect: &RunEffect, report: &Report, limits: Limits) -> EffectLevel {
         Delay(kind) if kind.is_latency() => EffectLevel::Notable,
         Delay(_) => notable_from(NOTABLE_US),
         Behind if limits.has_max_lag => notable_from(NOTABLE_US),
-        _ if effect.wait == Some(WaitReason::ShutDown) => notable_from(NOTABLE_US),
-        _ if effect.is_permanent || effect.unit != EffectUnit::Microseconds => EffectLevel::Warning,
-        _ if effect.size > limits.max_unavailable_us.unwrap_or(WARNING_US) => EffectLevel::Warning,
-        _ => notable_from(NOTABLE_US),
+        _ => {
+            if effect.wait == Some(WaitReason::ShutDown) {
+                notable_from(NOTABLE_US)
+            } else if effect.is_permanent || effect.unit != EffectUnit::Microseconds {
+                EffectLevel::Warning
+            } else if effect.size > limits.max_unavailable_us.unwrap_or(WARNING_US) {
+                EffectLevel::Warning
+            } else {
+                notable_from(NOTABLE_US)
+            }
+        }
     }
 }
 
@@ -327,8 +334,13 @@ pub fn rank(effect: &RunEffect) -> impl Ord + use<> {
         EffectKind::NoCommits | EffectKind::Delay(_) if !effect.is_permanent => (7, None),
         EffectKind::Notice(kind) if !kind.is_harmful() => (6, None),
         EffectKind::NotChecked => (6, None),
-        _ if effect.unit == EffectUnit::Microseconds => (5, None),
-        _ => (4, None),
+        _ => {
+            if effect.unit == EffectUnit::Microseconds {
+                (5, None)
+            } else {
+                (4, None)
+            }
+        }
     };
     (effect.level, class, anomaly, effect.unit, Reverse((effect.is_permanent, effect.size)))
 }

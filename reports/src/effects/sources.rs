@@ -177,27 +177,36 @@ fn of_read_outage(partition: &str, availability: &Availability) -> RunEffect {
 
 /// Returns the part of an effect that one entry of `anomalies` is.
 pub(super) fn of_anomaly(loss: &ReportedAnomaly, report: &Report) -> RunEffect {
-    let (location, kind) = (loss.partition.as_str(), EffectKind::Anomaly(loss.anomaly));
-    let (topic, whole) = (EffectSubject::Topic(topic_of(location)), part(&Deployment, kind, 1, Times));
-    let own = match loss.anomaly {
-        _ if let Some(failure) = control_plane_failure(location) => whole.described(failure),
-        Anomaly::Failed if location == METADATA => whole.described("no controller was ever elected"),
-        _ if location == METADATA => whole.described(format!(
-            "the cluster lost its metadata, and {}",
-            counted(report.clients.acked, "acknowledged record")
-        )),
-        Anomaly::Lost if loss.effect == Some(EffectKind::EmptyOutput) => {
-            part(&topic, EffectKind::EmptyOutput, 1, Times).described("no output")
+    let location = loss.partition.as_str();
+    let kind = EffectKind::Anomaly(loss.anomaly);
+    let topic = EffectSubject::Topic(topic_of(location));
+    let whole = part(&Deployment, kind, 1, Times);
+    let own = if let Some(failure) = control_plane_failure(location) {
+        whole.described(failure)
+    } else {
+        match loss.anomaly {
+            Anomaly::Failed if location == METADATA => whole.described("no controller was ever elected"),
+            _ if location == METADATA => whole.described(format!(
+                "the cluster lost its metadata, and {}",
+                counted(report.clients.acked, "acknowledged record")
+            )),
+            Anomaly::Lost if loss.effect == Some(EffectKind::EmptyOutput) => {
+                part(&topic, EffectKind::EmptyOutput, 1, Times).described("no output")
+            }
+            Anomaly::Unavailable if location.contains('/') => part(&topic, kind, 1, EffectUnit::Partitions),
+            Anomaly::Unavailable => {
+                part(&Host(location.to_owned()), kind, 1, Times).described("left unavailable")
+            }
+            _ => {
+                if let Some(id) = location.strip_prefix("group ") {
+                    part(&EffectSubject::Group(id.to_owned()), kind, loss.count, EffectUnit::Offsets)
+                } else if !counts_records(loss) {
+                    part(&topic, kind, loss.count, EffectUnit::InternalRecords)
+                } else {
+                    part(&topic, loss.effect.unwrap_or(kind), loss.count, Records)
+                }
+            }
         }
-        Anomaly::Unavailable if location.contains('/') => part(&topic, kind, 1, EffectUnit::Partitions),
-        Anomaly::Unavailable => {
-            part(&Host(location.to_owned()), kind, 1, Times).described("left unavailable")
-        }
-        _ if let Some(id) = location.strip_prefix("group ") => {
-            part(&EffectSubject::Group(id.to_owned()), kind, loss.count, EffectUnit::Offsets)
-        }
-        _ if !counts_records(loss) => part(&topic, kind, loss.count, EffectUnit::InternalRecords),
-        _ => part(&topic, loss.effect.unwrap_or(kind), loss.count, Records),
     };
     RunEffect { cause: loss.cause, wait: loss.outage, ..own.because(loss.reason.clone()) }
 }
@@ -308,7 +317,8 @@ fn add_topics(report: &Report, parts: &mut Vec<RunEffect>) {
         );
     }
     for (name, topic) in &report.cluster.tiered_topics {
-        let (time, excess) = (topic.longest_upload_lag_us, tiered::size(topic.peak_excess_bytes));
+        let time = topic.longest_upload_lag_us;
+        let excess = tiered::size(topic.peak_excess_bytes);
         let uploads = part(&EffectSubject::Topic(name.clone()), EffectKind::NoUploads, time, Microseconds)
             .described(format!("no uploads for {}, {excess} of disk past retention", rounded_seconds(time)));
         parts.push(uploads.because("no retention deletes a local segment before its upload".to_owned()));
@@ -367,7 +377,7 @@ fn of_group(id: &str, group: &Group) -> [RunEffect; 4] {
     let subject = &EffectSubject::Group(id.to_owned());
     // A transactional application commits its results once.
     let repeated = if group.is_transactional { 0 } else { group.duplicates };
-    let errors = Vec::from_iter(group.failed_commits.keys().cloned()).join(", ");
+    let errors = group.failed_commits.keys().cloned().collect::<Vec<_>>().join(", ");
     let refusal = group.refused.values().next().map(|error| operations::refusal_reason(error));
     let stall_us = if group.is_overloaded { 0 } else { group.longest_stall_us() };
     [

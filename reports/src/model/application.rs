@@ -61,10 +61,12 @@ impl Stall {
             StallKind::Processing => "made no progress on",
             StallKind::Commit => "committed no offset of",
         };
-        let (partition, time) = (&self.partition, seconds(self.duration_us()));
-        let length = match self.is_resolved {
-            true => time,
-            false => format!("the last {time} and is stuck at offset {}", self.offset),
+        let partition = &self.partition;
+        let time = seconds(self.duration_us());
+        let length = if self.is_resolved {
+            time
+        } else {
+            format!("the last {time} and is stuck at offset {}", self.offset)
         };
         let reason = self.reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
         let others = match self.other_partitions {

@@ -150,7 +150,8 @@ pub struct Step {
 impl Step {
     /// Creates a step without offsets or epochs.
     pub fn new(event: u64, t_us: u64, node: &str, description: &str) -> Step {
-        let (node, description) = (node.to_owned(), description.to_owned());
+        let node = node.to_owned();
+        let description = description.to_owned();
         Step {
             event,
             t_us,

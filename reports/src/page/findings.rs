@@ -97,8 +97,8 @@ fn of_step(step: &Step) -> FindingEvent {
 
 fn harm(report: &Report) -> impl Iterator<Item = Finding> {
     report.effects.iter().filter_map(|effect| {
-        let losses = Vec::from_iter(anomalies_of(effect, report).map(|(_, loss)| loss));
-        let mut steps = Vec::from_iter(losses.iter().flat_map(|loss| &loss.responsible).map(of_cause));
+        let losses: Vec<_> = anomalies_of(effect, report).map(|(_, loss)| loss).collect();
+        let mut steps: Vec<_> = losses.iter().flat_map(|loss| &loss.responsible).map(of_cause).collect();
         steps.sort_by_key(|step| step.event);
         steps.dedup();
         let last = steps.last();
@@ -116,7 +116,8 @@ fn harm(report: &Report) -> impl Iterator<Item = Finding> {
 }
 
 fn of_cause(cause: &ResponsibleEvent) -> FindingEvent {
-    let (node, description) = (cause.subject.as_deref(), cause.action.as_str());
+    let node = cause.subject.as_deref();
+    let description = cause.action.as_str();
     FindingEvent {
         event: cause.event,
         t_us: cause.t_us,

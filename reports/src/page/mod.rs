@@ -191,8 +191,8 @@ pub fn suite(suite: &SuiteReport, out: &str) -> String {
     let text = render::suite(suite, out, &Style { has_details: true, width: 100, colour: false });
     let first = text.lines().next().unwrap_or_default();
     let (verdict, summary) = first.split_once("  ").unwrap_or((first, ""));
-    let configs = BTreeSet::from_iter(suite.items.iter().flat_map(|item| item.unmodelled.clone()));
-    let unmodelled = render::unmodelled::notice(&Vec::from_iter(configs));
+    let configs: BTreeSet<_> = suite.items.iter().flat_map(|item| item.unmodelled.clone()).collect();
+    let unmodelled = render::unmodelled::notice(&configs.into_iter().collect::<Vec<_>>());
     let data = SuiteData { unmodelled, verdict, summary, suite, out };
     page(
         &format!("{verdict}: {summary}"),
@@ -218,7 +218,8 @@ pub fn sweep(sweep: &SweepReport, about: &str) -> String {
         sweep: &'a SweepReport,
     }
     let (verdict, _, summary) = first_line(sweep);
-    let (labels, remarks) = (labels(&sweep.axes), sweep.cells.iter().map(remark).collect());
+    let labels = labels(&sweep.axes);
+    let remarks = sweep.cells.iter().map(remark).collect();
     let data = SweepData {
         unmodelled: render::unmodelled::notice(&sweep.unmodelled),
         verdict,
@@ -246,14 +247,17 @@ fn page(title: &str, data: &impl Serialize, text: &str, scripts: &[&str]) -> Str
 
 /// Fills in the template of a page that may send requests to its server. `style` is added to the style sheet.
 pub fn served(title: &str, data: &impl Serialize, scripts: &[&str], style: &str) -> String {
-    let (text, style) = ("This page needs JavaScript.", STYLE.to_owned() + style);
+    let text = "This page needs JavaScript.";
+    let style = STYLE.to_owned() + style;
     fill_page(title, data, scripts, [("text", text), ("style", &style), ("connect", "self")])
 }
 
 fn fill_page(title: &str, data: &impl Serialize, scripts: &[&str], others: [(&str, &str); 3]) -> String {
     let data = serde_json::to_string(data).expect("documents have string keys");
     // Only `<` could close the script element or open a comment, and in JSON it occurs only inside strings.
-    let (title, data, script) = (escaped(title), data.replace('<', "\\u003c"), scripts.concat());
+    let title = escaped(title);
+    let data = data.replace('<', "\\u003c");
+    let script = scripts.concat();
     let values = [[("title", &*title), ("data", &data), ("script", &script)], others].concat();
     fill(include_str!("page.html"), &values)
 }

@@ -114,8 +114,9 @@ impl Writer<'_> {
         self.recording.time_axis.get(point).map_or(self.end_us, |(_, t_us)| t_us)
     }
 
-    fn slice(&self, (pid, tid): (u32, u32), (from, to): (u32, Option<u32>), name: String) -> Event {
-        let (ts, end) = (self.time(from), to.map_or(self.end_us, |to| self.time(to)));
+    fn slice(&self, pid: u32, tid: u32, from: u32, to: Option<u32>, name: String) -> Event {
+        let ts = self.time(from);
+        let end = to.map_or(self.end_us, |to| self.time(to));
         Event {
             ph: "X",
             name,
@@ -134,7 +135,7 @@ impl Writer<'_> {
         let changes: Vec<(u32, i64)> = machine.state.changes().collect();
         for (index, (from, state)) in changes.iter().enumerate() {
             let to = changes.get(index + 1).map(|(to, _)| *to);
-            events.push(self.slice((pid, 1), (*from, to), State::name(*state).to_owned()));
+            events.push(self.slice(pid, 1, *from, to, State::name(*state).to_owned()));
         }
         let clients =
             [("acknowledged", &machine.acked), ("in flight", &machine.in_flight), ("read", &machine.read)];
@@ -148,11 +149,11 @@ impl Writer<'_> {
         for (index, committed) in partition.committed.iter().enumerate() {
             let is_match = |machine: &Machine| machine.node.is_some() && machine.node == committed.leader;
             let Some(leader) = self.recording.machines.iter().position(is_match) else { continue };
-            let (pid, to) =
-                (self.process(leader as u32), partition.committed.get(index + 1).map(|next| next.at));
+            let pid = self.process(leader as u32);
+            let to = partition.committed.get(index + 1).map(|next| next.at);
             events.push(named("thread_name", pid, tid, &partition.name));
             let name = format!("leader in epoch {}, ISR {:?}", committed.leader_epoch, committed.isr);
-            events.push(self.slice((pid, tid), (committed.at, to), name));
+            events.push(self.slice(pid, tid, committed.at, to, name));
         }
         events
     }

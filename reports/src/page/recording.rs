@@ -265,8 +265,8 @@ impl Recording {
             return self;
         }
         let resolution = end / Self::INTERVALS + 1;
-        let mut intervals = Vec::from_iter(self.time_axis.t_us.iter().map(|t_us| t_us / resolution));
-        let lines = Vec::from_iter(self.lines.iter().map(|line| line.at as usize));
+        let mut intervals: Vec<_> = self.time_axis.t_us.iter().map(|t_us| t_us / resolution).collect();
+        let lines: Vec<_> = self.lines.iter().map(|line| line.at as usize).collect();
         for (point, interval) in intervals.iter_mut().enumerate() {
             *interval += lines.partition_point(|line| *line < point) as i64;
         }
@@ -439,7 +439,8 @@ mod tests {
 
     #[test]
     fn a_long_recording_is_downsampled_and_keeps_its_truncations_and_lines() {
-        let (mut time_axis, mut end) = (TimeAxis::default(), Track::default());
+        let mut time_axis = TimeAxis::default();
+        let mut end = Track::default();
         for event in 0..200_000 {
             let truncated = if event < 50_010 { 0 } else { 5 };
             end.set(event as i64 - truncated, || time_axis.record(event, 10 * event));

@@ -26,7 +26,7 @@ pub(super) fn of_run(results: &AlertResults, style: &Style) -> String {
     }
     out.push('\n');
     out += &findings(results, style);
-    out += &not_evaluated(&Vec::from_iter(&results.alerts), style);
+    out += &not_evaluated(&results.alerts.iter().collect::<Vec<_>>(), style);
     for expectation in &results.expectations {
         let (label, tone) = match expectation.outcome {
             Outcome::AsExpected => ("as expected", Tone::Good),
@@ -70,7 +70,8 @@ fn of_harm(harm: &Harm, phases: u32, style: &Style) -> String {
 
 /// Formats a delay: `30s`, or `25s to 40s`.
 fn range(delay: AlertDelay) -> String {
-    let (min, max) = (whole_seconds(delay.min_us), whole_seconds(delay.max_us));
+    let min = whole_seconds(delay.min_us);
+    let max = whole_seconds(delay.max_us);
     if min == max { min } else { format!("{min} to {max}") }
 }
 
@@ -83,7 +84,7 @@ fn whole_seconds(us: u64) -> String {
 fn findings(results: &AlertResults, style: &Style) -> String {
     let mut out = String::new();
     let mut add = |label: &str, tone, describe: &dyn Fn(&Alert) -> Option<String>| {
-        let texts = Vec::from_iter(results.alerts.iter().filter_map(describe));
+        let texts: Vec<_> = results.alerts.iter().filter_map(describe).collect();
         if !texts.is_empty() {
             out += &labelled(label, tone, &texts.join(", "), style);
         }
@@ -99,7 +100,8 @@ fn findings(results: &AlertResults, style: &Style) -> String {
         name_if(alert, alert.state == AlertState::Pending && !alert.is_pending_at_end)
     });
     add("depends on phase", Tone::Warning, &|alert| {
-        let (fired, all) = (alert.firing_phases, results.scrape_phases);
+        let fired = alert.firing_phases;
+        let all = results.scrape_phases;
         if fired == 0 || fired >= all {
             return None;
         }
@@ -134,7 +136,7 @@ fn not_evaluated(alerts: &[&Alert], style: &Style) -> String {
     for (reason, names) in &reasons[..shown] {
         out += &labelled("not evaluated", Tone::Warning, &format!("{}: {reason}", names.join(", ")), style);
     }
-    let others = Vec::from_iter(reasons[shown..].iter().flat_map(|(_, names)| names).copied());
+    let others: Vec<_> = reasons[shown..].iter().flat_map(|(_, names)| names).copied().collect();
     if !others.is_empty() {
         let text = format!("{}: the JSON report has the reasons", others.join(", "));
         out += &labelled("not evaluated", Tone::Warning, &text, style);
@@ -149,9 +151,12 @@ type Incident<'a> = (String, &'a AlertResults);
 pub(super) fn of_suite(suite: &SuiteReport, style: &Style) -> String {
     let incidents = incidents(suite);
     let Some((_, first)) = incidents.first() else { return String::new() };
-    let (mut active, mut silent, mut lacking) = (Vec::new(), Vec::new(), Vec::new());
+    let mut active = Vec::new();
+    let mut silent = Vec::new();
+    let mut lacking = Vec::new();
     for alert in &first.alerts {
-        let in_runs = Vec::from_iter(incidents.iter().filter_map(|(_, results)| results.alert(&alert.name)));
+        let in_runs: Vec<_> =
+            incidents.iter().filter_map(|(_, results)| results.alert(&alert.name)).collect();
         if in_runs.iter().any(|own| matches!(own.state, AlertState::Fired | AlertState::Pending)) {
             active.push(alert.name.as_str());
         } else if let Some(unevaluated) = in_runs.iter().find(|own| own.state == AlertState::NotEvaluated) {
@@ -194,7 +199,7 @@ fn table(incidents: &[Incident<'_>], alerts: &[&str], style: &Style) -> String {
     let cells = incidents.iter().flat_map(|(_, results)| alerts.iter().map(|alert| cell(alert, results)));
     let cell_width = cells.map(|text| text.len()).fold(3, usize::max) + 1;
     let per_table = (style.width.saturating_sub(width + 2) / cell_width).max(1);
-    let numbered = Vec::from_iter(alerts.iter().copied().zip(1_usize..));
+    let numbered: Vec<_> = alerts.iter().copied().zip(1_usize..).collect();
     let mut out = String::new();
     for part in numbered.chunks(per_table) {
         let mut titles = format!("  {}", left("incident", width));

@@ -17,9 +17,10 @@ pub fn certificate(certificate: &Certificate, weaker: &[String], style: &Style) 
     let mut text = format!("{}: {sentence}\n", style.paint(tone, word));
     text.extend(weaker.iter().map(|how| format!("  x {how}\n")));
     let span_us = certificate.results.iter().map(|line| line.span_us).max().unwrap_or(0);
-    let (points, other) = match certificate.is_migration {
-        true => ("at every stage of the migration\n  in", "other"),
-        false => ("in every distinct cluster state\n  of", "later"),
+    let (points, other) = if certificate.is_migration {
+        ("at every stage of the migration\n  in", "other")
+    } else {
+        ("in every distinct cluster state\n  of", "later")
     };
     let index = format!(
         "  {}   seed {}   each fault injected {points} the first {}, lasting {} or as the file says; {other} or longer faults may do more harm",
@@ -59,10 +60,8 @@ pub fn certificate(certificate: &Certificate, weaker: &[String], style: &Style) 
 /// Describes the injection points and runs that were skipped or ended early as equivalent to earlier ones.
 fn shortcuts(certificate: &Certificate) -> String {
     let sum = |of: fn(&FaultTypeResult) -> u64| certificate.results.iter().map(of).sum::<u64>();
-    let (merged, joined) = (
-        counted(sum(|line| line.skipped_points), "injection point"),
-        counted(sum(|line| line.converged_runs), "run"),
-    );
+    let merged = counted(sum(|line| line.skipped_points), "injection point");
+    let joined = counted(sum(|line| line.converged_runs), "run");
     let gaps = if certificate.is_complete() { "" } else { "; +: incomplete" };
     format!("  equivalent to earlier ones: {merged} skipped, {joined} ended early{gaps}")
 }
@@ -90,18 +89,20 @@ fn headline(certificate: &Certificate) -> (&'static str, Tone, String) {
     if let Some(outage) = worst {
         return ("WARNING", Tone::Warning, describe(outage));
     }
-    match certificate.is_complete() {
-        true if lines.iter().any(|line| line.dropped_records > 0) => (
-            "WARNING",
-            Tone::Warning,
-            "no guarantee is broken, but records can be lost unsent or deleted early".to_owned(),
-        ),
-        true => ("PASS", Tone::Good, "none of these faults loses, duplicates or reorders records".to_owned()),
-        false => (
+    if !certificate.is_complete() {
+        (
             "INCONCLUSIVE",
             Tone::Warning,
             "no anomaly was found, but not all injection points were tried".to_owned(),
-        ),
+        )
+    } else if lines.iter().any(|line| line.dropped_records > 0) {
+        (
+            "WARNING",
+            Tone::Warning,
+            "no guarantee is broken, but records can be lost unsent or deleted early".to_owned(),
+        )
+    } else {
+        ("PASS", Tone::Good, "none of these faults loses, duplicates or reorders records".to_owned())
     }
 }
 

@@ -101,7 +101,9 @@ fn reduction(change: &AdvisedChange, effect: &RunEffect, first: &Reduction, repo
 
 /// Returns the changes for the summary: the first one for each effect, and then the other remedies.
 pub(crate) fn best(report: &Report) -> Vec<&AdvisedChange> {
-    let (mut first, mut others, mut covered) = (Vec::new(), Vec::new(), Vec::new());
+    let mut first = Vec::new();
+    let mut others = Vec::new();
+    let mut covered = Vec::new();
     for change in report.changes.iter().filter(|change| change.status <= ChangeStatus::Inconclusive) {
         let mut effects = change.effects.clone();
         if change.status == ChangeStatus::Remedy {

@@ -108,7 +108,8 @@ fn aligned(rows: &[Row], style: &Style) -> String {
 /// Renders the trace lines around `point`, and marks the latest one that has happened.
 fn lines(recording: &Recording, point: u32, style: &Style) -> String {
     let past = recording.lines.partition_point(|line| line.at <= point);
-    let (from, to) = (past.saturating_sub(AROUND.0), (past + AROUND.1).min(recording.lines.len()));
+    let from = past.saturating_sub(AROUND.0);
+    let to = (past + AROUND.1).min(recording.lines.len());
     let line = |index: usize| {
         let line = &recording.lines[index];
         let (event, t_us) = recording.time_axis.get(line.at).unwrap_or_default();

@@ -110,7 +110,7 @@ fn table(result: &Confirmation, style: &Style) -> String {
     let width = |column: usize| rows.iter().map(|(cells, _)| columns(&cells[column])).max().unwrap_or(0);
     let mut out = String::new();
     for (cells, agrees) in &rows {
-        let line = String::from_iter((0..3).map(|column| left(&cells[column], width(column) + 2)));
+        let line: String = (0..3).map(|column| left(&cells[column], width(column) + 2)).collect();
         out += &format!("{} {line}{}\n", mark(*agrees, style), cells[3]);
     }
     out
@@ -138,7 +138,7 @@ fn verdicts(runs: &[SimulatedVerdict]) -> String {
     }
     let text =
         |(word, count): (String, usize)| if count == runs.len() { word } else { format!("{count} {word}") };
-    Vec::from_iter(counts.into_iter().map(text)).join(", ")
+    counts.into_iter().map(text).collect::<Vec<_>>().join(", ")
 }
 
 fn label(quantity: Quantity) -> &'static str {
@@ -168,17 +168,14 @@ fn range(min: String, max: String) -> String {
 }
 
 fn cells(measure: &ComparedMeasure) -> [String; 4] {
-    let size = |value: u64| match measure.quantity.is_outage() {
-        true => seconds(value),
-        false => value.to_string(),
-    };
+    let size = |value: u64| if measure.quantity.is_outage() { seconds(value) } else { value.to_string() };
     let range = range(size(measure.min), size(measure.max));
     [printable(&measure.subject), label(measure.quantity).to_owned(), size(measure.real), range]
 }
 
 /// Renders the states of the partitions, beginning with those that differ most.
 fn partitions(result: &Confirmation, style: &Style) -> String {
-    let mut changed = Vec::from_iter(&result.partitions);
+    let mut changed: Vec<_> = result.partitions.iter().collect();
     if changed.is_empty() {
         return "\n  no leader or ISR has changed\n".to_owned();
     }
@@ -208,8 +205,8 @@ fn partitions(result: &Confirmation, style: &Style) -> String {
 
 fn states(states: &[LeaderAndIsr]) -> String {
     let text = |LeaderAndIsr(leader, isr): &LeaderAndIsr| {
-        let isr = Vec::from_iter(isr.iter().map(i32::to_string)).join(",");
+        let isr = isr.iter().map(i32::to_string).collect::<Vec<_>>().join(",");
         format!("{}[{isr}]", leader.map_or("none".to_owned(), |id| id.to_string()))
     };
-    Vec::from_iter(states.iter().map(text)).join(" -> ")
+    states.iter().map(text).collect::<Vec<_>>().join(" -> ")
 }

@@ -44,7 +44,7 @@ pub(super) fn missing_reports(external: &ExternalClients) -> Vec<(&'static str, 
     let mut missing = Vec::new();
     for (path, topics, unknown) in reports {
         if !topics.is_empty() {
-            let topics = list(&Vec::from_iter(topics.iter().map(String::as_str)));
+            let topics = list(&topics.iter().map(String::as_str).collect::<Vec<_>>());
             missing.push((path, format!("not seen without POST {path}: {unknown} ({topics})")));
         }
     }

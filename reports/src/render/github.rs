@@ -69,7 +69,8 @@ fn failing(suite: &SuiteReport) -> Vec<(String, &FailureDetails)> {
 
 fn row(seeds: &SeedFailovers) -> String {
     let waits = seeds.unavailable_us.map(|waits| [waits.p50, waits.p99, waits.max].map(seconds).join(" | "));
-    let (name, waits) = (code(&seeds.name()), waits.as_deref().unwrap_or("- | - | -"));
+    let name = code(&seeds.name());
+    let waits = waits.as_deref().unwrap_or("- | - | -");
     format!("| {name} | {} | {} | {} | {waits} |\n", seeds.runs, seeds.count, seeds.unclean)
 }
 

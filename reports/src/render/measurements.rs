@@ -8,7 +8,7 @@ use crate::time::seconds;
 
 /// Returns one sentence for each measurement.
 pub(crate) fn lines(report: &Report) -> Vec<String> {
-    let mut lines = Vec::from_iter(written_records(report));
+    let mut lines: Vec<_> = written_records(report).into_iter().collect();
     for (group, stall) in report.stalls() {
         lines.push(match stall.recurrences {
             0 => stall.describe(group),
@@ -35,9 +35,8 @@ pub(crate) fn lines(report: &Report) -> Vec<String> {
 /// Returns what a scenario with these features asks about, although it is no harm: the results of queries, and the
 /// state of flows, share groups, tiered topics, external clients and a migration.
 pub(crate) fn results(report: &Report) -> Vec<String> {
-    let mut lines = Vec::from_iter(
-        report.clients.streams.values().flat_map(|stream| &stream.query_results).map(query_result),
-    );
+    let mut lines: Vec<_> =
+        report.clients.streams.values().flat_map(|stream| &stream.query_results).map(query_result).collect();
     lines.extend(mirroring::lines(report).into_iter().map(|(label, text)| format!("{label} {text}")));
     lines.extend(report.clients.share_groups.iter().map(|(id, group)| share_group(id, group)));
     lines.extend(tiered::lines(report));
@@ -47,9 +46,10 @@ pub(crate) fn results(report: &Report) -> Vec<String> {
 }
 
 fn group_lines(name: &str, group: &Group) -> Vec<String> {
-    let mut lines = Vec::from_iter(rebalances(name, group));
+    let mut lines: Vec<_> = rebalances(name, group).into_iter().collect();
     if group.max_lag.records > 0 {
-        let (most, at) = (counted(group.max_lag.records, "record"), seconds(group.max_lag.t_us));
+        let most = counted(group.max_lag.records, "record");
+        let at = seconds(group.max_lag.t_us);
         let mut line = format!("group {name} lag: at most {most} (at {at}), {} at the end", group.final_lag);
         if let Some(count) = group.final_lag_without_records {
             line += &format!(

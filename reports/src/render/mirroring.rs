@@ -10,7 +10,7 @@ const MAX_OFFSETS: usize = 3;
 /// Returns the lines of the summary, each with its label.
 pub(crate) fn lines(report: &Report) -> Vec<(&'static str, String)> {
     let Some(mirroring) = &report.cluster.mirroring else { return Vec::new() };
-    let mut lines = Vec::from_iter(mirroring.flows.iter().flat_map(flow).map(|text| ("mirror", text)));
+    let mut lines: Vec<_> = mirroring.flows.iter().flat_map(flow).map(|text| ("mirror", text)).collect();
     for site in &mirroring.lost_sites {
         let text = format!(
             "{} was lost at {}; recovery point: {}",
@@ -43,16 +43,11 @@ fn flow(flow: &MirrorFlow) -> Vec<String> {
         first += &format!("; {} lacked at most {records}, for up to {}", flow.to, seconds(age_us));
     }
     let groups = flow.offsets.iter().map(|(id, offsets)| {
-        match offsets.iter().any(|offset| offset.translated.is_some()) {
-            true => {
-                let repeats = counted(offsets.iter().map(|offset| offset.repeats).sum(), "record");
-                format!("group {id} would read {repeats} again on {}: {}", flow.to, translations(offsets))
-            }
-            false => format!(
-                "group {id} would start by auto.offset.reset on {}: {}",
-                flow.to,
-                translations(offsets)
-            ),
+        if offsets.iter().any(|offset| offset.translated.is_some()) {
+            let repeats = counted(offsets.iter().map(|offset| offset.repeats).sum(), "record");
+            format!("group {id} would read {repeats} again on {}: {}", flow.to, translations(offsets))
+        } else {
+            format!("group {id} would start by auto.offset.reset on {}: {}", flow.to, translations(offsets))
         }
     });
     let differences = flow.config_differences.iter().map(difference);
@@ -60,10 +55,15 @@ fn flow(flow: &MirrorFlow) -> Vec<String> {
 }
 
 fn translations(offsets: &[TranslatedOffset]) -> String {
-    let mut parts = Vec::from_iter(offsets.iter().take(MAX_OFFSETS).map(|position| {
-        let translated = position.translated.map_or("no offset".to_owned(), |offset| offset.0.to_string());
-        format!("{} {} -> {translated}", position.partition, position.committed.0)
-    }));
+    let mut parts: Vec<_> = offsets
+        .iter()
+        .take(MAX_OFFSETS)
+        .map(|position| {
+            let translated =
+                position.translated.map_or("no offset".to_owned(), |offset| offset.0.to_string());
+            format!("{} {} -> {translated}", position.partition, position.committed.0)
+        })
+        .collect();
     if offsets.len() > MAX_OFFSETS {
         parts.push(format!("and {} more", offsets.len() - MAX_OFFSETS));
     }

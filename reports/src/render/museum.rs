@@ -5,7 +5,8 @@ use crate::model::{DefectResult, MuseumReport};
 
 /// Renders a museum report for the terminal.
 pub fn museum(report: &MuseumReport, style: &Style) -> String {
-    let (caught, all) = (report.caught(), report.defects.len());
+    let caught = report.caught();
+    let all = report.defects.len();
     let (word, tone) = if caught == all { ("PASS", Tone::Good) } else { ("FAIL", Tone::Bad) };
     let mut text = format!("{}  {caught} of {all} known defects caught\n\n", style.paint(tone, word));
     let width = report.defects.iter().map(|row| columns(&row.name)).max().unwrap_or(0).max(6);
@@ -61,7 +62,8 @@ fn line(row: &DefectResult, width: usize, has_campaigns: bool, style: &Style) ->
     } else {
         String::new()
     };
-    let (id, name) = (left(&row.defect, 4), left(&printable(&row.name), width));
+    let id = left(&row.defect, 4);
+    let name = left(&printable(&row.name), width);
     let check = row.first_check.as_deref().unwrap_or("-");
     format!("  {id}  {name}  {directed}  {control}{random}  {check}\n")
 }

@@ -72,7 +72,8 @@ fn dropped(report: &Report) -> impl Iterator<Item = Entry> {
 /// election and event, and the truncation that removed the records.
 fn of_anomaly(loss: &ReportedAnomaly, report: &Report) -> Vec<Entry> {
     let responsible = |step: &ResponsibleEvent| {
-        let (node, description) = (step.subject.as_deref(), step.action.as_str());
+        let node = step.subject.as_deref();
+        let description = step.action.as_str();
         entry(step.t_us, Some(step.event), node.unwrap_or(&loss.partition), description.to_owned())
     };
     let is_injection = |step: &&ResponsibleEvent| report.faults.iter().any(|fault| fault.event == step.event);
@@ -95,10 +96,12 @@ fn of_anomaly(loss: &ReportedAnomaly, report: &Report) -> Vec<Entry> {
         truncation.partition == loss.partition && overlaps && truncation.event >= since
     });
     entries.extend(truncation.map(|truncation| {
-        let (partition, [first, last]) = (&truncation.partition, truncation.offsets);
-        let text = match truncation.is_recovery {
-            true => format!("recovers {partition} without offsets {first} to {last}"),
-            false => format!("truncates {partition}: offsets {first} to {last} are removed"),
+        let partition = &truncation.partition;
+        let [first, last] = truncation.offsets;
+        let text = if truncation.is_recovery {
+            format!("recovers {partition} without offsets {first} to {last}")
+        } else {
+            format!("truncates {partition}: offsets {first} to {last} are removed")
         };
         Entry { tone: Tone::Bad, ..entry(truncation.t_us, Some(truncation.event), &truncation.node, text) }
     }));

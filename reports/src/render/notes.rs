@@ -30,7 +30,7 @@ pub(super) fn rows(report: &Report, shown: &str, has_details: bool) -> Vec<Row> 
         let message = Some(check_summary(check)).filter(|message| message != shown).unwrap_or_default();
         add("  x ", Tone::Bad, format!("{}{note}   {message}", check.name));
     }
-    let others = Vec::from_iter(violated.iter().skip(limit).map(|check| check.name.as_str()));
+    let others: Vec<_> = violated.iter().skip(limit).map(|check| check.name.as_str()).collect();
     if !others.is_empty() {
         add("  x ", Tone::Bad, format!("also violated: {}", operations::list(&others)));
     }
@@ -39,13 +39,16 @@ pub(super) fn rows(report: &Report, shown: &str, has_details: bool) -> Vec<Row> 
             add("  x ", Tone::Bad, summary.clone());
         }
     }
-    let gaps = match (report.verdict, report.outcome) {
-        _ if report.has_unaccepted_harm() => report.inconclusive_reasons(),
-        (Verdict::Inconclusive, _) | (_, Outcome::Inconclusive) => report.run.reasons.clone(),
-        (_, Outcome::Unexpected) if report.run.expected.verdict != Verdict::Pass => {
-            Vec::from_iter(report.run.reasons.last().cloned())
+    let gaps = if report.has_unaccepted_harm() {
+        report.inconclusive_reasons()
+    } else {
+        match (report.verdict, report.outcome) {
+            (Verdict::Inconclusive, _) | (_, Outcome::Inconclusive) => report.run.reasons.clone(),
+            (_, Outcome::Unexpected) if report.run.expected.verdict != Verdict::Pass => {
+                report.run.reasons.last().cloned().into_iter().collect::<Vec<_>>()
+            }
+            _ => Vec::new(),
         }
-        _ => Vec::new(),
     };
     let fixes = if gaps.is_empty() { Vec::new() } else { fixes(report) };
     for gap in gaps {
@@ -130,13 +133,12 @@ fn fixes(report: &Report) -> Vec<&'static str> {
     }
     let cut =
         if report.run.expected.accepts_unfired { None } else { report.run.operations.cut_short.first() };
-    let cut = cut.map(|_| match report.run.operations.never_ready.is_empty() {
-        true => "give the run a longer [[phase]], or set [expect] unfired = \"accepted\"",
-        false => {
+    let cut = cut.map(|_| if report.run.operations.never_ready.is_empty() {
+"give the run a longer [[phase]], or set [expect] unfired = \"accepted\""
+} else {
             "remove what keeps it from becoming ready; if the stuck rollout is the expected result, set [expect] \
              unfired = \"accepted\""
-        }
-    });
+        });
     let mut remedies: Vec<&str> = Vec::new();
     for remedy in unfired.chain(cut).chain(missed).chain(cut_short) {
         if !remedies.contains(&remedy) {

@@ -16,7 +16,7 @@ pub(crate) fn migration(report: &Report) -> Option<String> {
         .migration
         .iter()
         .map(|stage| format!("{} {}", stage.name, seconds(stage.at_us)));
-    let stages = Vec::from_iter(stages);
+    let stages: Vec<_> = stages.into_iter().collect();
     if stages.is_empty() {
         return None;
     }
@@ -25,7 +25,8 @@ pub(crate) fn migration(report: &Report) -> Option<String> {
 
 /// Returns the notes about pending consequences, the faults that the settle phase undid, and those that stayed.
 pub(crate) fn notes(report: &Report) -> Vec<String> {
-    let (operations, mut notes) = (&report.run.operations, Vec::new());
+    let operations = &report.run.operations;
+    let mut notes = Vec::new();
     if !operations.pending.is_empty() {
         notes.push(format!(
             "the run ended before {}; a longer run may show more",
@@ -43,9 +44,12 @@ pub(crate) fn notes(report: &Report) -> Vec<String> {
 
 /// Describes how a re-created topic differs from the declared one.
 pub(crate) fn describe_recreation(topic: &RecreatedTopic) -> String {
-    let size = |count: u32, noun, declared: u32| match count == declared {
-        true => counted(count.into(), noun),
-        false => format!("{} instead of {declared}", counted(count.into(), noun)),
+    let size = |count: u32, noun, declared: u32| {
+        if count == declared {
+            counted(count.into(), noun)
+        } else {
+            format!("{} instead of {declared}", counted(count.into(), noun))
+        }
     };
     let configs: Vec<&str> = topic.lost_configs.iter().map(String::as_str).collect();
     let without =
@@ -175,10 +179,10 @@ fn describe_faults(report: &Report, ids: &[String]) -> Option<String> {
 }
 
 pub(super) fn list(items: &[&str]) -> String {
+    if items.len() > MAX_LISTED {
+        return format!("{} and {} more", items[..MAX_LISTED].join(", "), items.len() - MAX_LISTED);
+    }
     match items {
-        _ if items.len() > MAX_LISTED => {
-            format!("{} and {} more", items[..MAX_LISTED].join(", "), items.len() - MAX_LISTED)
-        }
         [others @ .., last] if !others.is_empty() => format!("{} and {last}", others.join(", ")),
         _ => items.concat(),
     }

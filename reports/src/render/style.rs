@@ -32,14 +32,17 @@ pub(crate) enum Tone {
 impl Style {
     /// Returns `text` in the colour of `tone`, or unchanged if colours are off.
     pub(super) fn paint(&self, tone: Tone, text: &str) -> String {
-        let code = match tone {
-            _ if !self.colour => return text.to_owned(),
-            Tone::Plain => return text.to_owned(),
-            Tone::Good => "32",
-            Tone::Bad => "31",
-            Tone::Warning => "33",
-            Tone::Faint => "2",
-            Tone::Strong => "1",
+        let code = if !self.colour {
+            return text.to_owned();
+        } else {
+            match tone {
+                Tone::Plain => return text.to_owned(),
+                Tone::Good => "32",
+                Tone::Bad => "31",
+                Tone::Warning => "33",
+                Tone::Faint => "2",
+                Tone::Strong => "1",
+            }
         };
         format!("\u{1b}[{code}m{text}\u{1b}[0m")
     }

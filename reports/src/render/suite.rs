@@ -105,8 +105,10 @@ fn first_line(report: &SuiteReport, as_expected: (&str, Tone), style: &Style) ->
 
 /// Returns the label of a run that had a violation or harm that its scenario expects or accepts.
 fn expected_label(item: &SuiteItem) -> Option<&'static str> {
+    if item.kind() != ItemKind::AsExpected {
+        return None;
+    }
     match item.verdict {
-        _ if item.kind() != ItemKind::AsExpected => None,
         Verdict::Violation => Some(EXPECTED_VIOLATION),
         Verdict::Harm => Some("HARM"),
         _ => None,
@@ -211,7 +213,8 @@ fn not_as_expected(report: &SuiteReport, out: &str, style: &Style) -> String {
             ItemKind::Inconclusive => ("inconclusive", Tone::Warning),
             ItemKind::AsExpected => ("as expected", Tone::Good),
         };
-        let (key, word) = (printable(&item.key), style.paint(tone, word));
+        let key = printable(&item.key);
+        let word = style.paint(tone, word);
         text.push_str(&format!("  {key}   {word}, verdict {}, exit code {}\n", item.verdict, item.exit_code));
         if let Some(failure) = &item.failure {
             text.push_str(&style.wrapped("    ", Tone::Plain, &failure.headline));

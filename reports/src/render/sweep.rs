@@ -62,12 +62,16 @@ pub(crate) fn first_line(report: &SweepReport) -> (&'static str, Tone, String) {
     };
     let pareto_optimal =
         measured - report.cells.iter().filter(|cell| cell.dominated_by.is_some()).count() as u64;
+    if violated > 0 {
+        return ("FAIL", Tone::Bad, format!("a check was violated in {violated} of {all}"));
+    }
+    if inconclusive > 0 {
+        return ("INCONCLUSIVE", Tone::Warning, format!("{inconclusive} of {all} cannot be compared"));
+    }
+    if measured == 0 {
+        return ("INCONCLUSIVE", Tone::Warning, "no configuration was run".to_owned());
+    }
     match report.cells.iter().filter(has_anomaly).count() {
-        _ if violated > 0 => ("FAIL", Tone::Bad, format!("a check was violated in {violated} of {all}")),
-        _ if inconclusive > 0 => {
-            ("INCONCLUSIVE", Tone::Warning, format!("{inconclusive} of {all} cannot be compared"))
-        }
-        _ if measured == 0 => ("INCONCLUSIVE", Tone::Warning, "no configuration was run".to_owned()),
         0 => ("PASS", Tone::Good, format!("no anomalies in {all}; {pareto_optimal} Pareto-optimal")),
         affected => (
             "HARM",
@@ -229,9 +233,12 @@ pub fn csv(report: &SweepReport) -> String {
         fields.extend([&cell.reason, &cell.command].map(|text| text.clone().unwrap_or_default()));
         fields
     };
-    let quoted = |field: String| match field.contains([',', '"', '\n', '\r']) {
-        true => format!("\"{}\"", field.replace('"', "\"\"")),
-        false => field,
+    let quoted = |field: String| {
+        if field.contains([',', '"', '\n', '\r']) {
+            format!("\"{}\"", field.replace('"', "\"\""))
+        } else {
+            field
+        }
     };
     let line = |fields: Vec<String>| fields.into_iter().map(quoted).collect::<Vec<_>>().join(",") + "\n";
     std::iter::once(titles).chain(report.cells.iter().map(row)).map(line).collect()

@@ -204,7 +204,8 @@ fn column_width(title: &str, cells: impl Iterator<Item = String>, limit: usize) 
 
 /// Puts one serious effect of each kind before the others, so that several of one kind cannot hide the rest.
 fn screen_order(effects: &[RunEffect]) -> Vec<&RunEffect> {
-    let (mut first, mut rest) = (Vec::<&RunEffect>::new(), Vec::new());
+    let mut first = Vec::<&RunEffect>::new();
+    let mut rest = Vec::new();
     for effect in effects {
         if effect.level <= EffectLevel::Warning && first.iter().all(|shown| shown.kind != effect.kind) {
             first.push(effect);
@@ -308,7 +309,7 @@ fn acceptance(report: &Report) -> Option<String> {
     for effect in seeds::others(report).iter().flat_map(|other| &other.effects) {
         found.extend(effect.kind.anomaly().filter(|anomaly| anomaly.is_harm()));
     }
-    let words = Vec::from_iter(found.iter().map(|anomaly| anomaly.name()));
+    let words: Vec<_> = found.iter().map(|anomaly| anomaly.name()).collect();
     if !report.has_unaccepted_harm() {
         return None;
     }
@@ -337,7 +338,8 @@ fn footer(report: &Report, path: Option<&str>, style: &Style) -> String {
 
 /// Renders a labelled command or path. A long one continues after a backslash, so that a shell still accepts it.
 fn command(label: &str, text: &str, style: &Style) -> String {
-    let (label, mut text) = (format!("  {label:<6}  "), printable(text));
+    let label = format!("  {label:<6}  ");
+    let mut text = printable(text);
     let room = style.width.saturating_sub(label.len() + 1);
     if !style.has_details && columns(&text) > room + 1 {
         let breaks = text.match_indices([' ', '/']).map(|(at, _)| at + 1);

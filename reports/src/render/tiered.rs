@@ -44,9 +44,10 @@ fn topic(name: &str, topic: &TieredTopic) -> String {
 fn stall(all: &[RemoteReadStall]) -> Option<String> {
     let (RemoteReadStall { client_id, partition, duration_us, timeouts, errors }, others) =
         all.split_first()?;
-    let reason = match timeouts >= errors {
-        true => format!("{} exceeded remote.fetch.max.wait.ms", counted(*timeouts, "remote read")),
-        false => format!("{} failed with UNKNOWN_SERVER_ERROR", counted(*errors, "remote read")),
+    let reason = if timeouts >= errors {
+        format!("{} exceeded remote.fetch.max.wait.ms", counted(*timeouts, "remote read"))
+    } else {
+        format!("{} failed with UNKNOWN_SERVER_ERROR", counted(*errors, "remote read"))
     };
     let more = if !others.is_empty() {
         Some(format!("; {} stalled too", counted(others.len() as u64, "other consumer")))

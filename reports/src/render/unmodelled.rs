@@ -19,6 +19,6 @@ pub(crate) fn notice(configs: &[String]) -> Option<String> {
 
     Some(format!(
         "{}. The result ignores {these}, so a real cluster may behave differently.",
-        Vec::from_iter(names).join(", ")
+        names.into_iter().collect::<Vec<_>>().join(", ")
     ))
 }

@@ -119,10 +119,13 @@ fn shortfall(report: &Report) -> String {
         Some(fault) if !report.run.expected.accepts_unfired => {
             format!("fault `{}` did not take effect", fault.id)
         }
-        _ if report.run.end_reason != EndReason::Settled => {
-            "the run ended before the cluster had recovered".to_owned()
+        _ => {
+            if report.run.end_reason != EndReason::Settled {
+                "the run ended before the cluster had recovered".to_owned()
+            } else {
+                "the run did not test what the scenario requires".to_owned()
+            }
         }
-        _ => "the run did not test what the scenario requires".to_owned(),
     }
 }
 
@@ -206,8 +209,8 @@ fn scope(report: &Report) -> &'static str {
 
 /// Makes each form of a text name the reports that the applications of `serve` have not made.
 fn with_missing_reports(texts: Vec<String>, report: &Report) -> Vec<String> {
-    let paths =
-        Vec::from_iter(external::missing_reports(&report.clients.external).into_iter().map(|(path, _)| path));
+    let paths: Vec<_> =
+        external::missing_reports(&report.clients.external).into_iter().map(|(path, _)| path).collect();
     if paths.is_empty() {
         return texts;
     }

@@ -98,7 +98,8 @@ fn suite() {
 fn a_suite_compares_the_failovers_of_its_seeds() {
     let run = |seed: u64, waited_us| {
         let mut report = support::pass();
-        (report.run.seed, report.cluster.failovers[0].unavailable_us) = (Seed(seed), Some(waited_us));
+        report.run.seed = Seed(seed);
+        report.cluster.failovers[0].unavailable_us = Some(waited_us);
         report.summarize_failovers();
         SuiteItem::of(&report, String::new())
     };
@@ -318,8 +319,9 @@ fn an_expected_loss_or_violation_does_not_begin_with_pass() {
     assert!(unwrapped(&report, false).starts_with("HARM  topic orders: 61 records duplicated, as expected"));
 
     let mut report = support::violation();
-    (report.run.expected.verdict, report.outcome, report.exit_code) =
-        (Verdict::Violation, Outcome::AsExpected, 0);
+    report.run.expected.verdict = Verdict::Violation;
+    report.outcome = Outcome::AsExpected;
+    report.exit_code = 0;
     assert!(unwrapped(&report, false).starts_with("EXPECTED VIOLATION  61 records"));
 }
 
@@ -338,7 +340,8 @@ fn accepted_harm_does_not_begin_with_pass() {
 #[test]
 fn the_remedy_and_the_json_say_duplicated() {
     let mut report = support::permitted_loss();
-    (report.run.expected.verdict, report.outcome) = (Verdict::Pass, Outcome::Unexpected);
+    report.run.expected.verdict = Verdict::Pass;
+    report.outcome = Outcome::Unexpected;
     report.anomalies[0].anomaly = Anomaly::Duplicated;
     let text = unwrapped(&report, true);
     assert!(text.contains("accept = [\"duplicated\"]"), "{text}");
@@ -348,7 +351,8 @@ fn the_remedy_and_the_json_say_duplicated() {
 #[test]
 fn sends_without_a_response_have_an_unknown_outcome() {
     let mut report = support::pass();
-    (report.clients.failed, report.clients.indeterminate) = (122, 660);
+    report.clients.failed = 122;
+    report.clients.indeterminate = 660;
     assert!(unwrapped(&report, true).contains("122 failed, 660 with unknown outcome"));
 }
 

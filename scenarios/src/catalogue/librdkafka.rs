@@ -55,7 +55,9 @@ pub struct Property {
 pub fn properties() -> impl Iterator<Item = Property> {
     include_str!("librdkafka.tsv").lines().skip(1).filter_map(|line| {
         let mut cells = line.split('\t');
-        let (name, range, default) = (cells.next()?, cells.next()?, cells.next()?);
+        let name = cells.next()?;
+        let range = cells.next()?;
+        let default = cells.next()?;
         let range = range.split_once("..").and_then(|(min, max)| min.parse().ok().zip(max.parse().ok()));
         Some(Property { name, range, default: (default != "-").then_some(default) })
     })

@@ -66,11 +66,12 @@ impl ConfigKind {
                 _ => Err(InvalidValue { expected: "`0`, `1` or `all`".to_owned() }),
             },
             ConfigKind::OffsetReset => {
-                match matches!(text, "latest" | "earliest" | "none") || by_duration(text).is_some() {
-                    true => Ok(text.to_owned()),
-                    false => Err(InvalidValue {
+                if matches!(text, "latest" | "earliest" | "none") || by_duration(text).is_some() {
+                    Ok(text.to_owned())
+                } else {
+                    Err(InvalidValue {
                         expected: "one of latest, earliest, none, or as by_duration:P1DT2H30M".to_owned(),
-                    }),
+                    })
                 }
             }
             ConfigKind::List => {

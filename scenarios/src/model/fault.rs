@@ -36,7 +36,9 @@ impl Fault {
     /// Creates a fault that has no phase and no source text. Its id is empty and is not printed; set one
     /// before adding the fault to a [`Scenario`](super::Scenario).
     pub fn new(trigger: Trigger, action: FaultAction, duration: Option<Micros>) -> Fault {
-        let (id, duration, span) = (String::new(), duration.map(Value::Fixed), Span::default());
+        let id = String::new();
+        let duration = duration.map(Value::Fixed);
+        let span = Span::default();
         Fault {
             id,
             phase: None,

@@ -361,7 +361,8 @@ mod tests {
             include_str!("../../tests/all-keys-zookeeper.toml"),
             include_str!("../../tests/all-keys-clusters.toml"),
         ];
-        let (mut seen, mut expected) = (BTreeSet::new(), BTreeSet::new());
+        let mut seen = BTreeSet::new();
+        let mut expected = BTreeSet::new();
         // Only `serve` accepts this fault, and its tests use these keys.
         let served = "fault = [{ expire = { group = 'g', client_id = 'c', transaction = 't' } }]";
         for text in texts.into_iter().chain([served]) {

@@ -96,7 +96,8 @@ fn comparison(scanner: &mut Scanner<'_>) -> Parsed<Condition> {
         reinterpret_as_controllers(&mut scanner.references[named..]);
     }
     let range = scanner.since(start);
-    let (left_type, right_type) = (type_of(&left), type_of(&right));
+    let left_type = type_of(&left);
+    let right_type = type_of(&right);
     if !comparable(left_type, right_type) {
         let message = format!("{} cannot be compared with {}", left_type.name(), right_type.name());
         return Err(scanner.error(range, message));

@@ -141,17 +141,20 @@ impl Reader<'_> {
         let mut escaped = false;
         while let Some(c) = self.peek() {
             self.at += c.len_utf8();
-            match c {
-                _ if escaped => escaped = false,
-                '\\' => escaped = true,
-                '"' => {
-                    let source = &self.text[start..self.at];
-                    return serde_json::from_str(source).map_err(|_| {
-                        Diagnostic::error("scn::syntax", "this is not a JSON string")
-                            .at(Span::new(start, self.at), "")
-                    });
+            if escaped {
+                escaped = false;
+            } else {
+                match c {
+                    '\\' => escaped = true,
+                    '"' => {
+                        let source = &self.text[start..self.at];
+                        return serde_json::from_str(source).map_err(|_| {
+                            Diagnostic::error("scn::syntax", "this is not a JSON string")
+                                .at(Span::new(start, self.at), "")
+                        });
+                    }
+                    _ => {}
                 }
-                _ => {}
             }
         }
         Err(Diagnostic::error("scn::syntax", "this string is not terminated")

@@ -47,7 +47,8 @@ pub(crate) fn duration(text: &str) -> Result<Micros, String> {
         return Err("a duration cannot be negative".to_owned());
     }
     let unit_at = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
-    let (number, unit) = (&text[..unit_at], text[unit_at..].trim_start());
+    let number = &text[..unit_at];
+    let unit = text[unit_at..].trim_start();
     if number.is_empty() {
         return Err(format!("`{text}` is not a duration"));
     }

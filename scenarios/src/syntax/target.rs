@@ -95,8 +95,11 @@ fn atom(scanner: &mut Scanner<'_>) -> Parsed<Target> {
         "broker" if !has_arguments => return Ok(Target::Brokers),
         "controller" if !has_arguments => return Ok(Target::Controllers),
         "client" if !has_arguments => return Ok(Target::Clients),
-        _ if !TARGETS.contains(&word) => return Err(scanner.unknown("target", word, range, TARGETS)),
-        _ => {}
+        _ => {
+            if !TARGETS.contains(&word) {
+                return Err(scanner.unknown("target", word, range, TARGETS));
+            }
+        }
     }
     scanner.expect("(")?;
     let target = call(scanner, word)?;

@@ -300,7 +300,8 @@ impl Walk<'_> {
             self.bad_value(node.span, "a size range must have two values: the minimum and the maximum");
             return None;
         };
-        let (min, max) = (self.small_int(min, 0, VALUE_BYTES_MAX)?, self.small_int(max, 0, VALUE_BYTES_MAX)?);
+        let min = self.small_int(min, 0, VALUE_BYTES_MAX)?;
+        let max = self.small_int(max, 0, VALUE_BYTES_MAX)?;
         if min > max {
             self.bad_value(node.span, "the minimum size must come first");
             return None;

@@ -35,7 +35,8 @@ impl Walk<'_> {
             self.wrong_type(node, &format!("`{key}` is a table of rack names"));
             return None;
         };
-        let (mut racks, mut rack_of) = (BTreeMap::new(), BTreeMap::new());
+        let mut racks = BTreeMap::new();
+        let mut rack_of = BTreeMap::new();
         for entry in &table.entries {
             for item in entry.node.as_array().unwrap_or_default() {
                 let Some(id) = self.small_int(item, 0, ID_MAX) else { continue };
@@ -101,7 +102,8 @@ impl Walk<'_> {
     pub(super) fn check_heartbeat_interval(&mut self, scenario: &Scenario, root: &Table) {
         const INTERVAL: &str = "broker.heartbeat.interval.ms";
         const SESSION: &str = "broker.session.timeout.ms";
-        let (interval, session) = (self.node_ms(scenario, INTERVAL), self.node_ms(scenario, SESSION));
+        let interval = self.node_ms(scenario, INTERVAL);
+        let session = self.node_ms(scenario, SESSION);
         if interval < session {
             return;
         }

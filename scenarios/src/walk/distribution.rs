@@ -63,16 +63,19 @@ impl Walk<'_> {
         Some(match word {
             "constant" => Distribution::Constant { value: time("value")? },
             "uniform" => {
-                let (min, max) = (time("min"), time("max"));
+                let min = time("min");
+                let max = time("max");
                 Distribution::Uniform { min: min?, max: max? }
             }
             "exp" => Distribution::Exponential { mean: time("mean")? },
             "normal" => {
-                let (mean, stddev) = (time("mean"), time("stddev"));
+                let mean = time("mean");
+                let stddev = time("stddev");
                 Distribution::Normal { mean: mean?, stddev: stddev? }
             }
             "lognormal" => {
-                let (median, p99) = (time("median"), time("p99"));
+                let median = time("median");
+                let p99 = time("p99");
                 Distribution::LogNormal { median: median?, p99: p99? }
             }
             _ => {

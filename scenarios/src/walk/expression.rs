@@ -60,7 +60,8 @@ impl Walk<'_> {
             self.bad_value(node.span, "expected a list of exactly two targets");
             return None;
         };
-        let (left, right) = (self.target(left), self.target(right));
+        let left = self.target(left);
+        let right = self.target(right);
         left.zip(right)
     }
 

@@ -81,8 +81,10 @@ FaultAction::Site(SiteAction::Lose(_)) => "the loss of a site is permanent, so i
     }
 
     fn trigger(&mut self, fields: &Fields<'_>) -> Option<(Trigger, Span)> {
-        let (at, every, when, after) =
-            (fields.get("at"), fields.get("every"), fields.get("when"), fields.get("after"));
+        let at = fields.get("at");
+        let every = fields.get("every");
+        let when = fields.get("when");
+        let after = fields.get("after");
         let on = fields.get("on");
         let given: Vec<&Entry> = [at, every, when, on, after].into_iter().flatten().collect();
         let is_pair = given.len() == 2 && (when.is_some() || on.is_some()) && after.is_some();

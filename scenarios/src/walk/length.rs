@@ -174,7 +174,8 @@ fn duration(fault: &Fault, scenario: &Scenario) -> Micros {
 
 /// Returns an upper bound on the number of hosts in a target.
 fn max_hosts(target: &Target, scenario: &Scenario) -> u64 {
-    let (cluster, most) = (&scenario.cluster, |count: &Value<u32>| u64::from(count.max().unwrap_or(0)));
+    let cluster = &scenario.cluster;
+    let most = |count: &Value<u32>| u64::from(count.max().unwrap_or(0));
     let of = |target: &Target| max_hosts(target, scenario);
     match target {
         Target::Union(a, b) => of(a) + of(b),

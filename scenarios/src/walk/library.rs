@@ -33,7 +33,8 @@ impl Walk<'_> {
             }
             let span = self.config_span(Some(node), &name).unwrap_or(node.span);
             let prefix = format!("{name}=");
-            let others = Vec::from_iter(row.configs(is_producer).filter(|entry| entry.starts_with(&prefix)));
+            let others: Vec<_> =
+                row.configs(is_producer).filter(|entry| entry.starts_with(&prefix)).collect();
             if others.is_empty() {
                 self.not_covered(row, &format!("`{name}`"), span, "leave it out, or ");
             } else {

@@ -17,12 +17,15 @@ impl Walk<'_> {
     /// takes precedence.
     pub(super) fn librdkafka_config(&mut self, node: &Node, section: Section) -> Option<ConfigMap> {
         let written = self.config_entries(node)?;
-        let (mut translated, mut ignored, mut all) = (Vec::new(), Vec::new(), ConfigMap::new());
+        let mut translated = Vec::new();
+        let mut ignored = Vec::new();
+        let mut all = ConfigMap::new();
         for (name, span, node) in &written {
             if self.refuses_security(section, name, *span, node) {
                 continue;
             }
-            let (java, mut node) = (java_name(name), (*node).clone());
+            let java = java_name(name);
+            let mut node = (*node).clone();
             match java_value(name, &node.to_text()) {
                 Ok(_) if matches!(node.value, Val::Array(_) | Val::Table(_)) => {}
                 Ok(text) => node.value = Val::Str(text),

@@ -101,11 +101,14 @@ fn may_be_combined(scenario: &Scenario) -> bool {
 }
 
 fn crash_shorter_than_session(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
-    let name = match scenario.cluster.coordination {
+    let name = if scenario.has_migration() {
         // Which of the two timeouts applies depends on the phase of the migration.
-        _ if scenario.has_migration() => return,
-        Coordination::Kraft => "broker.session.timeout.ms",
-        Coordination::Zookeeper => "zookeeper.session.timeout.ms",
+        return;
+    } else {
+        match scenario.cluster.coordination {
+            Coordination::Kraft => "broker.session.timeout.ms",
+            Coordination::Zookeeper => "zookeeper.session.timeout.ms",
+        }
     };
     let session = walk.node_ms(scenario, name);
     let is_crash =
@@ -247,8 +250,8 @@ fn elr_lowers_min_isr(walk: &mut Walk<'_>, scenario: &Scenario) {
     let min_isr = |config: &crate::model::ConfigMap| {
         config.get(MIN_ISR).and_then(|value| value.parse().ok()).unwrap_or(1)
     };
-    let (of_brokers, of_controllers): (u32, u32) =
-        (min_isr(&scenario.broker_config), min_isr(&scenario.controller_config));
+    let of_brokers: u32 = min_isr(&scenario.broker_config);
+    let of_controllers: u32 = min_isr(&scenario.controller_config);
     let may_be_isolated = scenario.cluster.mode.literals().iter().any(|mode| **mode == Mode::Isolated);
     let fault = scenario.faults.iter().find(|fault| {
         matches!(&fault.action, FaultAction::Operate { operation, refused: None } if operation.may_enable(ELR))
@@ -271,7 +274,8 @@ fn elr_lowers_min_isr(walk: &mut Walk<'_>, scenario: &Scenario) {
 fn fetch_longer_than_lag(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table) {
     let [wait, lag] = ["replica.fetch.wait.max.ms", "replica.lag.time.max.ms"];
     let place = |name| broker_config_span(walk, root, name);
-    let (wait_ms, lag_ms) = (walk.node_ms(scenario, wait), walk.node_ms(scenario, lag));
+    let wait_ms = walk.node_ms(scenario, wait);
+    let lag_ms = walk.node_ms(scenario, lag);
     let Some(span) = place(wait).or_else(|| place(lag)) else { return };
     if wait_ms <= lag_ms {
         return;

@@ -38,13 +38,19 @@ pub(super) fn awaits_migration(trigger: &Trigger) -> bool {
 
 /// Reports a fault that needs a migration in a scenario that begins none.
 pub(super) fn check_fault(walk: &mut Walk<'_>, scenario: &Scenario, fault: &Fault) {
-    let (message, span) = match &fault.action {
-        _ if scenario.has_migration() => return,
-        FaultAction::Migrate(_) => ("there is no migration to roll back", fault.action_span),
-        _ if awaits_migration(&fault.trigger) => {
-            ("this event occurs only in a migration to KRaft", fault.trigger_span)
+    let (message, span) = if scenario.has_migration() {
+        return;
+    } else {
+        match &fault.action {
+            FaultAction::Migrate(_) => ("there is no migration to roll back", fault.action_span),
+            _ => {
+                if awaits_migration(&fault.trigger) {
+                    ("this event occurs only in a migration to KRaft", fault.trigger_span)
+                } else {
+                    return;
+                }
+            }
         }
-        _ => return,
     };
     let finding = Diagnostic::error("scn::no_migration", message).at(span, "");
     walk.report(finding.help("add a fault that begins one, such as `migrate = \"hybrid\"`"));

@@ -146,7 +146,8 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
     let without_brokers = cluster.controller_racks.keys().filter(|name| !cluster.racks.contains_key(*name));
     let racks: Vec<&str> = cluster.racks.keys().chain(without_brokers).map(String::as_str).collect();
     let bindings: Vec<&str> = scenario.faults.iter().filter_map(|fault| fault.action.binding()).collect();
-    let (clients, has_applications) = (client_names(scenario), !scenario.applications.is_empty());
+    let clients = client_names(scenario);
+    let has_applications = !scenario.applications.is_empty();
     let share_groups: Vec<&str> = scenario.share_groups.iter().map(|group| group.id.as_str()).collect();
     let mut seen = Vec::new();
     for (reference, span) in std::mem::take(&mut walk.references) {
@@ -365,14 +366,14 @@ fn check_client_id(walk: &mut Walk<'_>, scenario: &Scenario, id: &str, span: Spa
         .chain(scenario.groups.iter().map(|group| (group.name(), &group.config)))
         .chain(scenario.share_groups.iter().map(|group| (group.name(), &group.config)))
         .chain(scenario.transforms.iter().map(|transform| (transform.name.as_str(), &transform.config)));
-    let given =
-        BTreeMap::from_iter(configs.filter_map(|(table, config)| Some((table, config.get("client.id")?))));
+    let given: BTreeMap<_, _> =
+        configs.filter_map(|(table, config)| Some((table, config.get("client.id")?))).collect();
     let id_of =
         |table: &str, n: u32| client_id(given.get(table).map(|id| id.as_str()), &format!("{table}-{n}"));
     let clients = client_names(scenario);
     if !clients.iter().any(|(table, count)| (0..*count).any(|n| id_of(table, n) == id)) {
-        let known = std::collections::BTreeSet::from_iter(clients.iter().map(|(table, _)| id_of(table, 0)));
-        let known = Vec::from_iter(known.iter().map(String::as_str));
+        let known: std::collections::BTreeSet<_> = clients.iter().map(|(table, _)| id_of(table, 0)).collect();
+        let known: Vec<_> = known.iter().map(String::as_str).collect();
         walk.unknown_word("scn::unknown_client", "client.id", id, &known, span);
     }
 }
@@ -380,8 +381,8 @@ fn check_client_id(walk: &mut Walk<'_>, scenario: &Scenario, id: &str, span: Spa
 /// Returns the distinct transactional ids of the producers of one table.
 fn producer_ids(table: &Producer) -> impl Iterator<Item = String> {
     let count = table.count.max().unwrap_or(0).max(1);
-    let mut ids =
-        Vec::from_iter((0..count).map_while(|n| table.transactional_id(&format!("{}-{n}", table.name))));
+    let mut ids: Vec<_> =
+        (0..count).map_while(|n| table.transactional_id(&format!("{}-{n}", table.name))).collect();
     ids.dedup();
     ids.into_iter()
 }

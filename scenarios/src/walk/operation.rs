@@ -106,9 +106,10 @@ impl Walk<'_> {
         let tasks: Vec<&str> = spec::ADMIN.modelled().filter(|key| *key != REFUSED.name).collect();
         let given: Vec<&str> = tasks.iter().copied().filter(|key| fields.table.get(key).is_some()).collect();
         if given.len() != 1 {
-            let message = match given.is_empty() {
-                true => "this `admin` has no operation".to_owned(),
-                false => format!("`admin` takes exactly one operation, but has {}", given.join(" and ")),
+            let message = if given.is_empty() {
+                "this `admin` has no operation".to_owned()
+            } else {
+                format!("`admin` takes exactly one operation, but has {}", given.join(" and "))
             };
             let finding = Diagnostic::error("scn::bad_admin", message).at(fields.span, "");
             self.report(finding.help(format!("give one of {}", tasks.join(", "))));

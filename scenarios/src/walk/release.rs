@@ -18,7 +18,7 @@ impl<'a> Walk<'a> {
         match (self.language.release_rules.find)(version) {
             Ok(name) => Some(name.to_owned()),
             Err(nearest) => {
-                let names = Vec::from_iter(self.language.releases.iter().map(|release| release.name));
+                let names: Vec<_> = self.language.releases.iter().map(|release| release.name).collect();
                 let finding =
                     Diagnostic::error("scn::unknown_release", format!("Kafka {version} is not simulated"));
                 let help =

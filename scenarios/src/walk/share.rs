@@ -85,7 +85,8 @@ fn is_fetch_quota_of(group: &ShareGroup, fault: &Fault) -> bool {
 /// Checks share groups against the cluster and the other groups, after the whole file has been read.
 pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
     for (index, group) in scenario.share_groups.iter().enumerate() {
-        let (id, span) = (&group.id, walk.first_line(group.span));
+        let id = &group.id;
+        let span = walk.first_line(group.span);
         let mut report = |code, message: String, help: &str| {
             walk.report(Diagnostic::error(code, message).at(span, "").help(help));
         };

@@ -152,9 +152,15 @@ fn tree_of(root: &Table, cluster: &Node, is_first: bool, known: &[String]) -> Ta
                         .collect(),
                 )
             }
-            _ if entry.key == "cluster" => return Some(Entry { node: cluster.clone(), ..entry.clone() }),
-            _ if is_first || SHARED.contains(&entry.key.as_str()) => entry.node.value.clone(),
-            _ => return None,
+            _ => {
+                if entry.key == "cluster" {
+                    return Some(Entry { node: cluster.clone(), ..entry.clone() });
+                } else if is_first || SHARED.contains(&entry.key.as_str()) {
+                    entry.node.value.clone()
+                } else {
+                    return None;
+                }
+            }
         };
         Some(Entry { node: Node { span: entry.node.span, value }, ..entry.clone() })
     };
@@ -192,8 +198,10 @@ pub(super) fn add_cluster(walk: &mut Walk<'_>, first: &mut Scenario, mut other: 
         );
         walk.bad_value(fault.action_span, message);
     }
-    (other.network, other.disk) = (first.network.clone(), first.disk.clone());
-    (other.chaos, other.swarm) = (first.chaos.clone(), first.swarm.clone());
+    other.network = first.network.clone();
+    other.disk = first.disk.clone();
+    other.chaos = first.chaos.clone();
+    other.swarm = first.swarm.clone();
     other.tiered_storage = first.tiered_storage.clone();
     other.network.links.clear();
     for (own, phase) in other.phases.iter_mut().zip(&first.phases) {
@@ -204,7 +212,8 @@ pub(super) fn add_cluster(walk: &mut Walk<'_>, first: &mut Scenario, mut other: 
 
 /// Checks the flows, and that one leads to the target of each failover.
 pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
-    let (mirrors, first) = (&scenario.sites.mirrors, scenario.cluster.name.as_deref().unwrap_or_default());
+    let mirrors = &scenario.sites.mirrors;
+    let first = scenario.cluster.name.as_deref().unwrap_or_default();
     for (index, mirror) in mirrors.iter().enumerate() {
         let span = walk.first_line(mirror.span);
         if mirror.from == mirror.to {
@@ -232,7 +241,8 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
 impl Walk<'_> {
     /// Reads the name of one of several clusters.
     pub(crate) fn cluster_name(&mut self, node: &Node) -> Option<String> {
-        let (name, known) = (self.text(node)?, self.sites.clusters.clone());
+        let name = self.text(node)?;
+        let known = self.sites.clusters.clone();
         if known.len() < 2 {
             let finding = Diagnostic::error("scn::unknown_cluster", "the file has only one cluster");
             self.report(
@@ -241,7 +251,7 @@ impl Walk<'_> {
         } else if known.contains(&name) {
             return Some(name);
         } else {
-            let known = Vec::from_iter(known.iter().map(String::as_str));
+            let known: Vec<_> = known.iter().map(String::as_str).collect();
             self.unknown_word("scn::unknown_cluster", "cluster", &name, &known, node.span);
         }
         None

@@ -17,7 +17,8 @@ impl Walk<'_> {
         node: Option<&Node>,
         topics: &[Topic],
     ) -> (Vec<Stream>, BTreeMap<String, u32>) {
-        let (mut streams, mut used) = (Vec::new(), BTreeMap::new());
+        let mut streams = Vec::new();
+        let mut used = BTreeMap::new();
         for node in self.items(node, &STREAM.spec) {
             let Some(stream) = self.table(node, &STREAM) else { continue };
             let mut existing = used.clone();

@@ -95,11 +95,12 @@ fn the_committed_schema_is_fresh() {
 /// Replaces a scenario's faults with their printed form, and asserts that they parse to the same values.
 fn assert_faults_round_trip(parsed: &Parsed) {
     let without_spans = |parsed: &Parsed| -> Vec<Fault> {
-        let (faults, span) = (parsed.scenario.faults.iter().cloned(), Span::default());
+        let faults = parsed.scenario.faults.iter().cloned();
+        let span = Span::default();
         faults.map(|fault| Fault { span, trigger_span: span, action_span: span, ..fault }).collect()
     };
-    let (faults, rest) =
-        (without_spans(parsed), parsed.to_toml(|key| !["fault", "variant", "sweep"].contains(&key)));
+    let faults = without_spans(parsed);
+    let rest = parsed.to_toml(|key| !["fault", "variant", "sweep"].contains(&key));
     let tables: String = faults.iter().map(Fault::to_string).collect();
     let inline: Vec<String> = faults.iter().map(Fault::to_inline_table).collect();
     for text in [format!("{rest}\n{tables}"), format!("fault = [{}]\n{rest}", inline.join(", "))] {

@@ -21,7 +21,8 @@ const MAX_SEARCH_STARTS: usize = 16;
 type Cycle = Vec<(usize, Dependency)>;
 
 pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
-    let (ops, options) = (&order.history.ops, &order.history.options);
+    let ops = &order.history.ops;
+    let options = &order.history.options;
     let graph = dependencies(order);
     if (0..ops.len()).all(|op| graph.edges(op).next().is_none()) {
         let severity = if options.is_jepsen_compatible { Severity::Error } else { Severity::Vacuous };

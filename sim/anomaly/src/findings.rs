@@ -84,12 +84,15 @@ impl<'a> Findings<'a> {
             .filter(|outcome| self.outcomes.contains(outcome))
             .find_map(|(key, cause)| history.keys[key].permits.get(cause));
         let key = key.map(|key| &history.keys[key]);
-        let severity = match severity {
-            _ if history.options.tolerated.contains(&anomaly) => severity.max(Severity::Tolerated),
-            Severity::Error if setting.is_some() && !history.options.is_jepsen_compatible => {
-                Severity::Permitted
+        let severity = if history.options.tolerated.contains(&anomaly) {
+            severity.max(Severity::Tolerated)
+        } else {
+            match severity {
+                Severity::Error if setting.is_some() && !history.options.is_jepsen_compatible => {
+                    Severity::Permitted
+                }
+                other => other,
             }
-            other => other,
         };
         let count = self.counts.entry((severity, anomaly)).or_default();
         *count += 1;
@@ -128,7 +131,8 @@ impl<'a> Findings<'a> {
             OperationOutcome::Fail => "fail",
             OperationOutcome::Info => "info",
         };
-        let (line, process) = (event.line as u64, history.text(op.process));
+        let line = event.line as u64;
+        let process = history.text(op.process);
         (event.index, HistoryStep { line, process, outcome: outcome.to_owned(), description: what })
     }
 

@@ -64,7 +64,9 @@ impl Graph {
         const DONE: usize = usize::MAX;
         // 0 until a node is visited, then the lowest 1-based stack position that it reaches.
         let mut low = vec![0; self.ends.len()];
-        let (mut stack, mut path, mut components) = (Vec::new(), Vec::new(), Vec::new());
+        let mut stack = Vec::new();
+        let mut path = Vec::new();
+        let mut components = Vec::new();
         for root in 0..self.ends.len() {
             let mut next = Some(root).filter(|root| low[*root] == 0);
             loop {
@@ -116,7 +118,8 @@ impl Graph {
                 }
             }
         }
-        let (mut cycle, mut node) = (Vec::new(), start);
+        let mut cycle = Vec::new();
+        let mut node = start;
         while cycle.is_empty() || node != start {
             let (from, dependency) = parents[node]?;
             cycle.push((node, dependency));

@@ -82,7 +82,8 @@ impl Progress {
         findings: &mut Findings<'_>,
     ) {
         let history = order.history;
-        let (op, seen) = (&history.ops[number], history.observations[observation as usize]);
+        let op = &history.ops[number];
+        let seen = history.observations[observation as usize];
         self.reached = self.reached.max(order.offset(seen).map(|offset| (offset.saturating_add(1), number)));
         if !op.is_ok() {
             return;
@@ -130,7 +131,8 @@ impl Progress {
     ) {
         let Some(&before) = self.commits.last().filter(|before| commit.0 < before.0) else { return };
         let ops = &order.history.ops;
-        let (earlier, later) = (&ops[before.1], &ops[commit.1]);
+        let earlier = &ops[before.1];
+        let later = &ops[commit.1];
         let is_later = earlier.precedes(later) || (earlier.process == later.process && !later.is_pipelined);
         let is_same_generation = earlier.generation == later.generation
             && (later.generation.is_some() || earlier.process == later.process);

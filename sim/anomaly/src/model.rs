@@ -207,7 +207,8 @@ impl History {
 
     /// Formats an observed record's value, partition and offset, like `7 at orders/0@12`.
     pub(super) fn describe(&self, seen: Observation) -> String {
-        let (value, key) = (self.text(self.records[seen.record].value), &self.keys[seen.key].name);
+        let value = self.text(self.records[seen.record].value);
+        let key = &self.keys[seen.key].name;
         seen.offset.map_or_else(|| format!("{value} in {key}"), |offset| format!("{value} at {key}@{offset}"))
     }
 }

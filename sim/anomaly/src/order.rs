@@ -128,7 +128,8 @@ impl<'a> VersionOrder<'a> {
     /// and offset.
     fn claims(&self) -> Vec<Access> {
         let history = self.history;
-        let (mut claims, mut is_claimed) = (Vec::new(), vec![false; history.observations.len()]);
+        let mut claims = Vec::new();
+        let mut is_claimed = vec![false; history.observations.len()];
         for (op, operation) in history.ops.iter().enumerate() {
             let sends = if self.is_committed[op] { &operation.sends[..] } else { &[] };
             for (list, is_read) in [(sends, false), (&operation.reads[..], true)] {

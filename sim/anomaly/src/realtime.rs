@@ -43,7 +43,8 @@ pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
 
 impl<'a> CompletedState<'a> {
     fn add(&mut self, number: usize, op: &'a Op) {
-        let (order, history) = (self.order, self.order.history);
+        let order = self.order;
+        let history = self.order.history;
         for seen in history.seen(&op.sends) {
             let highest = &mut self.highest[seen.key];
             if let Some(offset) =

@@ -78,7 +78,8 @@ fn lost_writes(order: &VersionOrder<'_>, findings: &mut Findings<'_>) -> Vec<boo
         let (Some(writer), Some(&(last, _))) = (order.committed_writer(record), info.positions.last()) else {
             continue;
         };
-        let (key, first) = (writer.seen.key, info.positions[0].0);
+        let key = writer.seen.key;
+        let first = info.positions[0].0;
         let offset = order.logs[key][last].offset;
         let is_missed = !order.is_read[record]
             && sought[key] <= offset
@@ -121,7 +122,8 @@ fn proof(order: &VersionOrder<'_>, op: usize) -> Option<Access> {
 /// Returns whether a record was written, retained and never read. A write proven only by another record of
 /// its transaction counts only if the final log end offset is known.
 fn is_unseen(order: &VersionOrder<'_>, writer: Access) -> bool {
-    let (op, key) = (&order.history.ops[writer.op], &order.history.keys[writer.seen.key]);
+    let op = &order.history.ops[writer.op];
+    let key = &order.history.keys[writer.seen.key];
     let is_written = op.is_ok()
         || (key.log_end.is_some() && order.is_committed[writer.op] && order.history.is_transaction(op));
     // A record with an unknown offset is at or above the log start offset at the time it was sent.
@@ -135,7 +137,8 @@ fn is_unseen(order: &VersionOrder<'_>, writer: Access) -> bool {
 fn unseen(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
     let history = order.history;
     for writer in order.record_infos.iter().filter_map(|info| info.writer) {
-        let (key, record) = (&history.keys[writer.seen.key], writer.seen.record);
+        let key = &history.keys[writer.seen.key];
+        let record = writer.seen.record;
         if is_unseen(order, writer) {
             let severity = unsure_if(history.reports_log_ends && key.log_end.is_none());
             findings.add(Anomaly::Unseen, severity, Some(writer.seen.key), || {
@@ -185,10 +188,12 @@ fn uncommitted_reads(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
         }
         let counts = op.is_ok() || !history.options.is_jepsen_compatible;
         for seen in history.seen(&op.reads) {
-            let anomaly = match last_sender[seen.record] == number {
-                true => Anomaly::PrecommittedRead,
-                false if counts && is_aborted[seen.record] => Anomaly::AbortedRead,
-                false => continue,
+            let anomaly = if last_sender[seen.record] == number {
+                Anomaly::PrecommittedRead
+            } else if counts && is_aborted[seen.record] {
+                Anomaly::AbortedRead
+            } else {
+                continue;
             };
             let Some(writer) = order.record_infos[seen.record].writer else { continue };
             let severity = tolerated_if(history.is_visible_uncommitted(&history.ops[writer.op]));
@@ -204,7 +209,8 @@ fn phantoms(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
     let mut senders = None;
     for read in order.record_infos.iter().filter(|info| info.writer.is_none()).filter_map(|info| info.reader)
     {
-        let (key, record) = (read.seen.key, read.seen.record);
+        let key = read.seen.key;
+        let record = read.seen.record;
         let detail = || json!({"offset": read.seen.offset, "value": history.value(record)});
         findings.add(Anomaly::PhantomRead, unsure_if(history.is_truncated), Some(key), || {
             witness([read], detail())

@@ -104,7 +104,8 @@ impl SequenceChecker<'_, '_> {
     /// Checks that after a seek, a consumer gets the first record at or above that offset that other
     /// consumers got. This check is not part of Jepsen.
     fn check_seek(&mut self, sought: Offset, first: Access) {
-        let (order, log) = (self.order, &self.order.logs[first.seen.key]);
+        let order = self.order;
+        let log = &self.order.logs[first.seen.key];
         let from = log[log.partition_point(|slot| slot.offset < sought)..].iter();
         let skipped =
             from.take_while(|slot| Some(slot.offset) < first.seen.offset).map(|slot| slot.claims[0].seen);
@@ -151,7 +152,8 @@ impl SequenceChecker<'_, '_> {
         list: &[u32],
         on_gap: impl Fn(&mut Self, [Observation; 2]),
     ) -> Vec<[Observation; 2]> {
-        let (order, mut ends) = (self.order, Vec::new());
+        let order = self.order;
+        let mut ends = Vec::new();
         for seen in order.history.seen(list) {
             match self.last[seen.key].replace(seen) {
                 None => ends.push([seen, seen]),
@@ -186,7 +188,8 @@ impl SequenceChecker<'_, '_> {
     }
 
     fn check_skip(&mut self, anomaly: Anomaly, severity: Severity, pair: [Access; 2]) {
-        let (order, key) = (self.order, pair[0].seen.key);
+        let order = self.order;
+        let key = pair[0].seen.key;
         let log = &order.logs[key];
         let skips = |(from, to): &(usize, usize)| {
             from + 1 < *to && log[from + 1].required_before < log[*to].required_before

@@ -10,7 +10,8 @@ use super::{cycles, groups, realtime, records, sequence};
 
 /// Finds every anomaly in a history and returns the report. `name` identifies the history in the report.
 pub fn check_history(history: &History, name: &str) -> HistoryReport {
-    let (order, mut findings) = (VersionOrder::of(history), Findings::new(history));
+    let order = VersionOrder::of(history);
+    let mut findings = Findings::new(history);
     for check in [records::check, sequence::check, realtime::check, groups::check, cycles::check] {
         check(&order, &mut findings);
     }
@@ -20,8 +21,13 @@ pub fn check_history(history: &History, name: &str) -> HistoryReport {
         Some(Severity::Error) => Verdict::Violation,
         Some(Severity::Permitted) => Verdict::Harm,
         Some(Severity::Uncertain) => Verdict::Inconclusive,
-        _ if !unsure.is_empty() => Verdict::Inconclusive,
-        _ => Verdict::Pass,
+        _ => {
+            if !unsure.is_empty() {
+                Verdict::Inconclusive
+            } else {
+                Verdict::Pass
+            }
+        }
     };
     let ops = || history.ops.iter();
     let unknown = ops()

@@ -118,7 +118,8 @@ pub fn processed(group: &str, partition: TopicPartition, offset: Offset) {
 pub fn check_subscription(group: &str, topic: &str) {
     let process = current();
     let PlannedApplication { name, group: declared, reads, finishes, .. } = process.planned();
-    let (is_declared_group, is_declared_topic) = (declared == group, reads.iter().any(|read| read == topic));
+    let is_declared_group = declared == group;
+    let is_declared_topic = reads.iter().any(|read| read == topic);
     assert!(
         is_declared_group || !is_declared_topic,
         "`{name}` reads {topic} with group.id={group}, expected {declared}: set group = {group:?} in its \

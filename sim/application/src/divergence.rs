@@ -48,7 +48,8 @@ impl Journal {
 
     /// Describes the first output in which another run differs, if there is one.
     pub fn first_difference(&self, other: &Journal) -> Option<String> {
-        let (first, second) = (lock(&self.0), lock(&other.0));
+        let first = lock(&self.0);
+        let second = lock(&other.0);
         let index =
             (0..first.len().max(second.len())).find(|index| first.get(*index) != second.get(*index))?;
         let pair = [first.get(index), second.get(index)];

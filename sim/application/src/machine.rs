@@ -31,7 +31,8 @@ pub(crate) struct ApplicationMachine {
 impl ApplicationMachine {
     /// Starts a process, and runs it until it waits.
     pub fn start(process: Process, executor: Executor, journal: Option<Journal>, out: &mut Outputs) -> Self {
-        let (executor, active_at) = (Some(executor), process.state().now);
+        let executor = Some(executor);
+        let active_at = process.state().now;
         let mut machine =
             ApplicationMachine { process, executor, error: None, active_at, timer_check: None, journal };
         machine.run(active_at, out);
@@ -41,7 +42,8 @@ impl ApplicationMachine {
     fn run(&mut self, now: Instant, out: &mut Outputs) {
         let _current = self.process.enter();
         if let Some(Poll::Ready(error)) = self.executor.as_mut().map(|executor| executor.run(&self.process)) {
-            (self.executor, self.error) = (None, error);
+            self.executor = None;
+            self.error = error;
         }
         let has_timers =
             self.executor.as_ref().is_some_and(|executor| executor.may_have_timers(&self.process));

@@ -233,15 +233,17 @@ impl State {
 
     /// Begins a step: passes an input to the clients that it concerns, and wakes the waiting tasks.
     pub fn receive(&mut self, now: Instant, mut input: Input) {
-        (self.now, self.calls) = (now, 0);
+        self.now = now;
+        self.calls = 0;
         let is_closed = matches!(input, Input::ConnectionClosed { .. });
         let clients: Vec<ClientIndex> = match &mut input {
             Input::ConnectionOpened { connection }
             | Input::ConnectionClosed { connection }
             | Input::FrameReceived { connection, .. } => {
-                let known = match is_closed {
-                    true => self.connections.remove(connection),
-                    false => self.connections.get(connection).copied(),
+                let known = if is_closed {
+                    self.connections.remove(connection)
+                } else {
+                    self.connections.get(connection).copied()
                 };
                 let Some((index, own)) = known else { return };
                 *connection = own;

@@ -44,7 +44,7 @@ impl ProgramFactory for Programs {
 
     fn application_programs(&self, plan: &Plan) -> BTreeMap<HostId, Box<dyn Program>> {
         let address = |host: HostId| format!("{}:{}", plan.host_name(host), Listener::Client.port());
-        let bootstrap_servers = Vec::from_iter(plan.brokers().into_iter().map(address)).join(",");
+        let bootstrap_servers = plan.brokers().into_iter().map(address).collect::<Vec<_>>().join(",");
         let entries = Entries::default();
         let program = |planned: &PlannedApplication| {
             let program: Box<dyn Program> = Box::new(ApplicationProgram {

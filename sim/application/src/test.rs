@@ -134,7 +134,8 @@ impl Test {
     fn load(&self) -> Result<ScenarioSource, String> {
         let parsed =
             LANGUAGE.load_with(&self.scenario, &self.overrides).map_err(|error| error.to_string())?;
-        let (path, tables) = (self.scenario.display(), &parsed.scenario.applications);
+        let path = self.scenario.display();
+        let tables = &parsed.scenario.applications;
         if let Some(table) = tables.iter().find(|table| !self.programs.functions.contains_key(&table.name)) {
             let name = &table.name;
             return Err(format!(
@@ -207,7 +208,8 @@ impl Failure {
     fn of_run(outcome: &RunOutcome, source: &ScenarioSource) -> Failure {
         let mut report = report(outcome, source);
         report.run.reproduce = Default::default();
-        let (seed, run) = (report.run.seed.0, source.cli_args(report.run.seed));
+        let seed = report.run.seed.0;
+        let run = source.cli_args(report.run.seed);
         let mut message =
             format!("seed {seed} fails\n\n{}\n", reports::render::run(&report, &Style::default()));
         for (label, command) in [

@@ -138,8 +138,10 @@ impl Checker {
                 subscribers[kind].push(index);
             }
         }
-        let (coverage, meter) = (Coverage::default(), Meter::default());
-        let (causes, model) = (Causes::new(&config), Model::new(config));
+        let coverage = Coverage::default();
+        let meter = Meter::default();
+        let causes = Causes::new(&config);
+        let model = Model::new(config);
         Checker {
             model,
             checks,
@@ -277,9 +279,10 @@ impl Checker {
             checker.findings.not_checked = Some(reason);
         }
         for checker in self.checks.iter_mut().filter(|checker| checker.definition.name == OVERALL_CHECK) {
-            match has_anomaly || self.diverged.is_none() {
-                true => checker.findings.skip(1, reason),
-                false => checker.findings.unverified.push(reason.to_owned()),
+            if has_anomaly || self.diverged.is_none() {
+                checker.findings.skip(1, reason)
+            } else {
+                checker.findings.unverified.push(reason.to_owned())
             }
         }
     }
@@ -337,7 +340,7 @@ impl Checker {
                 self.model.config(),
             )
         });
-        let mut findings = Vec::from_iter(findings);
+        let mut findings: Vec<_> = findings.into_iter().collect();
         crate::tolerated::list_deletions_once(&mut findings, &self.model);
         CheckResults {
             findings,

@@ -49,7 +49,9 @@ impl Violation {
     pub fn detected_at(event: &TraceEvent, model: &Model, log: Option<usize>, summary: String) -> Violation {
         let mut steps = model.evidence(log, Self::MAX_EVIDENCE_STEPS);
         if steps.last().is_none_or(|last| last.event < event.event) {
-            let (at, host, description) = (event.at, event.host, summary.clone());
+            let at = event.at;
+            let host = event.host;
+            let description = summary.clone();
             steps.push(EvidenceStep::new(event.event, at, host, description));
         }
         Violation {
@@ -124,15 +126,14 @@ pub struct ExplainedAnomaly {
 impl ExplainedAnomaly {
     /// Returns the partition as `topic/index`, or only the topic if the whole topic is concerned.
     pub fn partition_label(&self) -> String {
+        if matches!(self.cause, Cause::MetadataLost(ReplacedDisks { quorum: MetadataQuorum::ZooKeeper, .. }))
+        {
+            return ZNODES.to_owned();
+        }
+        if matches!(self.cause, Cause::MigrationBrokeDown(_)) {
+            return MIGRATION.to_owned();
+        }
         match self.partition.partition {
-            _ if matches!(
-                self.cause,
-                Cause::MetadataLost(ReplacedDisks { quorum: MetadataQuorum::ZooKeeper, .. })
-            ) =>
-            {
-                ZNODES.to_owned()
-            }
-            _ if matches!(self.cause, Cause::MigrationBrokeDown(_)) => MIGRATION.to_owned(),
             WHOLE_TOPIC => self.partition.topic.to_string(),
             _ => match &self.cluster {
                 Some(cluster) => format!("{}@{cluster}", self.partition),

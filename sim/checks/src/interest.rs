@@ -227,7 +227,7 @@ mod tests {
         let resumed = EventData::World(WorldEvent::Resumed);
         assert_eq!(Interest::number(&resumed), Interest::number(&EventData::World(WorldEvent::Paused)));
         let both = Interest::PAUSED.and(Interest::FLUSHED);
-        assert_eq!(Vec::from_iter(both.numbers()), [5, Interest::number(&resumed)]);
+        assert_eq!(both.numbers().collect::<Vec<_>>(), [5, Interest::number(&resumed)]);
         assert!(Interest::ALL.numbers().eq(0..Interest::KINDS));
     }
 }

@@ -98,7 +98,7 @@ impl ExplainedAnomalies {
             let is_harm = definition.reports_harm || anomaly.is_harm;
             for (count, offsets) in self.add_explained(&anomaly, event, model, taints) {
                 if is_harm && let Some(label) = Label::unknown(&anomaly, event, model) {
-                    self.add(&anomaly, label, (count, offsets.as_ref()), event, model);
+                    self.add(&anomaly, label, count, offsets.as_ref(), event, model);
                 } else if findings.violations.len() >= Findings::MAX_VIOLATIONS {
                     findings.count += count;
                 } else {
@@ -123,13 +123,7 @@ impl ExplainedAnomalies {
         if let Some(cause) = &anomaly.application_error.clone().map(Cause::Application) {
             let count = anomaly.fixed_count().unwrap_or(0);
             self.explained += count.max(1);
-            self.add(
-                anomaly,
-                Label::observed(cause, anomaly),
-                (count, anomaly.offsets.as_ref()),
-                event,
-                model,
-            );
+            self.add(anomaly, Label::observed(cause, anomaly), count, anomaly.offsets.as_ref(), event, model);
             return Vec::new();
         }
         let explanation = taints.explain(anomaly, event.event);
@@ -138,13 +132,13 @@ impl ExplainedAnomalies {
                 return vec![(count, anomaly.offsets.clone())];
             };
             self.explained += count.max(1);
-            self.add(anomaly, Label::of(part), (count, anomaly.offsets.as_ref()), event, model);
+            self.add(anomaly, Label::of(part), count, anomaly.offsets.as_ref(), event, model);
             return Vec::new();
         }
         for part in &explanation.parts {
             if let Some((count, offsets)) = anomaly.records_in(&part.range, model) {
                 self.explained += count.max(1);
-                self.add(anomaly, Label::of(part), (count, Some(&offsets)), event, model);
+                self.add(anomaly, Label::of(part), count, Some(&offsets), event, model);
             }
         }
         let others = explanation.unexplained.iter().filter_map(|range| anomaly.records_in(range, model));
@@ -155,7 +149,8 @@ impl ExplainedAnomalies {
         &mut self,
         anomaly: &Anomaly,
         Label { cause, harm, reason, mut responsible, suspends_invariants }: Label,
-        (records, offsets): (u64, Option<&Range<i64>>),
+        records: u64,
+        offsets: Option<&Range<i64>>,
         event: &TraceEvent,
         model: &Model,
     ) {
@@ -228,7 +223,8 @@ impl ExplainedAnomalies {
             known.offsets = (known.offsets.0.min(loss.offsets.0), known.offsets.1.max(loss.offsets.1));
             known.records += loss.records;
             known.deleted.extend(loss.deleted);
-            (known.event, known.at) = (loss.event, loss.at);
+            known.event = loss.event;
+            known.at = loss.at;
         } else if let Some(known) = self.permitted.iter_mut().find(|known| is_full && has_same_reason(known))
         {
             known.records += loss.records;
@@ -296,8 +292,12 @@ fn remove_uncopied(findings: &mut [Finding]) {
     let is_uncopied = |loss: &&ExplainedAnomaly| {
         loss.cause == Cause::Mirror(MirrorCause::SourceDeleted) && loss.cluster.is_none()
     };
-    for uncopied in
-        Vec::from_iter(findings.iter().flat_map(|finding| &finding.permitted).filter(is_uncopied).cloned())
+    for uncopied in findings
+        .iter()
+        .flat_map(|finding| &finding.permitted)
+        .filter(is_uncopied)
+        .cloned()
+        .collect::<Vec<_>>()
     {
         let has_others = |own: &mut ExplainedAnomaly| {
             let shared = own.offsets.1.min(uncopied.offsets.1) + 1 - own.offsets.0.max(uncopied.offsets.0);

@@ -41,8 +41,10 @@ impl Stream {
 
     /// Returns whether the stream leads to a terminal.
     pub fn is_terminal(self) -> bool {
+        if is_captured() {
+            return false;
+        }
         match self {
-            _ if is_captured() => false,
             Stream::Out => io::stdout().is_terminal(),
             Stream::Err => io::stderr().is_terminal(),
         }

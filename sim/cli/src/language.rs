@@ -199,11 +199,10 @@ fn topics_of(stream: &Stream, existing: &Partitions) -> Result<Partitions, Vec<D
             topology.queried_store(pull).map_err(|why| {
                 let message =
                     format!("an instance cannot query {}: {why}", topology.script.relations[pull.from].name);
-                let help = match topology.global_tables.contains(&pull.from) {
-                    true => {
-                        "queries of global stores are not simulated: remove the table from `global_tables`"
-                    }
-                    false => "query a copy: `CREATE TABLE copy AS SELECT * FROM ...;`",
+                let help = if topology.global_tables.contains(&pull.from) {
+                    "queries of global stores are not simulated: remove the table from `global_tables`"
+                } else {
+                    "query a copy: `CREATE TABLE copy AS SELECT * FROM ...;`"
                 };
                 refuse(pull.from, message, help)
             })?;
@@ -240,7 +239,8 @@ fn mirror_configs() -> impl Iterator<Item = (Section, ConfigSpec)> {
     let overrides =
         OVERRIDES.iter().map(|(name, row)| (ConfigRow { name, default: "null", ..**row }, Effect::Modelled));
     let ignored = MirrorConfig::IGNORED.iter().map(|name| {
-        let (default, about) = ("null", "As Kafka documents it.");
+        let default = "null";
+        let about = "As Kafka documents it.";
         (
             ConfigRow { name, default, about, unit: "none", kind: Kind::Text, is_for_controllers: false },
             Effect::NoEffect,
@@ -250,7 +250,9 @@ fn mirror_configs() -> impl Iterator<Item = (Section, ConfigSpec)> {
 }
 
 fn as_documented(known: &ConfigDef, section: Section, effect: Effect) -> (Section, ConfigSpec) {
-    let (name, default, about) = (known.name, known.default, "As Kafka documents it.");
+    let name = known.name;
+    let default = known.default;
+    let about = "As Kafka documents it.";
     let row = ConfigRow { name, default, about, unit: "none", kind: known.kind(), is_for_controllers: false };
     (section, config(&row, section, effect))
 }
@@ -360,7 +362,8 @@ mod tests {
     #[test]
     fn librdkafka_clients_have_the_measured_defaults() {
         use scenarios::catalogue::librdkafka::{java_name, java_value, properties};
-        let (library, none) = (scenarios::model::ClientLibrary::Librdkafka, Default::default());
+        let library = scenarios::model::ClientLibrary::Librdkafka;
+        let none = Default::default();
         let mut different = std::collections::BTreeSet::new();
         for (section, own) in [
             (Section::Producer, library.producer_config(&none)),
@@ -380,7 +383,10 @@ mod tests {
             }
         }
         // In librdkafka, metadata.max.age.ms is not the refresh interval. `library.rs` explains the others.
-        assert_eq!(Vec::from_iter(different), ["check.crcs", "client.id", "metadata.max.age.ms"]);
+        assert_eq!(
+            different.into_iter().collect::<Vec<_>>(),
+            ["check.crcs", "client.id", "metadata.max.age.ms"]
+        );
     }
 
     #[test]

@@ -77,7 +77,8 @@ impl Loader<'_> {
 /// Builds a mapping from alternating keys and values. Its own keys override merged ones. Returns `None` if a
 /// key is a mapping, as in the template `{{ .Values.x }}`.
 fn mapping(children: Vec<Value>) -> Option<Value> {
-    let (mut map, mut children) = (Map::new(), children.into_iter());
+    let mut map = Map::new();
+    let mut children = children.into_iter();
     while let (Some(key), Some(value)) = (children.next(), children.next()) {
         match key.as_str() {
             Some("<<") => {
@@ -109,5 +110,5 @@ pub fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
 
 /// Returns a scalar, or the scalars of a list joined by commas.
 pub fn text(value: &Value) -> String {
-    Vec::from_iter(items(value).iter().filter_map(Value::as_str)).join(",")
+    items(value).iter().filter_map(Value::as_str).collect::<Vec<_>>().join(",")
 }

@@ -109,12 +109,16 @@ fn migration() -> SearchSpace {
 #[test]
 fn a_fault_is_injected_at_every_stage_of_a_migration_and_of_its_rollback() {
     let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    let (window, merging) = (Duration::from_secs(3_600), Merging::Runs);
+    let window = Duration::from_secs(3_600);
+    let merging = Merging::Runs;
     let query = EnumerationQuery { kind: 0, number: 0, with: With::Alone, window, merging, budget_us: None };
     let (tree, points) = migration().enumeration(Seed(1), &query, BranchMode::BEST).unwrap();
     assert!(!points.is_incomplete);
     let at = |point: &str| {
-        Vec::from_iter(tree.leaves.iter().filter(|leaf| leaf.steps.faults.contains(&format!("\"{point}\""))))
+        tree.leaves
+            .iter()
+            .filter(|leaf| leaf.steps.faults.contains(&format!("\"{point}\"")))
+            .collect::<Vec<_>>()
     };
     for point in ["migration.takeover", "migration.copy", "migration.copied", "migration.dual_write"] {
         assert_eq!(at(point).len(), 1, "{point}");
@@ -223,7 +227,9 @@ fn an_injection_point_of_certify_is_reproduced_by_its_file() {
         .unwrap()
         .iter()
         .position(|fault| fault.name.starts_with("power loss of all"));
-    let (kind, number, window) = (kind.unwrap(), 0, Duration::from_millis(150));
+    let kind = kind.unwrap();
+    let number = 0;
+    let window = Duration::from_millis(150);
     let query = EnumerationQuery {
         kind,
         number,
@@ -248,7 +254,8 @@ fn certify_also_covers_the_fault_types_of_the_file() {
             search_space(&format!("[[fault]]\nat = \"1s\"\n{action} = \"broker(0)\"\nfor = \"1s\""));
         assert_eq!(search_space.certified_faults(Seed(1)).unwrap().len(), usual + more, "{action}");
         for kind in usual..usual + more {
-            let (window, merging) = (Duration::from_millis(5), Merging::InjectionPoints);
+            let window = Duration::from_millis(5);
+            let merging = Merging::InjectionPoints;
             let query =
                 EnumerationQuery { kind, number: 0, with: With::Alone, window, merging, budget_us: None };
             let first = &search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap().0.leaves[0];
@@ -274,7 +281,8 @@ fn any_other_fault_of_the_file_becomes_a_fault_type_as_written() {
         let certified_faults = search_space.certified_faults(Seed(1)).unwrap();
         assert_eq!(certified_faults.len(), usual + 1, "{word}: a duplicate fault counts once");
         assert_eq!(certified_faults[usual].name, format!("the file's {word} (fault-1)"));
-        let (window, merging) = (Duration::from_millis(5), Merging::InjectionPoints);
+        let window = Duration::from_millis(5);
+        let merging = Merging::InjectionPoints;
         let query =
             EnumerationQuery { kind: usual, number: 0, with: With::Alone, window, merging, budget_us: None };
         let first = &search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap().0.leaves[0];
@@ -311,7 +319,9 @@ fn every_fault_that_changes_the_leader_loses_acks_1_writes() {
         let certified_faults = search_space.certified_faults(Seed(1)).unwrap();
         let kind = certified_faults.iter().position(|fault_type| fault_type.name.ends_with(name)).unwrap();
         let loses = |number| {
-            let (with, window, merging) = (With::ReplicationDelay, Duration::from_millis(5), Merging::Runs);
+            let with = With::ReplicationDelay;
+            let window = Duration::from_millis(5);
+            let merging = Merging::Runs;
             let query = EnumerationQuery { kind, number, with, window, merging, budget_us: None };
             let leaves = search_space.enumeration(Seed(1), &query, BranchMode::BEST).unwrap().0.leaves;
             leaves.iter().any(|leaf| leaf.affected_records.contains_key(&reports::model::Anomaly::Lost))
@@ -339,7 +349,8 @@ fn crashes(more: &str, with: With, merging: Merging) -> (BTreeSet<String>, usize
     let search_space = search_space(more);
     let certified_faults = search_space.certified_faults(Seed(1)).unwrap();
     let kind = certified_faults.iter().position(|fault_type| fault_type.name == "any 1 crash").unwrap();
-    let (mut seen, mut runs) = (BTreeSet::new(), 0);
+    let mut seen = BTreeSet::new();
+    let mut runs = 0;
     // Only the brokers; the last machine is the controller.
     for number in 0..certified_faults[kind].count - 1 {
         let query = EnumerationQuery {
@@ -408,7 +419,8 @@ fn a_scenario_that_is_written_out_means_the_same() {
     let plan = |parsed: &scenarios::Parsed| {
         let mut plan =
             Plan::build(parsed, Seed(1)).unwrap_or_else(|error| panic!("{}: {error}", parsed.file_name));
-        (plan.source.digest, plan.source.variant) = (String::new(), None);
+        plan.source.digest = String::new();
+        plan.source.variant = None;
         plan
     };
     for file in scenarios::shipped::files(&shipped).unwrap() {

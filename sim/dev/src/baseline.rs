@@ -74,7 +74,7 @@ fn row(name: &str, outcome: &RunOutcome) -> String {
         if finding.is_violated() {
             anomalies.push(format!("{}={}(VIOLATED)", finding.check, finding.count));
         } else if !finding.causes.is_empty() {
-            let causes = Vec::from_iter(finding.causes.iter().map(|cause| cause.name()));
+            let causes: Vec<_> = finding.causes.iter().map(|cause| cause.name()).collect();
             anomalies.push(format!("{}={}({})", finding.check, finding.count, causes.join(",")));
         }
     }

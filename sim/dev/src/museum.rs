@@ -240,9 +240,10 @@ fn is_directed_scenario(file: &str, defect: Defect) -> bool {
 
 /// Returns the shipped scenario whose random faults can trigger the defect.
 fn swarm_scenario(defect: Defect) -> String {
-    match defect.id().starts_with('W') {
-        true => "chaos/streams.toml".to_owned(),
-        false => format!("museum/swarm-{}.toml", subsystem(defect)),
+    if defect.id().starts_with('W') {
+        "chaos/streams.toml".to_owned()
+    } else {
+        format!("museum/swarm-{}.toml", subsystem(defect))
     }
 }
 

@@ -93,7 +93,8 @@ impl Diagnoser {
 
     /// Adds the reasons, the notices and the remaining measurements to the results of a checker.
     pub fn finish(mut self, checker: &Checker, results: &mut CheckResults, end: &EndOfRun) -> Diagnosis {
-        let (model, measured) = (checker.model(), &mut results.measurements);
+        let model = checker.model();
+        let measured = &mut results.measurements;
         let unanswered = self.wait_reasons.unanswered.clone();
         let thread_failures = std::mem::take(&mut self.thread_failures);
         self.add_measurements(checker, measured, end);
@@ -113,7 +114,8 @@ impl Diagnoser {
     }
 
     fn add_measurements(self, checker: &Checker, measured: &mut Measurements, end: &EndOfRun) {
-        let (model, meter) = (checker.model(), checker.meter());
+        let model = checker.model();
+        let meter = checker.meter();
         measured.failovers = self.failovers.finish();
         measured.isr_changes = self.replication.isr_changes;
         measured.truncations = self.replication.truncations;

@@ -7,7 +7,8 @@ use crate::{Diagnoser, Diagnosis};
 
 /// Checks and diagnoses a trace.
 pub fn diagnosed(trace: &TraceBuilder) -> (Measurements, Diagnosis) {
-    let (mut checker, mut diagnoser) = (Checker::new(trace.model().config().clone()), Diagnoser::default());
+    let mut checker = Checker::new(trace.model().config().clone());
+    let mut diagnoser = Diagnoser::default();
     for event in &trace.events {
         checker.observe(event, &mut diagnoser);
     }

@@ -43,8 +43,8 @@ async fn run(servers: &str, version: Version) -> Result {
         |id: &str| ClientConfig::new().set("bootstrap.servers", servers).set("client.id", id).clone();
     tokio::spawn(outbox::fill(Memory, COUNT));
     let audits = async {
-        let (events, invoices) =
-            (audit::events(config("audit"), COUNT), audit::invoices(config("audit"), COUNT));
+        let events = audit::events(config("audit"), COUNT);
+let invoices = audit::invoices(config("audit"), COUNT);
         tokio::try_join!(all_orders_charged(), events, invoices).map(drop)
     };
     tokio::select! {
@@ -56,7 +56,7 @@ async fn run(servers: &str, version: Version) -> Result {
 }
 
 fn main() -> Result {
-    let arguments = Vec::from_iter(std::env::args().skip(1));
+    let arguments: Vec<_> = std::env::args().skip(1).collect();
     let [kafkasim, scenario, out, version] = &arguments[..] else {
         return Err("usage: shop KAFKASIM SCENARIO OUT fixed|buggy".into());
     };

@@ -129,7 +129,7 @@ impl Plan {
     pub(super) fn add_standby_clients(&mut self, scenario: &Scenario) {
         let groups = scenario.groups.iter().map(|group| (&group.id, group.name(), group.standby));
         let share_groups = scenario.share_groups.iter().map(|group| (&group.id, group.name(), group.standby));
-        let tables = Vec::from_iter(groups.chain(share_groups));
+        let tables: Vec<_> = groups.chain(share_groups).collect();
         for (index, &(id, table, is_standby)) in tables.iter().enumerate() {
             let is_later = tables[..index].iter().any(|(other, ..)| *other == id);
             let starts_it = |action: &FaultAction| matches!(action, FaultAction::RollingRestart { replace_with: Some(name), .. } if name == table);
@@ -165,8 +165,8 @@ impl Plan {
     /// Checks that the brokers' configs let every transactional producer get a producer id.
     pub(super) fn check_transactional_producers(&self) -> Result<(), PlanError> {
         let broker = self.first_broker_config();
-        let (allowed, replicas) =
-            (broker.transaction_max_timeout_ms, broker.transaction_topic_replication_factor);
+        let allowed = broker.transaction_max_timeout_ms;
+        let replicas = broker.transaction_topic_replication_factor;
         for producer in self.producers.iter().filter(|producer| producer.transactions.is_some()) {
             let timeout = producer.config.typed().transaction_timeout.as_millis();
             let reason = if timeout > allowed as u128 {

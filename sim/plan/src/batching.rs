@@ -116,7 +116,8 @@ fn is_plain_member(member: &PlannedMember) -> bool {
 
 /// Returns whether no segment of a topic is rolled or deleted in the run. Nothing is compacted then either.
 fn keeps_one_segment(plan: &Plan, topic: &PlannedTopic) -> bool {
-    let (config, length) = (plan.topic_config(topic), Duration::from_micros(plan.time_limit_us));
+    let config = plan.topic_config(topic);
+    let length = Duration::from_micros(plan.time_limit_us);
     let producers = plan.producers.iter().filter(|producer| producer.topic == topic.name);
     let bytes =
         producers.map(|producer| producer.partition_bytes_in(length, topic)).fold(0, u64::saturating_add);
@@ -203,7 +204,8 @@ fn fits(plan: &Plan, interval: Duration) -> bool {
         let (config, Some(topic)) = (producer.config.typed(), plan.topic(&producer.topic)) else {
             return false;
         };
-        let (batch_bytes, bytes) = (u64::from(config.batch_size), producer.bytes_in(interval));
+        let batch_bytes = u64::from(config.batch_size);
+        let bytes = producer.bytes_in(interval);
         let in_flight = u64::from(config.max_in_flight_requests_per_connection.min(5));
         config.batch_size <= plan.topic_config(topic).max_message_bytes.unsigned_abs()
             && producer.partition_bytes_in(interval, topic) <= rounds * in_flight * batch_bytes

@@ -81,7 +81,8 @@ impl Plan {
         seed: Seed,
         earlier: &[Plan],
     ) -> Result<Plan, PlanError> {
-        let (nodes, first_producer) = (nodes(scenario, seed)?, super::sites::next_writer(earlier));
+        let nodes = nodes(scenario, seed)?;
+        let first_producer = super::sites::next_writer(earlier);
         let mut hosts = Vec::new();
         for host in earlier.last().iter().flat_map(|plan| &plan.hosts) {
             push_client(&mut hosts, host.name.clone());
@@ -89,7 +90,7 @@ impl Plan {
         let hosts_before = hosts.len() as u32;
         hosts.extend(nodes.hosts);
         let [standby, observers] = [nodes.standby, nodes.observers]
-            .map(|own| Vec::from_iter(own.iter().map(|host| HostId(hosts_before + host.0))));
+            .map(|own| own.iter().map(|host| HostId(hosts_before + host.0)).collect::<Vec<_>>());
         let brokers =
             hosts.iter().filter(|h| matches!(h.kind, HostKind::Node { is_broker: true, .. })).count();
         let brokers = (brokers - standby.len()) as u32;
@@ -189,7 +190,8 @@ impl Plan {
             let members = brokers.iter().filter_map(|id| plan.node(NodeId(*id as i32))).collect();
             plan.racks.insert(name.clone(), members);
         }
-        let (quorums, brokers) = ([plan.zookeepers(), plan.controllers()], plan.brokers());
+        let quorums = [plan.zookeepers(), plan.controllers()];
+        let brokers = plan.brokers();
         for (name, numbers) in &scenario.cluster.controller_racks {
             let members =
                 quorums.iter().flat_map(|hosts| numbers.iter().filter_map(|k| hosts.get(*k as usize)));
@@ -363,7 +365,8 @@ fn topics(scenario: &Scenario, brokers: u32, seed: Seed) -> Result<Vec<PlannedTo
 }
 
 fn planned_topic(topic: &Topic, ids: std::ops::Range<u32>, seed: Seed) -> Result<PlannedTopic, PlanError> {
-    let (name, brokers) = (&topic.name, ids.len() as u32);
+    let name = &topic.name;
+    let brokers = ids.len() as u32;
     let stream = |what: &str| seed.stream(&format!("plan/topic/{name}/{what}"));
     let planned = PlannedTopic {
         name: name.clone(),

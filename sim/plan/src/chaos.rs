@@ -74,7 +74,8 @@ pub(super) fn random_faults(scenario: &Scenario, plan: &Plan, horizon_us: u64) -
     if let Some(disk) = &chaos.disk {
         let dirs = plan.first_broker_config().effective_log_dirs().to_vec();
         random_faults.kind("disk", disk.mean_every, &disk.hold, &mut all, |rng| {
-            let (target, mode) = (weighted(&disk.targets, rng)?.clone(), *weighted(&disk.mode, rng)?);
+            let target = weighted(&disk.targets, rng)?.clone();
+            let mode = *weighted(&disk.mode, rng)?;
             // The first directory stands for all of them.
             let drawn = if dirs.len() > 1 { random_index(dirs.len(), rng)? } else { 0 };
             let dir = (drawn > 0).then(|| dirs[drawn].clone());
@@ -167,7 +168,8 @@ impl FaultGenerator<'_> {
 }
 
 fn store_fault(table: &ChaosStore, rng: &mut ChaCha8Rng) -> Option<FaultAction> {
-    let (target, index) = (weighted(&table.targets, rng)?.clone(), random_index(table.calls.len(), rng)?);
+    let target = weighted(&table.targets, rng)?.clone();
+    let index = random_index(table.calls.len(), rng)?;
     let calls = if below(2, rng) == 0 { &table.calls[..] } else { &table.calls[index..=index] };
     let delay = match &table.delay {
         Some(delay) if below(2, rng) == 0 => Some(Micros(sample(delay, rng))),
@@ -177,7 +179,8 @@ fn store_fault(table: &ChaosStore, rng: &mut ChaCha8Rng) -> Option<FaultAction> 
 }
 
 fn skew(table: &ChaosClock, rng: &mut ChaCha8Rng) -> Option<FaultAction> {
-    let (target, mode) = (weighted(&table.targets, rng)?.clone(), *weighted(&table.mode, rng)?);
+    let target = weighted(&table.targets, rng)?.clone();
+    let mode = *weighted(&table.mode, rng)?;
     let by = Micros(sample(&table.by, rng));
     Some(FaultAction::Clock(ClockFault {
         target,

@@ -15,7 +15,9 @@ pub struct ClockErrors {
 /// Returns how much a clock can gain and lose through all faults together, and how far two wall clocks can
 /// drift apart.
 pub fn clock_errors(plan: &Plan) -> ClockErrors {
-    let (mut gain_us, mut loss_us, mut back_us) = (0_u64, 0_u64, 0_u64);
+    let mut gain_us = 0_u64;
+    let mut loss_us = 0_u64;
+    let mut back_us = 0_u64;
     for fault in &plan.faults {
         let FaultAction::Clock(clock) = &fault.action else { continue };
         let firings = match fault.trigger {

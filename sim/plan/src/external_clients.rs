@@ -38,8 +38,8 @@ impl Plan {
     pub fn with_external_clients(mut self) -> Plan {
         self.add_operator();
         let outside = push_client(&mut self.hosts, "outside".to_owned());
-        let spare =
-            Vec::from_iter((1..=SPARE_HOSTS).map(|n| push_client(&mut self.hosts, format!("outside-{n}"))));
+        let spare: Vec<_> =
+            (1..=SPARE_HOSTS).map(|n| push_client(&mut self.hosts, format!("outside-{n}"))).collect();
         self.external_hosts.extend([outside].iter().chain(&spare));
         self.served = Some(ServedHosts { outside, spare, members: Vec::new() });
         for fault in &mut self.faults {
@@ -55,7 +55,8 @@ impl Plan {
         if let Some(last) = self.phases.last_mut() {
             last.end = PhaseEnd::For { length: Micros(NEVER_US) };
         }
-        (self.time_limit_us, self.event_budget) = (u64::MAX, u64::MAX);
+        self.time_limit_us = u64::MAX;
+        self.event_budget = u64::MAX;
         self
     }
 
@@ -113,8 +114,8 @@ impl Plan {
     ///
     /// Fails if no spare host is left.
     pub fn assign_hosts(&mut self, members: &[(&str, &str)]) -> Result<Vec<(String, HostId)>, NoSpareHost> {
-        let named =
-            Vec::from_iter(self.faults.iter().flat_map(|fault| named_clients(&fault.action, members)));
+        let named: Vec<_> =
+            self.faults.iter().flat_map(|fault| named_clients(&fault.action, members)).collect();
         let mut assigned = Vec::new();
         for (group, id) in named {
             let known = self.client(&id).filter(|host| !self.is_spare(*host));
@@ -125,7 +126,8 @@ impl Plan {
             served.members.extend(member);
             if known.is_none() {
                 let planned = &mut self.hosts[host.0 as usize];
-                (planned.name, planned.kind) = (id.clone(), HostKind::Client { name: id.clone() });
+                planned.name = id.clone();
+                planned.kind = HostKind::Client { name: id.clone() };
                 assigned.push((id, host));
             }
         }

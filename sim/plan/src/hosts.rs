@@ -56,9 +56,10 @@ pub enum MetadataQuorum {
 impl MetadataQuorum {
     /// Returns the quorum that a cluster of these hosts starts with.
     pub fn initial<'a>(hosts: impl IntoIterator<Item = &'a HostKind>) -> MetadataQuorum {
-        match hosts.into_iter().any(|kind| MetadataQuorum::ZooKeeper.admits(kind)) {
-            true => MetadataQuorum::ZooKeeper,
-            false => MetadataQuorum::KRaft,
+        if hosts.into_iter().any(|kind| MetadataQuorum::ZooKeeper.admits(kind)) {
+            MetadataQuorum::ZooKeeper
+        } else {
+            MetadataQuorum::KRaft
         }
     }
 

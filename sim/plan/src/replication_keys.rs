@@ -40,8 +40,9 @@ impl ReplicationKeys {
 impl Plan {
     /// Returns the remedy if the cluster has too few brokers to create `topic` with this replication factor.
     pub(super) fn excess_replicas(&self, topic: &str, factor: impl Into<i64>) -> Option<String> {
-        let (key, factor, brokers) =
-            (ReplicationKeys::of(topic).factor, factor.into(), self.initial_broker_count());
+        let key = ReplicationKeys::of(topic).factor;
+        let factor = factor.into();
+        let brokers = self.initial_broker_count();
         if factor <= brokers as i64 {
             return None;
         }

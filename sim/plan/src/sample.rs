@@ -226,7 +226,8 @@ pub(super) fn sample_value<T: Scalar>(value: &Value<T>, stream: &mut ChaCha8Rng)
         }
         Value::LogUniform { min, max } => {
             let (low, high, step) = in_steps(min, max);
-            let (low, high) = (low.max(1), high.max(1));
+            let low = low.max(1);
+            let high = high.max(1);
             let exponent = ((log2(high) - log2(low)) * i128::from(stream.next_u32())) >> BITS;
             T::of(scaled_power(low, exponent).clamp(low, high) * step)
         }
@@ -285,7 +286,8 @@ mod tests {
 
     #[test]
     fn the_usual_range_holds_nearly_every_sample_and_is_not_much_wider() {
-        let (mean, min) = (Micros(1_000_000), Micros(1_000));
+        let mean = Micros(1_000_000);
+        let min = Micros(1_000);
         for distribution in [
             Distribution::constant(mean),
             Distribution::Uniform { min, max: mean },

@@ -160,14 +160,18 @@ impl Plan {
             table.topics.iter().try_for_each(|topic| known_topic(scenario, &table.id, topic))?;
             let (of_group, own): (ConfigMap, ConfigMap) =
                 table.config.clone().into_iter().partition(|(name, _)| ShareGroup::is_group_config(name));
-            let (work, config, name) = (work(table, self)?, parse_configs(&table.id, own)?, table.name());
+            let work = work(table, self)?;
+            let config = parse_configs(&table.id, own)?;
+            let name = table.name();
             let group = self.share_groups.entry(table.id.clone()).or_default();
             group.config.extend(of_group);
             for n in
                 0..sample_value(&table.members, &mut self.seed.stream(&format!("plan/client/{name}/count")))
             {
                 let host = push_client(&mut self.hosts, format!("{name}-{n}"));
-                let (topics, work, config) = (table.topics.clone(), work.clone(), config.clone());
+                let topics = table.topics.clone();
+                let work = work.clone();
+                let config = config.clone();
                 group.members.push(PlannedShareMember { host, topics, work, config });
             }
         }
@@ -202,7 +206,8 @@ impl Plan {
             );
         }
         let broker = self.first_broker_config();
-        let (members, most) = (group.members.len(), broker.group_share_max_size);
+        let members = group.members.len();
+        let most = broker.group_share_max_size;
         if members > most as usize {
             return Err(format!(
                 "the group has {members} members: raise the brokers' group.share.max.size={most}"

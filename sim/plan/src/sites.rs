@@ -97,8 +97,9 @@ impl Sites {
 
     /// Returns the name of the copy that a flow makes of a topic of its source; `None` if it excludes the topic.
     pub fn copy_of(&self, mirror: &PlannedMirror, topic: &str) -> Option<String> {
-        let (config, source, target) =
-            (mirror.config.typed(), &self.all[mirror.from].name, &self.all[mirror.to].name);
+        let config = mirror.config.typed();
+        let source = &self.all[mirror.from].name;
+        let target = &self.all[mirror.to].name;
         if !config.mirrors_topic(topic, target) {
             return None;
         }
@@ -221,8 +222,9 @@ impl Plan {
     fn add_mirror(&mut self, mirror: &Mirror, sites: &mut Sites) -> Result<(), PlanError> {
         let Mirror { name, from, to, .. } = mirror;
         let count = sample_value(&mirror.nodes, &mut self.seed.stream(&format!("plan/client/{name}/count")));
-        let nodes = Vec::from_iter((0..count).map(|n| push_client(&mut self.hosts, format!("{name}-{n}"))));
-        let (from, to) = (sites.index_of(from), sites.index_of(to));
+        let nodes: Vec<_> = (0..count).map(|n| push_client(&mut self.hosts, format!("{name}-{n}"))).collect();
+        let from = sites.index_of(from);
+        let to = sites.index_of(to);
         sites.all[to].hosts.extend(&nodes);
         sites.mirrors.push(PlannedMirror {
             from,
@@ -361,7 +363,8 @@ impl Sites {
         if let Some(remedy) = plan(mirror.to).missing_coordinator(config) {
             return refuse(format!("it finds no coordinator on {}: {remedy}", name(mirror.to)));
         }
-        let (source, target) = (plan(mirror.from), plan(mirror.to));
+        let source = plan(mirror.from);
+        let target = plan(mirror.to);
         let copies = self.copies_by(mirror, source);
         let written =
             target.written_topics().filter(|(host, _)| !target.multi_cluster.moved_clients.contains(host));

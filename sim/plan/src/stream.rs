@@ -123,7 +123,8 @@ impl PlannedMember {
     /// backlog a round is halved whenever a commit or a poll is due, so it exceeds their interval by one record per task.
     pub fn repeatedly_uninterrupted_us(&self) -> u64 {
         let stream = self.stream.as_ref().and_then(|stream| stream.processing.as_ref());
-        let (config, most) = (self.config.typed(), self.max_uninterrupted_us());
+        let config = self.config.typed();
+        let most = self.max_uninterrupted_us();
         let interval = config.streams.commit_interval.min(config.consumer.max_poll_interval / 2);
         let round = |processing: &PlannedStreamProcessing| {
             self.processing_us(processing.partitions.into()).saturating_add(interval.as_micros() as u64)
@@ -241,17 +242,15 @@ impl StreamPlanner<'_> {
         topology: &Topology,
         partitions: &[u32],
     ) -> Result<(), PlanError> {
-        let (config, process) = (
-            parse_configs::<MemberConfig>(&table.name, config(table))?,
-            push_client(self.hosts, name.clone()),
-        );
+        let config = parse_configs::<MemberConfig>(&table.name, config(table))?;
+        let process = push_client(self.hosts, name.clone());
         let mut add_thread = |thread: &str| {
             let host = push_client(self.hosts, format!("{name}-{thread}"));
             self.threads.insert(host, process);
             host
         };
         let further = (2..=config.typed().streams.threads).map(|n| add_thread(&format!("StreamThread-{n}")));
-        let hosts = Vec::from_iter([process].into_iter().chain(further));
+        let hosts: Vec<_> = [process].into_iter().chain(further).collect();
         let topic_name = |id: &usize| topology.topics[*id].name.to_string();
         let global = if !table.global_tables.is_empty() {
             Some(PlannedGlobalTables {
@@ -263,7 +262,7 @@ impl StreamPlanner<'_> {
             None
         };
         let sources = topology.subtopologies.iter().flat_map(|part| &part.sources);
-        let topics = Vec::from_iter(sources.clone().map(topic_name));
+        let topics: Vec<_> = sources.clone().map(topic_name).collect();
         let input = Input { group: &table.name, topics: &topics, producers: self.producers };
         let work = table.processing().map(|work| input.with_records(work, None, table.slow_record.as_ref()));
         let partitions = sources.map(|source| partitions[*source]).sum();
@@ -323,14 +322,13 @@ impl StreamPlanner<'_> {
                 .find(|query| query.into == id)
                 .and_then(|query| planned(query.from));
             let own = topology.script.relations.get(id).and_then(|relation| relation.replicas);
-            let (name, wanted) = (
-                topic.name.to_string(),
-                own.or(source.map(|source| source.replication_factor)).unwrap_or(replicas),
-            );
+            let name = topic.name.to_string();
+            let wanted = own.or(source.map(|source| source.replication_factor)).unwrap_or(replicas);
             if wanted == 0 || wanted > self.brokers {
                 return Err(PlanError::ReplicationFactor { topic: name, wanted, brokers: self.brokers });
             }
-            let (partitions, config) = (partitions[id], owned(&topic_configs(topic)));
+            let partitions = partitions[id];
+            let config = owned(&topic_configs(topic));
             self.topics.push(PlannedTopic {
                 name,
                 partitions,

@@ -27,7 +27,8 @@ fn an_added_fault_changes_no_other_sample() {
         hold: Distribution::constant(Micros::from_secs(1)),
         span: Span::default(),
     });
-    let (before, after) = (plan(&scenario(), 5), plan(&more, 5));
+    let before = plan(&scenario(), 5);
+    let after = plan(&more, 5);
     for fault in &before.faults {
         assert_eq!(after.faults.iter().find(|f| f.id == fault.id), Some(fault));
     }
@@ -62,7 +63,8 @@ fn a_swarm_that_enables_nothing_has_no_random_faults() {
 fn random_faults_at_injection_points_keep_their_time_and_details() {
     let mut waiting = scenario();
     waiting.swarm.at_points = Ppm(500_000);
-    let (timed, mixed) = (plan(&scenario(), 3), plan(&waiting, 3));
+    let timed = plan(&scenario(), 3);
+    let mixed = plan(&waiting, 3);
     let mut waits = 0;
     for (timed_fault, mixed_fault) in
         timed.faults.iter().zip(&mixed.faults).filter(|(timed_fault, _)| timed_fault.is_chaos)
@@ -144,9 +146,11 @@ fn an_impossible_plan_is_rejected_with_a_specific_error() {
 fn observers_are_controllers_after_the_others_and_do_not_vote() {
     for (mode, own_nodes) in [(Mode::Combined, 1), (Mode::Isolated, 4)] {
         let mut scenario = scenario();
-        (scenario.cluster.mode, scenario.cluster.observers) = (Value::Fixed(mode), Value::Fixed(1));
+        scenario.cluster.mode = Value::Fixed(mode);
+        scenario.cluster.observers = Value::Fixed(1);
         let plan = Plan::from_scenario(&scenario, "", Seed(1)).unwrap();
-        let (controllers, voters) = (plan.controllers(), plan.voters());
+        let controllers = plan.controllers();
+        let voters = plan.voters();
         assert_eq!(
             (controllers.len(), &controllers[..3], &controllers[3..]),
             (4, &voters[..], &plan.observers[..])

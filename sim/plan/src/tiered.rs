@@ -31,7 +31,7 @@ const KRAFT_ONLY: [&str; 4] = [
 
 /// Checks that no topic and no operator uses a config of tiered storage that needs KRaft.
 fn check_zookeeper_mode(scenario: &Scenario) -> Result<(), PlanError> {
-    let mut configs = Vec::from_iter(scenario.topics.iter().map(|topic| (&topic.config, topic.span)));
+    let mut configs: Vec<_> = scenario.topics.iter().map(|topic| (&topic.config, topic.span)).collect();
     for fault in &scenario.faults {
         if let FaultAction::Operate { operation: Operation::Alter { config, .. }, .. } = &fault.action {
             if config.get("remote.storage.enable").is_some_and(|value| value == "false") {
@@ -78,14 +78,15 @@ impl Plan {
             check_zookeeper_mode(scenario)?;
         }
         for topic in self.topics.iter().filter(|topic| topic.config.contains_key("remote.storage.enable")) {
-            let (name, config) =
-                (&topic.name, TopicConfig::resolve(broker, &topic.config).unwrap_or_default());
+            let name = &topic.name;
+            let config = TopicConfig::resolve(broker, &topic.config).unwrap_or_default();
             let span = scenario.topics.iter().find(|table| table.name == *name).map(|table| table.span);
             check_tiering(&config, false, broker)
                 .or_else(|why| refuse(span, format!("topic {name} is refused with INVALID_CONFIG: {why}")))?;
         }
         let fault = scenario.faults.iter().find(|fault| matches!(fault.action, FaultAction::ObjectStore(_)));
-        let (factor, brokers) = (broker.remote_topic_replication_factor, self.initial_broker_count());
+        let factor = broker.remote_topic_replication_factor;
+        let brokers = self.initial_broker_count();
         match self.has_tiered_storage() {
             false if fault.is_some() || scenario.chaos.object_store.is_some() => refuse(
                 fault.map(|fault| fault.span),

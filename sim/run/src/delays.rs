@@ -70,16 +70,17 @@ impl DelayMeter {
             (EventData::World(WorldEvent::Stopped { .. }), Some(host)) => {
                 self.end(at, false, |other, _| other == host)
             }
-            _ if event.starts_settle_phase() => {
-                self.is_settling = true;
-                for (_, started) in
-                    self.open.iter_mut().filter(|((_, work), _)| matches!(work, Work::CatchUp(_)))
-                {
-                    started.detail.push_str("; the run then stopped the writes and removed the throttle");
+            _ => {
+                if event.starts_settle_phase() {
+                    self.is_settling = true;
+                    for (_, started) in
+                        self.open.iter_mut().filter(|((_, work), _)| matches!(work, Work::CatchUp(_)))
+                    {
+                        started.detail.push_str("; the run then stopped the writes and removed the throttle");
+                    }
+                    self.end(at, false, |_, work| matches!(work, Work::CatchUp(_)));
                 }
-                self.end(at, false, |_, work| matches!(work, Work::CatchUp(_)));
             }
-            _ => {}
         }
     }
 

@@ -81,7 +81,7 @@ impl DeliveryLatency {
             }
         }
         let of =
-            |latencies: BTreeMap<Value, u64>| Quantiles::of(&mut Vec::from_iter(latencies.into_values()));
+            |latencies: BTreeMap<Value, u64>| Quantiles::of(&mut latencies.into_values().collect::<Vec<_>>());
         readers.into_iter().filter_map(|(name, latencies)| Some((name, of(latencies)?))).collect()
     }
 }

@@ -368,7 +368,8 @@ fn mirror_node(plan: &Plan, host: HostId) -> Option<MirrorLoad> {
             transaction_version: cluster.initial_level("transaction.version"),
         })
     };
-    let (mut config, source) = (mirror.config.typed().clone(), plan.clusters().nth(mirror.from)?);
+    let mut config = mirror.config.typed().clone();
+    let source = plan.clusters().nth(mirror.from)?;
     config.consumer.allow_auto_create_topics &=
         source.topics.iter().any(|topic| source.is_created_on_demand(&topic.name));
     Some(MirrorLoad {

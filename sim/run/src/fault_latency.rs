@@ -90,7 +90,8 @@ impl FaultLatency {
         &mut self,
         host: HostId,
         partition: &TopicPartition,
-        (sent, at): (Instant, Instant),
+        sent: Instant,
+        at: Instant,
         count: u64,
     ) {
         for period in self
@@ -116,7 +117,8 @@ impl FaultLatency {
     fn delay(&self, period: &Period, producer: &PlannedProducer, plan: &Plan) -> Option<Delay> {
         let partitions = period.latencies_us.get(&producer.host)?;
         let medians = || partitions.iter().filter_map(|(partition, all)| Some((median(all)?, partition)));
-        let ((least, fastest), (most, slowest)) = (medians().min()?, medians().max()?);
+        let (least, fastest) = medians().min()?;
+        let (most, slowest) = medians().max()?;
         let host = plan.host_name(producer.host).to_owned();
         let acks = match producer.config.typed().acks {
             Acks::None => "0",

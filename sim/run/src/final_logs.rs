@@ -28,7 +28,8 @@ const READ_BYTES: usize = 256 * 1024;
 /// log start offset that the leader has in memory. Internal topics are skipped. An unreadable log counts as empty.
 pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -> FinalData {
     let mut digests = VecMap::<_, Vec<_>>::new();
-    let (mut held, mut contents) = (Vec::new(), StreamContents::new());
+    let mut held = Vec::new();
+    let mut contents = StreamContents::new();
     for (host, mut disk) in (plan.multi_cluster.hosts_before..).map(HostId).zip(disks) {
         for (log, location) in find_logs(&*disk) {
             let partition = log.partition.clone();
@@ -44,9 +45,10 @@ pub(super) fn logs(plan: &Plan, view: &ClusterView, disks: Vec<Box<dyn Disk>>) -
                 } else {
                     None
                 };
-                let readable = match plan.is_streamed_uncommitted(&partition.topic) {
-                    true => committed,
-                    false => view.last_stable_offset(&partition, Some(host)).unwrap_or(0),
+                let readable = if plan.is_streamed_uncommitted(&partition.topic) {
+                    committed
+                } else {
+                    view.last_stable_offset(&partition, Some(host)).unwrap_or(0)
                 };
                 // A log that is mostly deleted or compacted must not reserve much.
                 if let Some(all) = &mut whole {
@@ -120,12 +122,13 @@ fn records(
     mut keep: impl FnMut(&Batch),
 ) -> Result<FinalLog, LogError> {
     // The leader has kept the batches after a corrupt one, so recovery must not truncate there.
-    let (hints, out) =
-        (RecoveryHints { clean_shutdown: true, ..RecoveryHints::default() }, &mut Outbox::default());
+    let hints = RecoveryHints { clean_shutdown: true, ..RecoveryHints::default() };
+    let out = &mut Outbox::default();
     let defects = DefectSet::none().correcting([TieringDefect::DivergentRead.into()]);
     let settings = LogSettings { defects, ..LogSettings::default() };
     let log = PartitionLog::open_at(location, id, settings, hints, Instant::ZERO, disk, out)?;
-    let (mut held, mut next) = (FinalLog::default(), log.log_start_offset().max(offsets.start));
+    let mut held = FinalLog::default();
+    let mut next = log.log_start_offset().max(offsets.start);
     loop {
         let from = next;
         let records = match remote {

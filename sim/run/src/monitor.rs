@@ -203,7 +203,10 @@ mod tests {
     #[test]
     fn progress_lines_become_rare() {
         let times = std::iter::successors(Some(Duration::ZERO), |last| Some(next_progress_line(*last)));
-        assert_eq!(Vec::from_iter(times.take(7).map(|time| time.as_secs())), [0, 10, 30, 90, 270, 570, 870]);
+        assert_eq!(
+            times.take(7).map(|time| time.as_secs()).collect::<Vec<_>>(),
+            [0, 10, 30, 90, 270, 570, 870]
+        );
     }
 
     #[test]

@@ -6,7 +6,8 @@ use plan::Plan;
 /// several consecutive messages have the highest usual latency. Source: REP-6, CTL-3.
 pub fn is_network_steady(plan: &Plan) -> bool {
     let round = plan.max_latency() * 2;
-    let (broker, session) = (plan.first_broker_config(), plan.broker_session_timeout());
+    let broker = plan.first_broker_config();
+    let session = plan.broker_session_timeout();
     // A ZooKeeper client pings after a third of its session, and drops its connection after two thirds.
     let silence = if plan.is_zookeeper_mode() { session * 2 / 3 } else { broker.heartbeat_interval };
     // A follower is in sync if it was caught up as of its previous fetch.

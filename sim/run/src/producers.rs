@@ -23,9 +23,11 @@ fn plain(plan: &Plan, producer: &PlannedProducer) -> ProducerSpec {
     let has_keys = producer.keys != Keys::None;
     let mut spec = configured(
         plan,
-        (producer.number, producer.host),
+        producer.number,
+        producer.host,
         &producer.topic,
-        (producer.client, producer.config.typed()),
+        producer.client,
+        producer.config.typed(),
         has_keys,
     );
     spec.resends = producer.resends;
@@ -47,9 +49,11 @@ fn of_member(plan: &Plan, member: &PlannedMember, topic: &str) -> Option<Produce
     let has_keys = keys.is_some_and(|keys| *keys != Keys::None);
     let mut spec = configured(
         plan,
-        (member.number()?, member.host),
+        member.number()?,
+        member.host,
         topic,
-        (member.client, &member.config.typed().producer),
+        member.client,
+        &member.config.typed().producer,
         has_keys,
     );
     spec.transactional_id = member.transactional_id().map(str::to_owned);
@@ -76,9 +80,11 @@ fn shift_timestamps<'a>(
 /// Returns what follows from a producer's configuration alone.
 fn configured(
     plan: &Plan,
-    (number, host): (u32, HostId),
+    number: u32,
+    host: HostId,
     topic: &str,
-    (library, config): (ClientLibrary, &ProducerConfig),
+    library: ClientLibrary,
+    config: &ProducerConfig,
     has_keys: bool,
 ) -> ProducerSpec {
     let apart = clock_errors(plan).max_skew;
@@ -129,10 +135,13 @@ fn not_idempotent(library: ClientLibrary, config: &ProducerConfig) -> Option<Not
         return Some(NotIdempotent::Unavailable(library));
     }
     let is_disabled = config.given.get("enable.idempotence").is_some_and(|value| value == "false");
-    Some(match config.acks {
-        _ if is_disabled => NotIdempotent::Disabled,
-        Acks::None | Acks::Leader => NotIdempotent::Acks(config.acks),
-        Acks::All if config.retries == 0 => NotIdempotent::NoRetries,
-        Acks::All => NotIdempotent::InFlight(config.max_in_flight_requests_per_connection),
+    Some(if is_disabled {
+        NotIdempotent::Disabled
+    } else {
+        match config.acks {
+            Acks::None | Acks::Leader => NotIdempotent::Acks(config.acks),
+            Acks::All if config.retries == 0 => NotIdempotent::NoRetries,
+            Acks::All => NotIdempotent::InFlight(config.max_in_flight_requests_per_connection),
+        }
     })
 }

@@ -86,7 +86,8 @@ pub fn run_with_processes(
     processes: &mut dyn Processes,
     shows_progress: bool,
 ) -> Result<RunOutcome, RunError> {
-    let (mut monitor, mut due) = (Monitor::new(plan, shows_progress), Instant::ZERO);
+    let mut monitor = Monitor::new(plan, shows_progress);
+    let mut due = Instant::ZERO;
     let mut check = |now: Instant| {
         if now < due {
             return None;
@@ -134,7 +135,8 @@ fn run_live(
     let keep = RecorderOptions { trace_until, ..RecorderOptions::default() };
     let mut recorder = Recorder::new(plan.clone(), false, KafkaChecker::boxed(plan), keep);
     *recorder.fingerprint = Fingerprint::counting();
-    let (session, hosts) = (Box::new(Session::new(recorder)), plan.external_hosts.clone());
+    let session = Box::new(Session::new(recorder));
+    let hosts = plan.external_hosts.clone();
     let live = Live::new(
         spec,
         session,
@@ -180,8 +182,10 @@ impl ProgramFactory for ServedPrograms<'_> {
         host: HostId,
         seen: &SlowRecordsSeen,
     ) -> Result<Box<dyn Program>, RunError> {
+        if plan.external_hosts.contains(&host) {
+            return Ok(Box::new(NoProgram));
+        }
         match plan.node_id(host) {
-            _ if plan.external_hosts.contains(&host) => Ok(Box::new(NoProgram)),
             Some(_) => node_program(plan, host, self.advertised.get(&host).cloned(), self.security.clone()),
             None => KafkaPrograms.program(plan, host, seen),
         }

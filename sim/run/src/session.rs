@@ -90,7 +90,7 @@ impl Session {
         let members = groups.flat_map(|(id, group)| {
             group.external_clients.iter().map(move |client_id| (&**id, &**client_id))
         });
-        for (client_id, host) in plan.assign_hosts(&Vec::from_iter(members))? {
+        for (client_id, host) in plan.assign_hosts(&members.into_iter().collect::<Vec<_>>())? {
             control.route_client(&client_id, host);
         }
         if plan != *self.plan() {
@@ -156,7 +156,9 @@ impl Session {
         for event in &recorder.trace {
             checker.observe(event);
         }
-        let (reason, traffic, disks) = (EndReason::Ended, Vec::new(), Vec::new());
+        let reason = EndReason::Ended;
+        let traffic = Vec::new();
+        let disks = Vec::new();
         let end = SimulationEnd { reason, at: now, skipped_us: 0, inputs: 0, traffic, disks };
         RunOutcome {
             trace: Some(recorder.trace.clone()),

@@ -207,7 +207,8 @@ fn run_recorded(
         Some(sites) => run(spec, Box::new(ClusterSet::new(recorder, sites, recorder_of))),
         None => run(spec, Box::new(recorder)),
     };
-    let (reason, disks) = (run.reason.clone(), std::mem::take(&mut run.disks));
+    let reason = run.reason.clone();
+    let disks = std::mem::take(&mut run.disks);
     let traffic = std::mem::take(&mut run.traffic);
     let end =
         SimulationEnd { reason, at: run.at, skipped_us: run.skipped_us, inputs: run.inputs, traffic, disks };
@@ -339,7 +340,8 @@ pub(super) fn conclude(
     {
         stats.on_metadata_lost(event);
     }
-    let (plan, unsettled) = (recorder.plan.clone(), recorder.nemesis.unsettled(&recorder.view));
+    let plan = recorder.plan.clone();
+    let unsettled = recorder.nemesis.unsettled(&recorder.view);
     let mut operations = recorder.nemesis.operations(&recorder.view);
     explain_exits(&mut operations.exits, &diagnosis, &plan);
     let warnings = approximation_warnings(&plan);
@@ -378,7 +380,8 @@ pub(super) fn conclude(
 
 /// Returns how the run ended for a cluster. For a lost site it ended, without settling, at the time of the loss.
 fn final_state(recorder: &Recorder, end: &SimulationEnd, data: FinalData) -> FinalState {
-    let (nemesis, (end_reason, _)) = (&recorder.nemesis, end_reason(recorder, &end.reason));
+    let nemesis = &recorder.nemesis;
+    let (end_reason, _) = end_reason(recorder, &end.reason);
     let settle = nemesis.phases().iter().find(|phase| phase.kind == PhaseKind::Settle);
     let is_lost = recorder.lost_at.is_some();
     let is_complete = end_reason == EndReason::Settled && !is_lost;

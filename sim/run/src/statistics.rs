@@ -153,7 +153,8 @@ impl RunStats {
             WorldEvent::RecordsBatched { until, detailed_at } => {
                 let unused = self.batched_until - event.at;
                 self.batched = self.batched + (*until - event.at) - unused;
-                (self.batched_until, self.detailed_at) = (*until, *detailed_at);
+                self.batched_until = *until;
+                self.detailed_at = *detailed_at;
             }
             WorldEvent::FaultHealed { id, n } => {
                 if let Some(firing) = self.firing(id, *n) {
@@ -226,7 +227,8 @@ impl RunStats {
                         self.fault_latency.acknowledged(
                             host,
                             partition,
-                            (at.saturating_sub(Duration::from_micros(us)), at),
+                            at.saturating_sub(Duration::from_micros(us)),
+                            at,
                             count,
                         );
                     }
@@ -234,9 +236,10 @@ impl RunStats {
             }
             HistoryEvent::Failed { values, is_definite, error, .. } => {
                 in_flight.remove(values, &mut |_, _| ());
-                match is_definite {
-                    true => self.failed += values.len() as u64,
-                    false => self.unknown.extend(values),
+                if *is_definite {
+                    self.failed += values.len() as u64;
+                } else {
+                    self.unknown.extend(values);
                 }
                 *self.errors.entry(error.to_string()).or_default() += values.len() as u64;
             }

@@ -41,7 +41,7 @@ impl UsualLatency {
     }
 
     fn remove_short_waits(&mut self) {
-        let mut sorted = Vec::from_iter(self.recent.iter().copied());
+        let mut sorted: Vec<_> = self.recent.iter().copied().collect();
         broker::collections::sort(&mut sorted);
         if let Some(median) = sorted.get(sorted.len() / 2) {
             self.recent.retain(|us| *us <= median * MAX_SPREAD);

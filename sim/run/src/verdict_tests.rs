@@ -25,8 +25,11 @@ struct Seen {
 const DURABLE: &str = "acked-writes-durable";
 
 fn finding(check: &'static str, result: CheckResult) -> Finding {
-    let (event, at, partition) = (1, Instant::ZERO, TopicPartition::new("orders", 0));
-    let (reason, responsible) = ("acks=1".to_owned(), Vec::new());
+    let event = 1;
+    let at = Instant::ZERO;
+    let partition = TopicPartition::new("orders", 0);
+    let reason = "acks=1".to_owned();
+    let responsible = Vec::new();
     let loss = ExplainedAnomaly {
         deleted: Vec::new(),
         is_written_by_mirror: false,
@@ -275,11 +278,13 @@ fn any_missing_evidence_makes_a_run_inconclusive() {
         }),
         ("an unfired fault", |seen| seen.unfired = vec![unfired()]),
         ("an unmet goal", |seen| {
-            let (name, want) = ("crashes".to_owned(), ">= 1".to_owned());
+            let name = "crashes".to_owned();
+            let want = ">= 1".to_owned();
             seen.reach = vec![Goal { name, condition: want, actual: 0, reached: false }];
         }),
         ("a phase that waited in vain", |seen| {
-            let (name, kind) = ("start".to_owned(), PhaseKind::Start);
+            let name = "start".to_owned();
+            let kind = PhaseKind::Start;
             let start = Instant::ZERO;
             seen.phases = vec![PhaseRecord { name, kind, start, end: None, is_met: false }];
         }),

@@ -44,7 +44,8 @@ pub(super) fn world_spec(
 
 /// Builds the hosts of one cluster.
 fn host_specs(plan: &Plan, factory: &dyn ProgramFactory) -> Result<Vec<HostSpec>, RunError> {
-    let (mut hosts, seen) = (Vec::new(), SlowRecordsSeen::default());
+    let mut hosts = Vec::new();
+    let seen = SlowRecordsSeen::default();
     let provisioned_later = plan.migration_controllers();
     let mut applications = factory.application_programs(plan);
     let store = if plan.has_tiered_storage() {

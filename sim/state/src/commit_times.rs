@@ -68,7 +68,8 @@ mod tests {
     #[test]
     fn a_day_of_records_takes_little_space_and_ages_stay_accurate() {
         const DAY: u64 = 86_400;
-        let (mut times, at) = (LogTimes::default(), |second| Instant(second * 1_000_000));
+        let mut times = LogTimes::default();
+        let at = |second| Instant(second * 1_000_000);
         for second in 0..DAY {
             times.set_end(second as Offset + 1, at(second));
         }

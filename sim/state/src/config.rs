@@ -485,7 +485,8 @@ impl CheckerConfig {
         let Some(producer) = producer else {
             return "read_committed waited for an open transaction".to_owned();
         };
-        let (name, timeout) = (self.plan.host_name(producer.host), producer.transaction_timeout);
+        let name = self.plan.host_name(producer.host);
+        let timeout = producer.transaction_timeout;
         let interval =
             self.commit_interval(producer).filter(|interval| time <= *interval * 2 && time < timeout);
         let what = match (interval, self.shared_id(producer)) {

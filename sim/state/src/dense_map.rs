@@ -94,7 +94,8 @@ mod tests {
 
     #[test]
     fn a_page_is_freed_when_all_its_entries_are_old() {
-        let (mut table, mut removed) = (DenseMap::default(), Vec::new());
+        let mut table = DenseMap::default();
+        let mut removed = Vec::new();
         for key in [1, 2, 5, PAGE_SIZE, PAGE_SIZE + 1, 2 * PAGE_SIZE] {
             table.set(key, key);
         }

@@ -68,8 +68,8 @@ impl FinalLog {
             self.runs.partition_point(|(first, len)| first.offset + Offset::from(*len) <= offsets.start);
         self.runs[start..].iter().take_while(move |(first, _)| first.offset < offsets.end).map(
             move |(first, len)| {
-                let (from, to) =
-                    (first.offset.max(offsets.start), offsets.end.min(first.offset + Offset::from(*len)));
+                let to = offsets.end.min(first.offset + Offset::from(*len));
+                let from = first.offset.max(offsets.start);
                 let id = (first.value.0 as i64).wrapping_add(from - first.offset);
                 (from, id..id.saturating_add(to - from))
             },
@@ -168,8 +168,8 @@ mod tests {
     fn only_consecutive_records_with_one_key_share_an_entry() {
         let records = [(3, 10, None), (4, 11, None), (5, 12, Some(1)), (6, 14, Some(1)), (8, 15, Some(1))]
             .map(|(offset, value, key)| FinalRecord { offset, value: Value(value), key });
-        let log = FinalLog::from_iter(records);
-        assert_eq!((log.runs.len(), Vec::from_iter(log.iter())), (4, records.to_vec()));
+        let log: FinalLog = records.into_iter().collect();
+        assert_eq!((log.runs.len(), log.iter().collect::<Vec<_>>()), (4, records.to_vec()));
         let values = [2, 4, 7, 8, 9].map(|offset| log.value_at(offset));
         assert_eq!(values, [None, Some(Value(11)), None, Some(Value(15)), None]);
     }

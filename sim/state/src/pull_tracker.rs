@@ -143,8 +143,9 @@ impl PullTracker {
                 if served.is_uncommitted {
                     thread.uncommitted.push(id);
                 }
-                let (inputs, role, is_uncommitted) =
-                    (self.inputs(host, served, name, spec), served.role, served.is_uncommitted);
+                let inputs = self.inputs(host, served, name, spec);
+                let role = served.role;
+                let is_uncommitted = served.is_uncommitted;
                 self.responses
                     .insert(id, Response { at, role, inputs, is_uncommitted, is_rolled_back: false });
             }
@@ -240,7 +241,8 @@ impl PullTracker {
     /// Returns how long the oldest input record that a response does not reflect had been committed.
     fn staleness(&self, response: &Response, is_read_committed: bool, model: &Model) -> Duration {
         let committed = response.inputs.iter().filter_map(|(partition, next)| {
-            let (log, known) = (model.log(model.log_of(partition)?), self.high_watermarks.get(partition)?);
+            let log = model.log(model.log_of(partition)?);
+            let known = self.high_watermarks.get(partition)?;
             let first = log.first_readable(log.start.max(*next), log.committed.end(), is_read_committed)?;
             known.get(known.partition_point(|(end, _)| *end <= first)).map(|(_, at)| *at)
         });
@@ -293,15 +295,16 @@ fn raise(offsets: &mut Offsets, partition: &TopicPartition, to: Offset) {
 /// Returns the periods in which every attempt of one query failed. `series` is in the order of sending. A period ends
 /// with the next successful query, or else with the last query.
 fn outages(series: &[Query], text: &str) -> Vec<PullQueryOutage> {
-    let runs = Vec::from_iter(series.chunk_by(|query, next| query.result.is_ok() == next.result.is_ok()));
+    let runs: Vec<_> = series.chunk_by(|query, next| query.result.is_ok() == next.result.is_ok()).collect();
     let outages = runs.iter().enumerate().filter_map(|(n, run)| {
         let reasons = run.iter().filter_map(|query| query.result.as_ref().err());
-        let mut reasons = Vec::from_iter(reasons.map(PullFailure::to_string));
+        let mut reasons: Vec<_> = reasons.map(PullFailure::to_string).collect();
         reasons.dedup();
         reasons.truncate(2);
-        let (since, until) =
-            (run[0].sent_at, runs.get(n + 1).map_or(&run[run.len() - 1], |next| &next[0]).sent_at);
-        let (query, reason) = (text.to_owned(), reasons.join(", and then "));
+        let since = run[0].sent_at;
+        let until = runs.get(n + 1).map_or(&run[run.len() - 1], |next| &next[0]).sent_at;
+        let query = text.to_owned();
+        let reason = reasons.join(", and then ");
         if run[0].result.is_ok() {
             return None;
         }

@@ -153,7 +153,8 @@ impl<T: Clone> RangeMap<T> {
     /// Splits a range into parts with one value each, or without any.
     pub fn parts(&self, range: Range<i64>) -> Vec<(Range<i64>, Option<T>)> {
         let first = self.ranges.range(..=range.start).next_back().map_or(range.start, |(start, _)| *start);
-        let (mut parts, mut next) = (Vec::new(), range.start);
+        let mut parts = Vec::new();
+        let mut next = range.start;
         for (&start, (end, value)) in self.ranges.range(first..).take_while(|(start, _)| **start < range.end)
         {
             let own = start.max(next)..range.end.min(*end);
@@ -221,32 +222,34 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn a_range_map_behaves_like_an_array(
-            changes in prop::collection::vec((0..20_i64, 0..20_i64, prop::option::of(0..3_u8)), 0..12),
-            from in 0..20_i64,
-            to in 0..20_i64,
-        ) {
-            let (mut map, mut all) = (RangeMap::default(), [None; 20]);
-            for (start, end, value) in changes {
-                map.set(start..end, value);
-                for n in start..end { all[n as usize] = value; }
+            #[test]
+            fn a_range_map_behaves_like_an_array(
+                changes in prop::collection::vec((0..20_i64, 0..20_i64, prop::option::of(0..3_u8)), 0..12),
+                from in 0..20_i64,
+                to in 0..20_i64,
+            ) {
+                let mut map = RangeMap::default();
+    let mut all = [None; 20];
+                for (start, end, value) in changes {
+                    map.set(start..end, value);
+                    for n in start..end { all[n as usize] = value; }
+                }
+                let seen = map.parts(from..to).into_iter().flat_map(|(range, value)| range.map(move |n| (n, value)));
+                prop_assert_eq!(seen.into_iter().collect::<Vec<_>>(), (from..to).map(|n| (n, all[n as usize])).collect::<Vec<_>>());
             }
-            let seen = map.parts(from..to).into_iter().flat_map(|(range, value)| range.map(move |n| (n, value)));
-            prop_assert_eq!(Vec::from_iter(seen), Vec::from_iter((from..to).map(|n| (n, all[n as usize]))));
-        }
 
-        #[test]
-        fn behaves_like_a_set(offsets in prop::collection::vec(0..40_i64, 0..80), from in 0..20_i64) {
-            let (mut delivered, mut all) = (RangeSet::default(), [false; 40]);
-            for offset in offsets {
-                let is_new = !std::mem::replace(&mut all[offset as usize], true);
-                prop_assert_eq!(delivered.insert(offset), is_new);
+            #[test]
+            fn behaves_like_a_set(offsets in prop::collection::vec(0..40_i64, 0..80), from in 0..20_i64) {
+                let mut delivered = RangeSet::default();
+    let mut all = [false; 40];
+                for offset in offsets {
+                    let is_new = !std::mem::replace(&mut all[offset as usize], true);
+                    prop_assert_eq!(delivered.insert(offset), is_new);
+                }
+                let missing: Vec<i64> = delivered.gaps(from, 40).into_iter().flat_map(|(from, to)| from..to).collect();
+                let wanted: Vec<i64> = (from..40).filter(|offset| !all[*offset as usize]).collect();
+                prop_assert_eq!(missing, wanted);
+                prop_assert_eq!(delivered.end(), all.iter().rposition(|is| *is).map_or(0, |last| last as i64 + 1));
             }
-            let missing: Vec<i64> = delivered.gaps(from, 40).into_iter().flat_map(|(from, to)| from..to).collect();
-            let wanted: Vec<i64> = (from..40).filter(|offset| !all[*offset as usize]).collect();
-            prop_assert_eq!(missing, wanted);
-            prop_assert_eq!(delivered.end(), all.iter().rposition(|is| *is).map_or(0, |last| last as i64 + 1));
         }
-    }
 }

@@ -26,11 +26,16 @@ impl Traffic {
             | FaultAction::Link { .. } => {}
             _ => return None,
         }
-        let sides = Vec::from_iter(action.targets().into_iter().map(Traffic::at));
+        let sides: Vec<_> = action.targets().into_iter().map(Traffic::at).collect();
         match sides[..] {
             [Some(Traffic::Nodes), Some(Traffic::Nodes)] => Some(Traffic::Nodes),
-            _ if sides.contains(&Some(Traffic::Clients)) => Some(Traffic::Clients),
-            _ => None,
+            _ => {
+                if sides.contains(&Some(Traffic::Clients)) {
+                    Some(Traffic::Clients)
+                } else {
+                    None
+                }
+            }
         }
     }
 

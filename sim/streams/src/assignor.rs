@@ -47,7 +47,8 @@ impl Assignor {
         instances: &[TaskOffsetSums],
         threads: &[usize],
     ) -> (Vec<InstanceTasks>, bool) {
-        let (count, mut moves) = (instances.len(), 0);
+        let count = instances.len();
+        let mut moves = 0;
         let mut assignments = vec![InstanceTasks::default(); count];
         let stateful = tasks.iter().filter_map(|(task, end)| Some((*task, (*end)?)));
         let turns = (0..threads.iter().copied().max().unwrap_or(0))
@@ -89,7 +90,8 @@ impl InstanceTasks {
     pub fn divide(&self, held: &[BTreeSet<TaskId>]) -> Vec<InstanceTasks> {
         let mut threads = vec![InstanceTasks::default(); held.len()];
         let holder = |task: &TaskId| held.iter().position(|tasks| tasks.contains(task));
-        let (quota, mut extra) = (self.active.len() / held.len(), self.active.len() % held.len());
+        let quota = self.active.len() / held.len();
+        let mut extra = self.active.len() % held.len();
         let mut moving = Vec::new();
         for task in &self.active {
             match holder(task).map(|n| &mut threads[n].active) {

@@ -127,7 +127,9 @@ pub(crate) fn exactly(number: &BigDecimal, to: &Type) -> Option<Value> {
 
 /// Returns the text of a value, as `CAST(value AS STRING)` does.
 pub(crate) fn to_text(value: &Value, kind: &Type) -> String {
-    let list = |parts: &mut dyn Iterator<Item = String>, separator| Vec::from_iter(parts).join(separator);
+    let list = |parts: &mut dyn Iterator<Item = String>, separator| {
+        parts.into_iter().collect::<Vec<_>>().join(separator)
+    };
     match (value, kind) {
         (Value::Int(count), _) if kind.is_time() => {
             time::iso_text(*count, kind).unwrap_or_else(|| value.to_string())

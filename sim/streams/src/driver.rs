@@ -40,18 +40,13 @@ impl<'a> Driver<'a> {
     pub fn pipe(&mut self, topic: TopicId, raw: RawRecord) -> Vec<(TopicId, Record)> {
         self.now += 1_000;
         let codec = |topic: TopicId| &self.topology.topics[topic].codec;
-        let (mut waiting, mut written) = (VecDeque::from([(topic, raw)]), Vec::new());
+        let mut waiting = VecDeque::from([(topic, raw)]);
+        let mut written = Vec::new();
         while let Some((topic, raw)) = waiting.pop_front() {
             let position = self.next[topic];
             self.next[topic].offset = position.offset.saturating_add(1);
             let Some(record) = codec(topic).decode(&raw) else { continue };
-            self.task.process(
-                self.topology,
-                &GlobalStores::new(),
-                (topic, position),
-                record.clone(),
-                self.now,
-            );
+            self.task.process(self.topology, &GlobalStores::new(), topic, position, record.clone(), self.now);
             written.push((topic, record));
             waiting.extend(self.task.output.drain(..).map(|(to, record)| (to, codec(to).encode(&record))));
         }

@@ -214,7 +214,7 @@ impl PullQuery {
     /// Any other query scans all partitions.
     pub fn key(&self, script: &Script) -> Option<Value> {
         let [column] = &script.relations[self.from].schema.keys[..] else { return None };
-        let mut conditions = Vec::from_iter(&self.filter);
+        let mut conditions: Vec<_> = self.filter.iter().collect();
         while let Some(condition) = conditions.pop() {
             let Expr::Call(call) = condition else { continue };
             match (call.operator, &call.arguments[..], &column.kind) {

@@ -76,7 +76,9 @@ impl Store {
         self.last_sequence += 1;
         match self.dirty.get_mut(&change.key) {
             Some((sequence, held)) => {
-                (*sequence, held.value, held.timestamp) = (self.last_sequence, change.value, change.timestamp)
+                *sequence = self.last_sequence;
+                held.value = change.value;
+                held.timestamp = change.timestamp;
             }
             None => _ = self.dirty.insert(change.key.clone(), (self.last_sequence, change)),
         }

@@ -83,17 +83,24 @@ pub(crate) struct Pattern(Vec<Part>);
 impl Pattern {
     /// Parses a pattern. Returns `None` if it has an optional section, an open quote, or a letter that is not in `letters`.
     pub fn new(text: &str, letters: &str) -> Option<Pattern> {
-        let (mut parts, mut is_quoted, mut rest) = (Vec::new(), false, text.chars().peekable());
+        let mut parts = Vec::new();
+        let mut is_quoted = false;
+        let mut rest = text.chars().peekable();
         while let Some(next) = rest.next() {
             match next {
                 '\'' if rest.next_if_eq(&'\'').is_none() => is_quoted = !is_quoted,
-                _ if is_quoted || !next.is_ascii_alphabetic() && !"[]{}#".contains(next) => {
-                    parts.push(Part::Literal(next))
+                _ => {
+                    if is_quoted || !next.is_ascii_alphabetic() && !"[]{}#".contains(next) {
+                        parts.push(Part::Literal(next))
+                    } else if letters.contains(next) {
+                        parts.push(Part::Field(
+                            next,
+                            1 + std::iter::from_fn(|| rest.next_if_eq(&next)).count(),
+                        ))
+                    } else {
+                        return None;
+                    }
                 }
-                _ if letters.contains(next) => {
-                    parts.push(Part::Field(next, 1 + std::iter::from_fn(|| rest.next_if_eq(&next)).count()))
-                }
-                _ => return None,
             }
         }
         let is_too_wide =

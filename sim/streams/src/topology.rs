@@ -261,13 +261,13 @@ struct Builder {
 impl Builder {
     fn query(&mut self, script: &Script, query: &Query) {
         let is_table = script.relations[query.from].is_table;
-        let (mut flow, stores) = match query.joins.is_empty() {
-            true if is_table => {
-                let (flow, store) = self.table(query.from, "source");
-                (flow, vec![store])
-            }
-            _ if is_table => self.join_tables(query.from, &query.joins),
-            _ => (self.join_streams(query.from, &query.joins), Vec::new()),
+        let (mut flow, stores) = if query.joins.is_empty() && is_table {
+            let (flow, store) = self.table(query.from, "source");
+            (flow, vec![store])
+        } else if is_table {
+            self.join_tables(query.from, &query.joins)
+        } else {
+            (self.join_streams(query.from, &query.joins), Vec::new())
         };
         self.built.table_stores.push(stores);
         if let Some(filter) = &query.filter {
@@ -378,7 +378,8 @@ impl Builder {
     /// Returns the joined flow and the store of each join's result. Only the last result has a cache, for the reason
     /// that a source has none.
     fn join_tables(&mut self, from: TopicId, joins: &[Join]) -> (Flow, Vec<TopicId>) {
-        let (mut left, mut stores) = (self.table(from, "left"), Vec::new());
+        let mut left = self.table(from, "left");
+        let mut stores = Vec::new();
         for (n, join) in joins.iter().enumerate() {
             left = self.of_join(n, |own| own.join_table(left, join, n + 1 == joins.len()));
             stores.push(left.1);
@@ -450,7 +451,8 @@ impl Builder {
     /// Merges the sub-topologies of two flows, so that the same task reads both.
     fn merge_subtopologies(&mut self, left: &Flow, right: &Flow) {
         self.built.copartitioned.push([left.topic, right.topic]);
-        let (first, second) = (self.subtopology(left), self.subtopology(right));
+        let first = self.subtopology(left);
+        let second = self.subtopology(right);
         if first != second {
             let removed = self.built.subtopologies.remove(first.max(second));
             let kept = &mut self.built.subtopologies[first.min(second)];
@@ -477,7 +479,8 @@ impl Builder {
     }
 
     fn internal(&mut self, name: &str, codec: Codec, partitioned_like: TopicId) -> TopicId {
-        let (name, is_compacted) = (format!("{}-{name}", self.prefix).into(), codec == Codec::Changelog);
+        let name = format!("{}-{name}", self.prefix).into();
+        let is_compacted = codec == Codec::Changelog;
         self.built.topics.push(Topic {
             name,
             codec,

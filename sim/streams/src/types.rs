@@ -132,14 +132,17 @@ impl Type {
     pub(crate) fn wider(&self, other: &Type) -> Option<Type> {
         let wider = if self.numeric_rank()? < other.numeric_rank()? { other } else { self };
         let Type::Decimal { .. } = wider else { return Some(wider.clone()) };
-        let (own, other) = (self.digits()?, other.digits()?);
+        let own = self.digits()?;
+        let other = other.digits()?;
         Some(Type::decimal(own.0.max(other.0), own.1.max(other.1)))
     }
 
     /// Returns whether `CAST` converts this type to another.
     pub(crate) fn can_cast(&self, to: &Type) -> bool {
+        if self == to || self.is_number() && to.is_number() {
+            return true;
+        }
         match (self, to) {
-            _ if self == to || self.is_number() && to.is_number() => true,
             (Type::Null, _) | (Type::Timestamp, Type::Date | Type::Time) | (Type::Date, Type::Timestamp) => {
                 true
             }
@@ -164,7 +167,7 @@ impl fmt::Display for Type {
             Type::Array(element) => write!(f, "ARRAY<{element}>"),
             Type::Map(key, value) => write!(f, "MAP<{key}, {value}>"),
             Type::Struct(fields) => {
-                write!(f, "STRUCT<{}>", Vec::from_iter(fields.iter().map(Column::to_string)).join(", "))
+                write!(f, "STRUCT<{}>", fields.iter().map(Column::to_string).collect::<Vec<_>>().join(", "))
             }
             _ => f.write_str(
                 Type::NAMED.iter().find(|(_, kind)| kind == self).map_or("NULL", |(name, _)| name),

@@ -41,9 +41,11 @@ impl Placer {
         replication_factor: i16,
         rng: &mut impl Rng,
     ) -> Result<Vec<Vec<NodeId>>, ApiError> {
-        let brokers = Vec::from_iter(
-            image.brokers.values().filter(|broker| !broker.in_controlled_shutdown && !broker.is_cordoned()),
-        );
+        let brokers: Vec<_> = image
+            .brokers
+            .values()
+            .filter(|broker| !broker.in_controlled_shutdown && !broker.is_cordoned())
+            .collect();
         let partitions = usize::try_from(partitions).unwrap_or(0);
         let replicas = usize::try_from(replication_factor).unwrap_or(0);
         let reject = |reason: String| {

@@ -28,7 +28,8 @@ pub(super) fn place(
         let message = "Replicas cannot be placed while only some brokers have a broker.rack.";
         return Err(ApiError::new(ErrorCode::UnknownServerError, message));
     }
-    let (count, mut alternating) = (brokers.len(), Vec::new());
+    let count = brokers.len();
+    let mut alternating = Vec::new();
     for turn in 0..count {
         alternating.extend(racks.values().filter_map(|rack| rack.get(turn).copied()));
     }
@@ -60,7 +61,7 @@ fn place_partition(
     replicas: usize,
 ) -> Vec<NodeId> {
     let mut placed = vec![brokers[leader].id];
-    let mut used_racks = VecSet::from_iter([&brokers[leader].rack]);
+    let mut used_racks: VecSet<_> = [&brokers[leader].rack].into_iter().collect();
     let mut distance = shift * rack_count;
     while placed.len() < replicas {
         let broker = brokers[(leader + 1 + distance % (brokers.len() - 1)) % brokers.len()];

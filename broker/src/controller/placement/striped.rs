@@ -33,7 +33,8 @@ impl Rotation {
     fn take(&mut self, position: usize) -> Option<NodeId> {
         if self.position != position && !self.brokers.is_empty() {
             self.brokers.rotate_left(1);
-            (self.position, self.taken) = (position, 0);
+            self.position = position;
+            self.taken = 0;
         }
         let broker = *self.brokers.get(self.taken)?;
         self.taken += 1;
@@ -56,7 +57,8 @@ pub(super) fn place(
 ) -> Vec<Vec<NodeId>> {
     let mut racks = racks_from_random_start(brokers, rng);
     let round = brokers.iter().filter(|broker| !broker.fenced).count();
-    let (mut placed, mut position) = (Vec::with_capacity(partitions), 0);
+    let mut placed = Vec::with_capacity(partitions);
+    let mut position = 0;
     for _ in 0..partitions {
         // Consecutive partitions need different positions, so there are no rounds of one.
         if position == round && round > 1 {
@@ -82,7 +84,7 @@ fn racks_from_random_start(brokers: &[&BrokerRegistration], rng: &mut impl Rng) 
         let rotation = if broker.fenced { &mut rack.fenced } else { &mut rack.unfenced };
         rotation.brokers.push(broker.id);
     }
-    let mut racks = Vec::from_iter(by_name.into_values());
+    let mut racks: Vec<_> = by_name.into_values().collect();
     if racks.len() > 1 {
         rotate_randomly(&mut racks, rng);
     }
@@ -105,7 +107,8 @@ fn place_partition(racks: &mut [Rack], position: usize, replicas: usize) -> Vec<
     let (leader_rack, leader) = (0..racks.len())
         .find_map(|index| Some((index, racks[index].unfenced.take(position)?)))
         .expect("a broker is unfenced");
-    let (mut placed, mut turn) = (vec![leader], 0);
+    let mut placed = vec![leader];
+    let mut turn = 0;
     while placed.len() < replicas {
         if turn != leader_rack {
             let rack = &mut racks[turn % racks.len()];

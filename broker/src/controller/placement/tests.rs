@@ -74,15 +74,18 @@ fn without_racks_the_first_round_is_round_robin() {
 
 /// Returns a cluster with a broker for each letter of `racks`, in the notation of `kafka.tsv`.
 fn layout(racks: &str) -> MetadataImage {
-    let names = Vec::from_iter(racks.chars().map(|rack| rack.to_lowercase().to_string().replace('-', "")));
+    let names: Vec<_> = racks.chars().map(|rack| rack.to_lowercase().to_string().replace('-', "")).collect();
     let brokers = (0..).zip(&names).zip(racks.chars());
-    cluster(&Vec::from_iter(brokers.map(|((id, name), rack)| (id, name.as_str(), rack.is_uppercase()))))
+    cluster(&brokers.map(|((id, name), rack)| (id, name.as_str(), rack.is_uppercase())).collect::<Vec<_>>())
 }
 
 /// Returns the figures of `kafka.tsv` for some partitions.
 fn figures(partitions: &[Vec<NodeId>]) -> [usize; 5] {
-    let (mut sets, mut pairs, mut successors) = (VecSet::new(), VecSet::new(), VecSet::new());
-    let (mut led, mut held) = ([0; 16], [0; 16]);
+    let mut sets = VecSet::new();
+    let mut pairs = VecSet::new();
+    let mut successors = VecSet::new();
+    let mut led = [0; 16];
+    let mut held = [0; 16];
     for replicas in partitions {
         sets.insert(replicas.iter().map(|id| 1 << id.0).sum::<u32>());
         if let [NodeId(0), next, ..] = replicas[..] {
@@ -105,12 +108,13 @@ fn both_placers_have_the_distributions_of_kafka() {
     const SAMPLES: u32 = 200;
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     for row in include_str!("kafka.tsv").lines().filter(|line| !line.starts_with('#')) {
-        let cells = Vec::from_iter(row.split('\t'));
+        let cells: Vec<_> = row.split('\t').collect();
         let placer = if cells[0] == "kraft" { Placer::KRaft } else { Placer::ZooKeeper };
-        let (image, partitions, factor) =
-            (layout(cells[1]), cells[2].parse().unwrap(), cells[3].parse().unwrap());
+        let image = layout(cells[1]);
+        let partitions = cells[2].parse().unwrap();
+        let factor = cells[3].parse().unwrap();
         let mut topic = |()| placer.place(&image, None, partitions, factor, &mut rng).unwrap();
-        let samples = Vec::from_iter((0..SAMPLES).map(|_| figures(&[(); 4].map(&mut topic).concat())));
+        let samples: Vec<_> = (0..SAMPLES).map(|_| figures(&[(); 4].map(&mut topic).concat())).collect();
         for (column, expected) in cells[4..].iter().enumerate() {
             let values = || samples.iter().map(|sample| sample[column] as f64);
             let mean = values().sum::<f64>() / f64::from(SAMPLES);
@@ -124,7 +128,8 @@ fn both_placers_have_the_distributions_of_kafka() {
 
 #[test]
 fn zookeeper_mode_adds_partitions_from_the_leader_of_the_first() {
-    let (mut image, topic_id) = (layout("-----"), Uuid::from_u128(7));
+    let mut image = layout("-----");
+    let topic_id = Uuid::from_u128(7);
     image.apply(10, &TopicRecord { name: "t".into(), topic_id }.into(), &mut MetadataDelta::default());
     let first = crate::controller::topics::initial_partition_record(&image, topic_id, 0, &[2, 3].map(NodeId));
     image.apply(11, &first.into(), &mut MetadataDelta::default());

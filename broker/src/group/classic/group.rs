@@ -124,7 +124,8 @@ impl ClassicGroup {
     /// and no session timers run until [`ClassicGroup::activate`] is called.
     pub fn from_consumer_group(id: Arc<str>, generation: i32, members: VecMap<Arc<str>, Member>) -> Self {
         let mut group = ClassicGroup::new(id);
-        (group.generation, group.members) = (generation, members);
+        group.generation = generation;
+        group.members = members;
         group.protocol_type = Arc::from(CONSUMER);
         group.protocol = group.select_protocol();
         group

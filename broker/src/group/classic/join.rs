@@ -146,7 +146,8 @@ impl ClassicGroup {
             GroupState::Stable => is_same && !is_leader,
             GroupState::Empty | GroupState::PreparingRebalance => false,
         };
-        let (assignment, offered) = (member.assignment.clone(), member.pending_assignment.clone());
+        let assignment = member.assignment.clone();
+        let offered = member.pending_assignment.clone();
         if let Some(to) = member.awaiting_join.take() {
             // The client has abandoned its earlier request and will ignore this response.
             context.out.reply(to, join_error(&to, &id, ErrorCode::RebalanceInProgress));
@@ -208,7 +209,8 @@ impl ClassicGroup {
         let is_leader = self.leader.as_ref() == Some(id);
         let Err(error) = result else {
             if is_leader {
-                let (group, assignment) = (self.id.clone(), self.assignment());
+                let group = self.id.clone();
+                let assignment = self.assignment();
                 context.out.emit(Observation::AssignmentStands { group, assignment });
             }
             self.send_join_response(id, is_leader, context);

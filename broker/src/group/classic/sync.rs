@@ -112,7 +112,8 @@ impl ClassicGroup {
         for member in self.members.values_mut() {
             member.assignment = std::mem::take(&mut member.pending_assignment);
         }
-        let (group, generation) = (self.id.clone(), self.generation);
+        let group = self.id.clone();
+        let generation = self.generation;
         context.out.emit(Observation::GroupAssigned { group, generation, assignment: self.assignment() });
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {

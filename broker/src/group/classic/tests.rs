@@ -57,7 +57,8 @@ impl GroupHarness {
 
     fn context<T>(&mut self, act: impl FnOnce(&mut ClassicGroup, &mut GroupContext<'_>) -> T) -> T {
         let mut out = Outbox::default();
-        let (timers, defects) = (&mut self.timers, &self.defects);
+        let timers = &mut self.timers;
+        let defects = &self.defects;
         let mut context = GroupContext {
             now: self.now,
             initial_delay: DELAY,
@@ -84,7 +85,8 @@ impl GroupHarness {
 
     fn request(&mut self, api_key: ApiKey, api_version: i16) -> ReplyTo {
         self.requests += 1;
-        let (connection, correlation_id) = (ConnectionId::incoming(self.requests as u64), self.requests);
+        let connection = ConnectionId::incoming(self.requests as u64);
+        let correlation_id = self.requests;
         ReplyTo { connection, correlation_id, api_key, api_version, listener: Listener::Client }
     }
 
@@ -170,11 +172,12 @@ impl GroupHarness {
     /// Creates a stable group in generation 1 with two members, m1 and m2.
     fn stable() -> Self {
         let mut harness = GroupHarness::new();
-        let (first, second) = (harness.join(""), harness.join(""));
+        let first = harness.join("");
+        let second = harness.join("");
         harness.advance(DELAY * 2);
         assert_eq!((harness.joined(first).generation_id, harness.joined(second).generation_id), (1, 1));
-        let (first, second) =
-            (harness.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]), harness.sync("m2", 1, &[]));
+        let first = harness.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]);
+        let second = harness.sync("m2", 1, &[]);
         assert!(
             !harness.has_response(first) && !harness.has_response(second),
             "the assignment was sent before it was committed"
@@ -209,7 +212,8 @@ fn the_initial_join_phase_waits_for_members_that_start_together() {
     harness.advance(Duration::from_secs(2));
     assert!(!harness.has_response(first), "a new member extends the join phase");
     harness.advance(Duration::from_secs(2));
-    let (leader, other) = (harness.joined(first), harness.joined(second));
+    let leader = harness.joined(first);
+    let other = harness.joined(second);
     assert_eq!((leader.leader.as_str(), other.leader.as_str()), ("m1", "m1"));
     assert_eq!(
         (leader.members.len(), other.members.len()),
@@ -312,7 +316,8 @@ fn an_assignment_that_cannot_be_committed_is_not_sent() {
 #[test]
 fn a_member_that_never_sends_sync_group_is_removed() {
     let mut harness = GroupHarness::new();
-    let (_, _) = (harness.join(""), harness.join(""));
+    let _ = harness.join("");
+    let _ = harness.join("");
     harness.advance(DELAY * 2);
     harness.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]);
     harness.commit(1, Ok(()));
@@ -327,7 +332,8 @@ fn a_member_that_never_sends_sync_group_is_removed() {
 #[test]
 fn joining_again_does_not_replace_sync_group() {
     let mut harness = GroupHarness::new();
-    let (_, _) = (harness.join(""), harness.join(""));
+    let _ = harness.join("");
+    let _ = harness.join("");
     harness.advance(DELAY * 2);
     harness.sync("m1", 1, &[("m1", b"a"), ("m2", b"b")]);
     harness.commit(1, Ok(()));

@@ -68,7 +68,8 @@ impl<'a> ClassicJoin<'a> {
     }
 
     fn updated(&self, known: &Subscription) -> Subscription {
-        let (request, known) = (self.request, known.clone());
+        let request = self.request;
+        let known = known.clone();
         let protocols = request.protocols.iter();
         Subscription {
             instance_id: request.group_instance_id.as_deref().map(Arc::from).or(known.instance_id),

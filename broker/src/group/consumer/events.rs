@@ -90,7 +90,8 @@ pub fn downgrade_event(id: &Arc<str>, group: &ConsumerGroup, removed: &[Arc<str>
         epoch: None,
         partitions: Vec::new(),
     });
-    let (group_epoch, members) = (group.epoch.epoch, removed.collect());
+    let group_epoch = group.epoch.epoch;
+    let members = removed.collect();
     Observation::GroupMembers { group: id.clone(), group_epoch, is_all: false, members }
 }
 

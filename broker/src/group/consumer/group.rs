@@ -58,8 +58,8 @@ impl ConsumerGroup {
             ConsumerRecord::Group { value } => self.epoch = value.unwrap_or_default(),
             ConsumerRecord::TargetEpoch { value } => {
                 let target_epoch = value.unwrap_or_default();
-                (self.target_epoch, self.target_timestamp_ms) =
-                    (target_epoch.epoch, target_epoch.timestamp_ms);
+                self.target_epoch = target_epoch.epoch;
+                self.target_timestamp_ms = target_epoch.timestamp_ms;
             }
             ConsumerRecord::Member { member, value: Some(value) } => {
                 self.count_subscription(value, true);
@@ -216,10 +216,12 @@ impl ConsumerGroup {
 
     fn check_epoch(&self, id: &str, epoch: i32) -> Result<(), ErrorCode> {
         let member = self.members.get(id).ok_or(ErrorCode::UnknownMemberId)?;
-        match member.current.epoch == epoch {
-            true => Ok(()),
-            false if member.is_classic() => Err(ErrorCode::IllegalGeneration),
-            false => Err(ErrorCode::StaleMemberEpoch),
+        if member.current.epoch == epoch {
+            Ok(())
+        } else if member.is_classic() {
+            Err(ErrorCode::IllegalGeneration)
+        } else {
+            Err(ErrorCode::StaleMemberEpoch)
         }
     }
 }

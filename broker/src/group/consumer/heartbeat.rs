@@ -84,7 +84,8 @@ impl<'a> MemberHeartbeat<'a> {
 
     /// Returns the `known` subscription, updated with the fields that this heartbeat sets.
     fn updated(&self, known: &Subscription) -> Subscription {
-        let (request, known) = (self.request, known.clone());
+        let request = self.request;
+        let known = known.clone();
         let topics = request.subscribed_topic_names.as_ref();
         Subscription {
             instance_id: request.instance_id.as_ref().map(name).or(known.instance_id),

@@ -103,7 +103,9 @@ impl Field for CurrentAssignment {
     }
 
     fn read(from: &mut FieldReader<'_>) -> Result<Self, Malformed> {
-        let (epoch, previous_epoch, state): (i32, _, _) = (from.get()?, from.get()?, from.get()?);
+        let epoch: i32 = from.get()?;
+        let previous_epoch = from.get()?;
+        let state = from.get()?;
         let mut current = CurrentAssignment { epoch, previous_epoch, state, ..Default::default() };
         for held in [&mut current.assigned, &mut current.revoking] {
             for HeldOfTopic { topic, partitions, assignment_epochs } in from.get::<Vec<_>>()? {

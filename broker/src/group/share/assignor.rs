@@ -27,7 +27,7 @@ pub(super) fn assign(
         subscriptions.keys().map(|member| (member.clone(), Assignment::new())).collect();
     let is_homogeneous =
         subscriptions.values().zip(subscriptions.values().skip(1)).all(|(previous, next)| previous == next);
-    let partitions = Vec::from_iter(partitions.iter().copied());
+    let partitions: Vec<_> = partitions.iter().copied().collect();
     for pool in partitions.chunk_by(|previous, next| is_homogeneous || previous.0 == next.0) {
         let subscribed = subscriptions.iter().filter(|(_, topics)| topics.contains(&pool[0].0));
         let mut members: Vec<_> = subscribed.map(|(id, _)| id).collect();
@@ -48,8 +48,8 @@ pub(super) fn assign(
 fn share(members: usize, partitions: usize, is_owned: impl Fn(usize, usize) -> bool) -> Vec<Vec<usize>> {
     let sharing = members.div_ceil(partitions);
     let boundary = |member: usize| (member * sharing * partitions).div_ceil(members);
-    let mut capacity =
-        Vec::from_iter((0..members).map(|member| (boundary(member + 1) - boundary(member)) as i64));
+    let mut capacity: Vec<_> =
+        (0..members).map(|member| (boundary(member + 1) - boundary(member)) as i64).collect();
     let mut holders = vec![Vec::new(); partitions];
     for (partition, holders) in holders.iter_mut().enumerate() {
         for (member, capacity) in capacity.iter_mut().enumerate() {
@@ -119,7 +119,8 @@ mod tests {
 
     #[test]
     fn a_member_gets_only_the_topics_to_which_it_subscribes() {
-        let (a, b) = (TopicId::from_u128(1), TopicId::from_u128(2));
+        let a = TopicId::from_u128(1);
+        let b = TopicId::from_u128(2);
         let subscriptions =
             [("x".into(), [a].into_iter().collect()), ("y".into(), [a, b].into_iter().collect())];
         let targets = assign(
@@ -128,7 +129,7 @@ mod tests {
             &Targets::new(),
             ProcessTiming::REGULAR,
         );
-        let lists = targets.values().map(|target| Vec::from_iter(target.iter().copied()));
-        assert_eq!(Vec::from_iter(lists), [vec![(a, 0)], vec![(a, 0), (b, 0)]]);
+        let lists = targets.values().map(|target| target.iter().copied().collect::<Vec<_>>());
+        assert_eq!(lists.into_iter().collect::<Vec<_>>(), [vec![(a, 0)], vec![(a, 0), (b, 0)]]);
     }
 }

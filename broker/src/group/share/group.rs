@@ -100,8 +100,8 @@ pub struct ShareGroup {
 impl ShareGroup {
     /// Creates a group with no records. It starts in epoch 1, with an empty target assignment (KIP-1263).
     pub fn initial() -> Self {
-        let (epoch, target_epoch) =
-            (ShareGroupEpoch { epoch: 1, metadata_hash: 0 }, TargetEpoch { epoch: 1, timestamp_ms: 0 });
+        let target_epoch = TargetEpoch { epoch: 1, timestamp_ms: 0 };
+        let epoch = ShareGroupEpoch { epoch: 1, metadata_hash: 0 };
         ShareGroup { epoch, target_epoch, ..Self::default() }
     }
 

@@ -75,7 +75,8 @@ pub(in crate::group) fn heartbeat(
     client: &str,
     context: &mut CoordinatorContext<'_>,
 ) {
-    let (id, member) = (&request.group_id, &request.member_id);
+    let id = &request.group_id;
+    let member = &request.member_id;
     let result = check_enabled(context.image).and_then(|()| {
         check_request(request)?;
         let partition = groups.coordinator_partition(id, context.image)?;
@@ -88,7 +89,7 @@ pub(in crate::group) fn heartbeat(
                 ShareGroupHeartbeatResponse { member_id, member_epoch: LEAVE_EPOCH, ..Default::default() },
             ));
         }
-        let updated = update_member(groups, partition, request, (known, client), context);
+        let updated = update_member(groups, partition, request, known, client, context);
         members.schedule_share_timeout(groups, id, member, context);
         Ok((partition, updated?))
     });
@@ -112,7 +113,8 @@ fn admit(
     partition: i32,
     request: &ShareGroupHeartbeatRequest,
 ) -> Result<Option<ShareMember>, ErrorCode> {
-    let (epoch, id) = (request.member_epoch, &request.group_id);
+    let epoch = request.member_epoch;
+    let id = &request.group_id;
     let Some(group) = groups.share_group(partition, id) else {
         let may_create = epoch == JOIN_EPOCH && !groups.is_other_group(partition, id);
         return if may_create { Ok(None) } else { Err(ErrorCode::GroupIdNotFound) };
@@ -138,11 +140,16 @@ fn update_member(
     groups: &mut Groups,
     partition: i32,
     request: &ShareGroupHeartbeatRequest,
-    (known, client): (Option<ShareMember>, &str),
+    known: Option<ShareMember>,
+    client: &str,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<ShareGroupHeartbeatResponse, ErrorCode> {
-    let (id, member, image, now) = (&request.group_id, &request.member_id, context.image, context.now);
-    let (at, before) = ((partition, id), known.unwrap_or_default());
+    let id = &request.group_id;
+    let member = &request.member_id;
+    let image = context.image;
+    let now = context.now;
+    let at = (partition, id);
+    let before = known.unwrap_or_default();
     let subscription = ShareSubscription {
         rack_id: request.rack_id.clone().or(before.subscription.rack_id.clone()),
         client_id: client.into(),
@@ -157,7 +164,7 @@ fn update_member(
     } else {
         None
     };
-    groups.update_share(at, context, |_| Vec::from_iter(changed))?;
+    groups.update_share(at, context, |_| changed.into_iter().collect::<Vec<_>>())?;
     groups.update_share(at, context, |group| {
         if has_other_topics || group.is_outdated(image) { vec![group.next_epoch(image)] } else { Vec::new() }
     })?;
@@ -165,7 +172,8 @@ fn update_member(
     let interval = duration("share.assignment.interval.ms", groups.config.group_share_assignment_interval);
     let timing = groups.timing;
     groups.update_share(at, context, |group| group.assign(interval, image, timing, now))?;
-    groups.update_share(at, context, |group| Vec::from_iter(group.reconcile(member, image)))?;
+    groups
+        .update_share(at, context, |group| group.reconcile(member, image).into_iter().collect::<Vec<_>>())?;
     initialize_new_partitions(groups, at, context)?;
     let group = groups.share_group(partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
     let current = &group.members.get(member).ok_or(ErrorCode::UnknownMemberId)?.current;
@@ -204,11 +212,11 @@ fn initialize_new_partitions(
             },
         )
     });
-    let calls = Vec::from_iter(calls);
+    let calls: Vec<_> = calls.into_iter().collect();
     if calls.is_empty() {
         return Ok(());
     }
-    groups.change_share_state((partition, id), Purpose::Initialize, calls, context)
+    groups.change_share_state(partition, id, Purpose::Initialize, calls, context)
 }
 
 /// Removes a member and starts a new group epoch. Its records stay locked. Fails if an append does.
@@ -221,7 +229,8 @@ pub(in crate::group) fn remove_member(
 ) -> Result<(), ErrorCode> {
     let image = context.image;
     groups.update_share(at, context, |group| {
-        let (mut records, mut after) = (ShareGroup::remove(member), group.clone());
+        let mut records = ShareGroup::remove(member);
+        let mut after = group.clone();
         for record in &records {
             after.replay(record);
         }

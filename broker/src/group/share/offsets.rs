@@ -56,10 +56,18 @@ pub(in crate::group) fn describe(
     request: &DescribeShareGroupOffsetsRequest,
     context: &mut CoordinatorContext<'_>,
 ) {
-    let described = Vec::from_iter(request.groups.iter().map(|(id, selection)| {
-        let topics = selected_topics(groups, id, selection, context);
-        GroupOffsets { group_id: id.clone(), error_code: code(&topics), topics: topics.unwrap_or_default() }
-    }));
+    let described: Vec<_> = request
+        .groups
+        .iter()
+        .map(|(id, selection)| {
+            let topics = selected_topics(groups, id, selection, context);
+            GroupOffsets {
+                group_id: id.clone(),
+                error_code: code(&topics),
+                topics: topics.unwrap_or_default(),
+            }
+        })
+        .collect();
     let mut keys = Vec::new();
     for (group, topic) in
         described.iter().flat_map(|group| group.topics.iter().map(move |topic| (group, topic)))
@@ -126,7 +134,8 @@ pub(in crate::group) fn alter(
     request: &AlterShareGroupOffsetsRequest,
     context: &mut CoordinatorContext<'_>,
 ) {
-    let (id, image) = (&request.group_id, context.image);
+    let id = &request.group_id;
+    let image = context.image;
     let started = check_empty(groups, id, image).and_then(|partition| {
         let state_epoch = groups.share_group(partition, id).unwrap_or(&ShareGroup::initial()).epoch.epoch;
         let mut calls = Vec::new();
@@ -148,7 +157,7 @@ pub(in crate::group) fn alter(
                 partitions: partitions.collect(),
             }
         });
-        let topics = Vec::from_iter(topics);
+        let topics: Vec<_> = topics.into_iter().collect();
         // As in Kafka, a topic counts as initialized even if it has none of the partitions, which creates the group.
         named.retain(|topic| calls.iter().all(|(key, _)| key.partition.0 != *topic));
         if !named.is_empty() {
@@ -159,7 +168,7 @@ pub(in crate::group) fn alter(
             })?;
         }
         let purpose = Purpose::AlterOffsets(to, topics);
-        groups.change_share_state((partition, id), purpose, calls, context)
+        groups.change_share_state(partition, id, purpose, calls, context)
     });
     if let Err(error) = started {
         context.out.reply(
@@ -192,20 +201,25 @@ pub(in crate::group) fn delete(
     request: &DeleteShareGroupOffsetsRequest,
     context: &mut CoordinatorContext<'_>,
 ) {
-    let (id, image) = (&request.group_id, context.image);
+    let id = &request.group_id;
+    let image = context.image;
     let started = check_empty(groups, id, image).and_then(|partition| {
         let known = groups.share_group(partition, id).ok_or(ErrorCode::GroupIdNotFound)?.known.topics();
-        let topics = Vec::from_iter(request.topics.iter().map(|NamedTopic { topic_name }| {
-            let topic = topic_id(topic_name, to.api_key, context)
-                .and_then(|topic| known.get(&topic).copied().ok_or(ErrorCode::UnknownTopicOrPartition));
-            DeletedTopic {
-                topic_name: topic_name.clone(),
-                topic_id: topic.unwrap_or_default(),
-                error_code: code(&topic),
-            }
-        }));
+        let topics: Vec<_> = request
+            .topics
+            .iter()
+            .map(|NamedTopic { topic_name }| {
+                let topic = topic_id(topic_name, to.api_key, context)
+                    .and_then(|topic| known.get(&topic).copied().ok_or(ErrorCode::UnknownTopicOrPartition));
+                DeletedTopic {
+                    topic_name: topic_name.clone(),
+                    topic_id: topic.unwrap_or_default(),
+                    error_code: code(&topic),
+                }
+            })
+            .collect();
         let calls = deletions(id, topics.iter().map(|topic| topic.topic_id), image);
-        groups.change_share_state((partition, id), Purpose::DeleteOffsets(to, topics), calls, context)
+        groups.change_share_state(partition, id, Purpose::DeleteOffsets(to, topics), calls, context)
     });
     if let Err(error) = started {
         context.out.reply(
@@ -227,7 +241,7 @@ pub(in crate::group) fn delete_group(
         .filter(|group| group.members.is_empty())
         .ok_or(ErrorCode::NonEmptyGroup)?;
     let calls = deletions(id, group.known.topics().iter().copied(), context.image);
-    groups.change_share_state((partition, id), Purpose::DeleteGroup(operation), calls, context)
+    groups.change_share_state(partition, id, Purpose::DeleteGroup(operation), calls, context)
 }
 
 /// Completes a prepared response with the results of its calls. `group` is the one whose state has changed.
@@ -270,8 +284,8 @@ fn add_offsets(GroupOffsets { group_id, topics, .. }: &mut GroupOffsets, results
         for partition in partitions {
             match results.get(&ShareKey::new(group_id, *topic_id, partition.partition)) {
                 Some(Ok((state, high_watermark))) => {
-                    (partition.start_offset, partition.leader_epoch) =
-                        (state.start_offset, state.leader_epoch);
+                    partition.start_offset = state.start_offset;
+                    partition.leader_epoch = state.leader_epoch;
                     partition.lag = InVersion(state.lag(*high_watermark));
                 }
                 Some(Err(error)) => partition.error_code = error.code(),

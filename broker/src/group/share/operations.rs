@@ -98,7 +98,8 @@ impl Groups {
     /// Initializes or deletes the state of a group's share-partitions. Fails if the first record cannot be appended.
     pub(super) fn change_share_state(
         &mut self,
-        (partition, id): (i32, &Arc<str>),
+        partition: i32,
+        id: &Arc<str>,
         purpose: Purpose,
         calls: Vec<(ShareKey, StateOperation)>,
         context: &mut CoordinatorContext<'_>,
@@ -180,10 +181,8 @@ impl Groups {
         let Some(operation) = waiting.get_mut(&token.operation) else { return };
         let result = match (&token.summary, result) {
             (None, Ok(state)) if state.has_lag() => {
-                let (lookup, token) = (
-                    RemoteOperation::HighWatermark(token.key.partition),
-                    Token { summary: Some(state), ..token },
-                );
+                let lookup = RemoteOperation::HighWatermark(token.key.partition);
+                let token = Token { summary: Some(state), ..token };
                 return client.send(lookup, token, context.image, context.now, context.out);
             }
             (None, result) => result.map(|state| (state, -1)),
@@ -236,7 +235,8 @@ impl Groups {
             }
             return self.update_share((*partition, id), context, |_| ShareGroup::tombstones());
         }
-        let (mut known, mut topics) = (group.known.clone(), VecSet::new());
+        let mut known = group.known.clone();
+        let mut topics = VecSet::new();
         for (ShareKey { partition: key, .. }, call) in operation.calls.iter() {
             if *call != StateOperation::Delete {
                 let is_initialized =

@@ -57,7 +57,8 @@ impl Quota {
     /// Records that a member now has `count` tasks, and updates the quota if the member has reached it.
     fn record(&mut self, count: usize) {
         if count == self.per_member() {
-            (self.tasks, self.members) = (self.tasks - count, self.members - 1);
+            self.tasks -= count;
+            self.members -= 1;
         }
     }
 }

@@ -188,7 +188,8 @@ impl StreamsGroup {
                 let tasks = self.targets.get(member).into_iter().flat_map(|target| &target.active);
                 (member.clone(), self.partitions(tasks, image))
             });
-            let (group, group_epoch) = (id.clone(), self.target.epoch);
+            let group = id.clone();
+            let group_epoch = self.target.epoch;
             events.push(Observation::GroupTarget { group, group_epoch, assignment: targets.collect() });
         }
         let touched = records.iter().filter_map(|record| match record {
@@ -228,7 +229,8 @@ impl StreamsGroup {
                     .collect(),
             }
         });
-        let (group, group_epoch) = (id.clone(), self.epoch.epoch);
+        let group = id.clone();
+        let group_epoch = self.epoch.epoch;
         Observation::GroupMembers { group, group_epoch, is_all, members: members.collect() }
     }
 }

@@ -125,7 +125,8 @@ impl MemberHeartbeat<'_> {
     /// Accepts a join, the member's current epoch, or its previous epoch if it owns only tasks that are
     /// assigned to it, which means that it missed a response. Fails with FENCED_MEMBER_EPOCH otherwise.
     fn check_epoch(&self, current: &CurrentTasks) -> Result<(), ErrorCode> {
-        let (epoch, assigned) = (self.request.member_epoch, &current.assigned);
+        let epoch = self.request.member_epoch;
+        let assigned = &current.assigned;
         let is_within = |owned: TaskAssignment| {
             owned.active.is_subset(&assigned.active) && owned.standby.is_subset(&assigned.standby)
         };
@@ -166,7 +167,8 @@ impl StreamsGroup {
         standbys: usize,
         image: &MetadataImage,
     ) -> Result<(Vec<StreamsRecord>, ConfiguredTopology), ErrorCode> {
-        let (member, mut records) = (heartbeat.request.member_id.clone(), Vec::new());
+        let member = heartbeat.request.member_id.clone();
+        let mut records = Vec::new();
         let before = self.resolve_member(heartbeat, &mut records)?.map(|known| &known.metadata);
         let topology = self.resolve_topology(heartbeat.request.topology.as_ref(), &mut records)?;
         let configured = ConfiguredTopology::new(topology, image)?;
@@ -199,7 +201,8 @@ impl StreamsGroup {
         heartbeat: &MemberHeartbeat<'_>,
         records: &mut Vec<StreamsRecord>,
     ) -> Result<Option<&StreamsMember>, ErrorCode> {
-        let (id, instance) = (&heartbeat.request.member_id, heartbeat.request.instance_id.as_deref());
+        let id = &heartbeat.request.member_id;
+        let instance = heartbeat.request.instance_id.as_deref();
         if !heartbeat.is_joining() {
             let known = self.validate_member(id, instance)?;
             return heartbeat.check_epoch(&known.current).map(|()| Some(known));

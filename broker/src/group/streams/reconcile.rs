@@ -17,8 +17,10 @@ impl StreamsGroup {
     /// Returns a member's next assignment, or `None` if it does not change. `owned` holds the tasks that the
     /// member reports as owned.
     pub fn reconcile(&self, id: &str, owned: Option<&TaskAssignment>) -> Option<CurrentTasks> {
-        let (member, empty) = (self.members.get(id)?, TaskAssignment::default());
-        let (now, target) = (&member.current, self.targets.get(id).unwrap_or(&empty));
+        let member = self.members.get(id)?;
+        let empty = TaskAssignment::default();
+        let now = &member.current;
+        let target = self.targets.get(id).unwrap_or(&empty);
         let epoch = match now.state {
             MemberState::Stable if now.epoch == self.target.epoch => return None,
             MemberState::Unrevoked if may_have(owned, &now.revoking) => return None,

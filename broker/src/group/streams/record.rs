@@ -132,7 +132,9 @@ impl Field for CurrentTasks {
     }
 
     fn read(from: &mut FieldReader<'_>) -> Result<Self, Malformed> {
-        let (epoch, previous_epoch, state): (i32, _, i8) = (from.get()?, from.get()?, from.get()?);
+        let epoch: i32 = from.get()?;
+        let previous_epoch = from.get()?;
+        let state: i8 = from.get()?;
         let state =
             MemberState::from_code(state.wrapping_sub(1)).ok_or(Malformed("a member in an unknown state"))?;
         let mut current = CurrentTasks { epoch, previous_epoch, state, ..Default::default() };

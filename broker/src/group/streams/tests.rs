@@ -25,7 +25,8 @@ fn internal(name: &str) -> Vec<TopicInfo> {
 
 /// Returns a subtopology that counts the records in the two partitions of `orders`.
 fn counting() -> Subtopology {
-    let (id, source_topics) = ("0".into(), vec!["orders".into()]);
+    let id = "0".into();
+    let source_topics = vec!["orders".into()];
     Subtopology { id, source_topics, state_changelog_topics: internal("counts"), ..Subtopology::default() }
 }
 
@@ -73,7 +74,8 @@ impl App {
             standby_tasks: owned.map(|owned| owned.standby),
             ..Default::default()
         };
-        let (to, mut missing) = (self.harness.to(ApiKey::StreamsGroupHeartbeat, 0), Vec::new());
+        let to = self.harness.to(ApiKey::StreamsGroupHeartbeat, 0);
+        let mut missing = Vec::new();
         self.harness.call(|groups, context| missing = groups.handle(to, request.into(), "c", context));
         self.missing = missing.iter().map(|topic| (topic.name.to_string(), topic.partitions)).collect();
         self.harness.set_leadership(Some(1));
@@ -159,7 +161,8 @@ fn a_task_is_revoked_before_it_is_reassigned_and_keeps_its_stores() {
 
 #[test]
 fn a_member_that_reports_other_tasks_is_sent_its_assignment_again() {
-    let (mut app, own) = (App::counting(0), assignment(&[0, 1], &[]));
+    let mut app = App::counting(0);
+    let own = assignment(&[0, 1], &[]);
     assert_eq!(app.epoch_and_tasks("a", 0, None), (2, Some(own.clone())));
     assert_eq!(app.epoch_and_tasks("a", 2, Some(TaskAssignment::default())), (2, Some(own.clone())));
     assert_eq!(app.epoch_and_tasks("a", 2, Some(own)), (2, None));

@@ -72,9 +72,10 @@ impl PartitionLog {
         let rules = self.settings.compaction;
         let from = self.first_dirty_offset();
         let age = |timestamp: i64| self.settings.wall_clock_ms(now).saturating_sub(timestamp);
-        let stable_end = match self.settings.defects.has(Defect::CleanBeyondLastStableOffset) {
-            true => self.high_watermark,
-            false => self.last_stable_offset(),
+        let stable_end = if self.settings.defects.has(Defect::CleanBeyondLastStableOffset) {
+            self.high_watermark
+        } else {
+            self.last_stable_offset()
         };
         let ignores_lag = rules.min_lag_ms == 0 || self.settings.defects.has(Defect::MinCompactionLagIgnored);
         let is_cleanable = |segment: &&Segment| {

@@ -56,8 +56,9 @@ impl PartitionLog {
         out: &mut Outbox,
     ) -> Result<(), LogError> {
         self.expire_producers(now, out);
-        let (mut record_filter, mut records, mut dirty_bytes) =
-            (RecordFilter::new(self, dirty_range, now), Vec::new(), 0);
+        let mut record_filter = RecordFilter::new(self, dirty_range, now);
+        let mut records = Vec::new();
+        let mut dirty_bytes = 0;
         for segment in self.live_segments() {
             let is_cleanable = segment.base_offset < dirty_range.to;
             for entry in segment.index.iter().filter(|entry| is_cleanable || entry.header.is_control()) {
@@ -71,7 +72,8 @@ impl PartitionLog {
             dirty_bytes +=
                 if is_cleanable && segment.next_offset() > dirty_range.from { segment.size } else { 0 };
         }
-        let (log, delete_retention_ms) = (self.id.clone(), self.settings.compaction.delete_retention_ms);
+        let log = self.id.clone();
+        let delete_retention_ms = self.settings.compaction.delete_retention_ms;
         out.emit(Observation::CleaningBegan {
             log,
             to: dirty_range.to,
@@ -82,7 +84,8 @@ impl PartitionLog {
         // Flush first: a record must not be removed in favor of a newer one that a power failure could still
         // lose.
         self.flush(disk);
-        let (rest, awaited) = (self.log_start..dirty_range.to, self.pending_syncs().collect());
+        let rest = self.log_start..dirty_range.to;
+        let awaited = self.pending_syncs().collect();
         self.pass = Some(Box::new(CleaningPass {
             record_filter,
             rest,
@@ -164,8 +167,11 @@ impl PartitionLog {
         out: &mut Outbox,
     ) -> Result<Vec<SyncToken>, LogError> {
         let indexes = self.next_group(&pass.rest);
-        let (next, group) = (self.segments[indexes.end].name, &self.segments[indexes]);
-        let (mut bytes, mut headers, mut records) = (BytesMut::new(), Vec::new(), Vec::new());
+        let next = self.segments[indexes.end].name;
+        let group = &self.segments[indexes];
+        let mut bytes = BytesMut::new();
+        let mut headers = Vec::new();
+        let mut records = Vec::new();
         pass.record_filter.begin_group();
         for segment in group {
             for entry in segment.index.iter() {
@@ -177,16 +183,19 @@ impl PartitionLog {
                 headers.push(kept.header);
             }
         }
-        let (name, last) = (group[0].name, &group[group.len() - 1]);
+        let name = group[0].name;
+        let last = &group[group.len() - 1];
         let mut copy = Segment::create_at(name.path(&self.dir) + CLEANED, name, 0, disk)?;
         copy.append(bytes.freeze(), &headers, 0, disk)?;
         let generation = next.previous.unwrap_or(last.name.generation);
         copy.extent = Some(Extent { end: next.base_offset, generation, digest: copy.digest() });
-        (copy.dirty, copy.modified_at) = (None, last.modified_at);
+        copy.dirty = None;
+        copy.modified_at = last.modified_at;
         pass.not_before =
             now + self.throttle_time(group.iter().chain([&copy]).map(|segment| segment.size).sum());
         let syncs = vec![disk.sync(copy.file), self.write_extents(Some(&copy), disk)?];
-        let (log, batches) = (self.id.clone(), headers.iter().map(|header| header.summary()).collect());
+        let log = self.id.clone();
+        let batches = headers.iter().map(|header| header.summary()).collect();
         out.emit(Observation::SegmentCleaned {
             log,
             from: name.base_offset,
@@ -202,11 +211,14 @@ impl PartitionLog {
     /// (`Cleaner.groupSegmentsBySize`).
     fn next_group(&self, rest: &Range<Offset>) -> Range<usize> {
         let first = self.segment_containing(rest.start);
-        let (mut bytes, mut offset_index, mut time_index) = (0, 0, 0);
+        let mut bytes = 0;
+        let mut offset_index = 0;
+        let mut time_index = 0;
         let fits = |segment: &&Segment| {
             let (offsets, times) = IndexSize::of_sealed(segment, &self.settings);
-            (bytes, offset_index, time_index) =
-                (bytes + segment.size, offset_index + offsets, time_index + times);
+            bytes += segment.size;
+            offset_index += offsets;
+            time_index += times;
             segment.base_offset < rest.end
                 && bytes <= self.settings.segment_bytes.max(0) as u64
                 && offset_index.max(time_index) <= i64::from(self.settings.index_bytes)

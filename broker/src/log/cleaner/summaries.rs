@@ -9,7 +9,8 @@ use crate::trace::{RecordKind, RecordSummary};
 
 /// Appends a summary of each record in the batch to `summaries`. Fails if the batch cannot be decoded.
 pub(super) fn summarize_records(batch: &Batch, summaries: &mut Vec<RecordSummary>) -> Result<(), BatchError> {
-    let (marker, header) = (Marker::of(batch), &batch.header);
+    let marker = Marker::of(batch);
+    let header = &batch.header;
     for record in DecompressedBatch::of(batch)?.records() {
         let record = record?;
         let kind = match (marker, record.key.map(digest), record.value) {

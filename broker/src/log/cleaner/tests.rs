@@ -52,7 +52,8 @@ impl Fixture {
 
     /// Key and offset of each record.
     fn records(&self) -> Vec<(u8, Offset)> {
-        let (mut next, mut all) = (self.log.log_start_offset(), Vec::new());
+        let mut next = self.log.log_start_offset();
+        let mut all = Vec::new();
         while let Some(Ok(batch)) = batches(self.read(next, Offset::MAX, 1, true)).next() {
             batch.validate().unwrap();
             all.extend(batch.records().flatten().map(|record| (record.key.unwrap()[0], record.offset)));
@@ -71,7 +72,8 @@ const ALL: usize = 100;
 #[test]
 fn crashes_at_any_step_lose_no_key_no_offset_and_no_epoch() {
     for seed in 0..400 {
-        let (mut log, mut rng) = (compacted(), ChaCha8Rng::seed_from_u64(seed));
+        let mut log = compacted();
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
         for epoch in 0..10 {
             let keys: Vec<u8> = (0..rng.gen_range(1..9)).map(|_| rng.gen_range(0..4)).collect();
             log.write(&keys, epoch);
@@ -118,7 +120,8 @@ fn truncation_at_any_offset_aborts_the_pass_and_survives_a_restart() {
 #[test]
 fn recovery_keeps_a_prefix_of_the_log_after_any_corruption() {
     for seed in 0..2_000 {
-        let (mut log, mut rng) = (compacted(), ChaCha8Rng::seed_from_u64(seed));
+        let mut log = compacted();
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
         log.write(b"xaaaaayaazaaa", 0);
         log.clean(rng.gen_range(0..14)).unwrap();
         let mut files: Vec<_> = log.disk.files().filter(|(path, _)| !path.ends_with(".metadata")).collect();
@@ -152,7 +155,8 @@ fn reappearing_old_segment_does_not_truncate_a_corrupt_cleaned_segment_further()
 
 #[test]
 fn a_follower_copies_gaps_and_keeps_them() {
-    let (mut leader, mut follower) = (compacted(), compacted());
+    let mut leader = compacted();
+    let mut follower = compacted();
     leader.write(b"aaaxaaaaab", 0);
     leader.clean(ALL).unwrap();
     while follower.log.log_end_offset() < 10 {

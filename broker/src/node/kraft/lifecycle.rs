@@ -164,7 +164,9 @@ impl LifecycleManager {
             self.log_dir_failure_deadline.get_or_insert(now + self.log_dir_failure_timeout);
         }
         if log_dirs != self.log_dirs {
-            (self.log_dirs, self.log_dirs_changed, self.next_at) = (log_dirs, true, now);
+            self.log_dirs = log_dirs;
+            self.log_dirs_changed = true;
+            self.next_at = now;
         }
     }
 
@@ -200,7 +202,8 @@ impl LifecycleManager {
 
     /// Starts closing after an approved shutdown. The broker stops at `end`.
     pub fn close_until(&mut self, end: Instant) {
-        (self.is_closing, self.shutdown_deadline) = (true, Some(end));
+        self.is_closing = true;
+        self.shutdown_deadline = Some(end);
     }
 
     /// Returns true, once, when the broker has finished closing or its controlled shutdown has timed out.
@@ -321,9 +324,10 @@ impl LifecycleManager {
         if error_code != NO_ERROR {
             return LifecycleEvent::None;
         }
-        match self.log_dirs_changed {
-            true => self.next_at = now,
-            false => self.log_dir_failure_deadline = None,
+        if self.log_dirs_changed {
+            self.next_at = now;
+        } else {
+            self.log_dir_failure_deadline = None;
         }
         match self.state {
             State::ShuttingDown if should_shut_down => {

@@ -28,8 +28,8 @@ pub(super) struct BrokerLink {
 
 impl BrokerLink {
     pub fn new(config: &NodeConfig, broker: &BrokerRole, rng: ChaCha8Rng, now: Instant) -> BrokerLink {
-        let (previous_epoch, log_dirs) =
-            (broker.replica.previous_broker_epoch(), broker.replica.log_dir_ids());
+        let previous_epoch = broker.replica.previous_broker_epoch();
+        let log_dirs = broker.replica.log_dir_ids();
         BrokerLink {
             node_id: config.node_id,
             lifecycle: LifecycleManager::new(config, broker.incarnation_id, previous_epoch, log_dirs, now),

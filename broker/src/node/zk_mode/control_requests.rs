@@ -64,8 +64,8 @@ pub(super) struct ControlRequests {
 impl ControlRequests {
     /// `delay` is how long the broker takes to process a request.
     pub fn new(delay: Delay, rng: ChaCha8Rng) -> ControlRequests {
-        let (controller, (broker_epochs, received, awaiting_configs)) =
-            (KnownController::ZooKeeper, Default::default());
+        let controller = KnownController::ZooKeeper;
+        let (broker_epochs, received, awaiting_configs) = Default::default();
         ControlRequests {
             controller_epoch: 0,
             controller,

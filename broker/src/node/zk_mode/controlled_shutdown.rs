@@ -47,7 +47,8 @@ impl ControlledShutdown {
                 return true;
             }
             if self.attempts_left <= 0 {
-                (self.is_closing, self.next_at) = (true, Some(cx.now + broker.shutdown_time));
+                self.is_closing = true;
+                self.next_at = Some(cx.now + broker.shutdown_time);
                 continue;
             }
             self.attempts_left -= 1;

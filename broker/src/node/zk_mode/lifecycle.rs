@@ -120,9 +120,10 @@ impl Lifecycle {
                 if let Some(broker) = &mut cx.broker {
                     broker.replica.start_no_more_fetchers();
                 }
-                State::ShuttingDown(match is_kraft {
-                    true => ControlledShutdown::awaiting_approval(),
-                    false => ControlledShutdown::new(&cx.config.broker, cx.now),
+                State::ShuttingDown(if is_kraft {
+                    ControlledShutdown::awaiting_approval()
+                } else {
+                    ControlledShutdown::new(&cx.config.broker, cx.now)
                 })
             }
             State::Connecting(_) | State::Joining(_) | State::Recovering | State::Registering => {
@@ -180,7 +181,8 @@ impl Lifecycle {
         if !cx.config.defects.has(Defect::OldEphemeralBlocksRegistration) {
             self.registered_in = self.zk.session();
         }
-        (self.broker_epoch, self.has_unknown_session) = (epoch, false);
+        self.broker_epoch = epoch;
+        self.has_unknown_session = false;
         cx.out.emit(Observation::ZkMode(ZkModeEvent::Registered { broker_epoch: epoch }));
         if let State::Registering = self.state {
             self.state = State::Running;

@@ -46,7 +46,8 @@ pub(super) fn update(
 }
 
 fn update_topic(image: &mut MetadataImage, update: &UpdateMetadataTopic, delta: &mut MetadataDelta) {
-    let (name, id) = (&update.topic_name, update.topic_id);
+    let name = &update.topic_name;
+    let id = update.topic_id;
     let is_deleted = |state: &UpdateMetadataPartition| state.leader == LEADER_DURING_DELETE;
     // A broker that was not registered during a deletion learns only of the next topic with that name.
     if let Some(known) = image.topic_id(name)
@@ -87,8 +88,9 @@ fn partition(state: &UpdateMetadataPartition) -> PartitionRegistration {
 /// Converts a live broker. The request does not say what its broker epoch is.
 fn registration(broker: &LiveBroker) -> BrokerRegistration {
     let endpoints = broker.endpoints.iter().filter_map(|endpoint| {
-        let (name, host, port) =
-            (endpoint.listener.to_string(), endpoint.host.clone(), endpoint.port.try_into().ok()?);
+        let name = endpoint.listener.to_string();
+        let host = endpoint.host.clone();
+        let port = endpoint.port.try_into().ok()?;
         Some(Endpoint { name, host, port, security_protocol: endpoint.security_protocol })
     });
     BrokerRegistration {

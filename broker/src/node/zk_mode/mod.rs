@@ -190,9 +190,12 @@ impl ControlPlane for ZooKeeperPlane {
     fn handle_request(&mut self, component: Component, to: ReplyTo, request: Request, cx: &mut Context<'_>) {
         self.has_work = true;
         let refusal = || not_controller(to.api_version, &request);
+        // The port is closed until the broker has registered.
+        if !self.lifecycle.is_serving() {
+            cx.out.list.push(Outgoing::Disconnect { to });
+            return;
+        }
         match component {
-            // The port is closed until the broker has registered.
-            _ if !self.lifecycle.is_serving() => cx.out.list.push(Outgoing::Disconnect { to }),
             Component::Controller if AdminManager::handles(&request) => match refusal() {
                 Some(refusal) if !self.controller.is_active() => cx.out.reply(to, refusal),
                 _ => self.admin.submit(to, request),
@@ -251,7 +254,8 @@ impl ControlPlane for ZooKeeperPlane {
         if self.quorum.is_some() {
             return cx.out.halt(ExitReason::fatal("a log directory has failed during the migration"));
         }
-        let (zk, event) = (self.zk.clone(), znodes::encode(&LogDirEvent { broker: cx.config.node_id }));
+        let zk = self.zk.clone();
+        let event = znodes::encode(&LogDirEvent { broker: cx.config.node_id });
         self.notifications.push(Task::new(async move {
             let path = format!("{}/log_dir_event_", znodes::LOG_DIR_EVENTS);
             // After an expiry the controller learns of the directory when the broker registers again.

@@ -92,7 +92,10 @@ impl QuorumLink {
                 cx.out.emit(Observation::ZkMode(ZkModeEvent::RegisteredWithQuorum { broker_epoch }));
                 lifecycle.metadata_applied(self.highest_offset, cx.now, cx.out);
             }
-            LifecycleEvent::ShutDownNow => (self.may_stop, self.lifecycle) = (true, None),
+            LifecycleEvent::ShutDownNow => {
+                self.may_stop = true;
+                self.lifecycle = None;
+            }
         }
     }
 

@@ -147,7 +147,8 @@ impl Fetcher {
     pub fn set_partition_request(&mut self, key: PartitionKey, request: Option<FetchPartition>) {
         match (&request, self.partitions.get(&key)) {
             (Some(request), Some(state)) => {
-                let (leader_epoch, generation) = (state.leader_epoch, state.generation);
+                let leader_epoch = state.leader_epoch;
+                let generation = state.generation;
                 let offset = request.fetch_offset;
                 self.requested.insert(key, RequestedPosition { key, leader_epoch, offset, generation });
                 self.awaiting_response.insert(key);

@@ -72,7 +72,8 @@ impl ReplicaFetcherManager {
     pub fn stop(&mut self, partitions: &Partitions, out: &mut Outbox) {
         for key in std::mem::take(&mut self.by_leader).values().flat_map(Fetcher::keys) {
             let partition = &partitions[key];
-            let (log, leader_epoch) = (partition.log.id().clone(), partition.leader_epoch());
+            let log = partition.log.id().clone();
+            let leader_epoch = partition.leader_epoch();
             out.emit(Observation::FetcherChanged { log, leader_epoch, leader: None });
         }
     }
@@ -319,7 +320,8 @@ impl ReplicaFetcherManager {
                 RemoteStart::begin(&key, data, partitions, scope.now),
             ));
         }
-        let (high_watermark, log_start) = (partition.log.high_watermark(), partition.log.log_start_offset());
+        let high_watermark = partition.log.high_watermark();
+        let log_start = partition.log.log_start_offset();
         match process_partition_data(&mut partition.log, data, rules, scope) {
             ReplicationOutcome::Progress { has_records } => {
                 fetcher.mark_validated(key, has_records);
@@ -380,10 +382,12 @@ fn entry(
     let leader_epoch = fetcher.ready(key, now)?;
     let last_epoch = log.latest_epoch().unwrap_or(NO_EPOCH);
     // Before KIP-320 and KIP-595, a follower checked for divergence only once, when its leader epoch changed.
-    let (leader_epoch, last_epoch) = match partitions.rules().defects.has(Defect::UnfencedFetch) {
-        true if fetcher.is_validated(key) => (NO_EPOCH, NO_EPOCH),
-        true => (NO_EPOCH, last_epoch),
-        false => (leader_epoch, last_epoch),
+    let (leader_epoch, last_epoch) = if !partitions.rules().defects.has(Defect::UnfencedFetch) {
+        (leader_epoch, last_epoch)
+    } else if fetcher.is_validated(key) {
+        (NO_EPOCH, NO_EPOCH)
+    } else {
+        (NO_EPOCH, last_epoch)
     };
     let partition_request = FetchPartition::default()
         .with_partition(key.1)

@@ -125,7 +125,8 @@ fn handle_out_of_range(
     disk: &mut dyn Disk,
     out: &mut Outbox,
 ) -> ReplicationOutcome {
-    let (start, end) = (log.log_start_offset(), log.log_end_offset());
+    let start = log.log_start_offset();
+    let end = log.log_end_offset();
     let done = if response.log_start_offset > end || (start == end && response.log_start_offset >= 0) {
         log.truncate_fully_and_start_at(response.log_start_offset, disk, out)
     } else if rules.records_epoch_at_election() {

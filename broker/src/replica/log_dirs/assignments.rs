@@ -82,7 +82,8 @@ impl AssignmentsManager {
         }
         let Some(to) = self.controller else { return };
         let directories = corrections(partitions, scope.image);
-        (self.next, self.is_in_flight) = (None, !directories.is_empty());
+        self.next = None;
+        self.is_in_flight = !directories.is_empty();
         self.delays_start &= self.is_in_flight;
         if self.is_in_flight {
             // The epoch is that of the previous process until this one has registered.

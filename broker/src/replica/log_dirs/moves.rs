@@ -102,7 +102,7 @@ impl LogDirMoves {
         }
         let results = wanted.into_iter().map(|(name, paths)| {
             let results = paths.into_iter().map(|(number, path)| {
-                let error = self.begin(partitions, (name, number), path, scope).err();
+                let error = self.begin(partitions, name, number, path, scope).err();
                 AlterReplicaLogDirPartitionResult::default()
                     .with_partition_index(number)
                     .with_error_code(error.map_or(NO_ERROR, |error| error.code()))
@@ -117,7 +117,8 @@ impl LogDirMoves {
     fn begin(
         &mut self,
         partitions: &mut Partitions,
-        (topic, number): (&str, i32),
+        topic: &str,
+        number: i32,
         path: &str,
         scope: &mut Scope<'_>,
     ) -> Result<(), ErrorCode> {
@@ -166,7 +167,8 @@ impl LogDirMoves {
         let mut budget = (partitions.config().move_bytes_per_second as u64)
             .div_ceil(STEPS_PER_SECOND.into())
             .min(MAX_BYTES_PER_STEP);
-        let (leftovers, before) = (&mut self.leftovers, self.futures.len());
+        let leftovers = &mut self.leftovers;
+        let before = self.futures.len();
         self.futures.retain(|key, future| {
             let path = partitions.log_dirs().get(future.log_dir()).path.clone();
             let has_no_leftover = leftovers.iter().all(|leftover| leftover.key != *key);
@@ -174,7 +176,8 @@ impl LogDirMoves {
                 return true;
             }
             let Some(log) = partitions.log_mut(key) else { return true };
-            let (id, log_dir) = (log.id().clone(), log.log_dir());
+            let id = log.id().clone();
+            let log_dir = log.log_dir();
             match future.step(log, &mut budget, scope.now, scope.disk) {
                 Ok(MoveStatus::InProgress) => {}
                 Ok(MoveStatus::CaughtUp) => scope.out.emit(Observation::LogCopied { log: id, path }),

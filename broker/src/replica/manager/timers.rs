@@ -84,11 +84,12 @@ impl ReplicaManager {
 
     /// Lists the fetches that wait in vain, and the periodic tasks that have nothing to do.
     pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
-        let (partitions, flushing) = (&self.partitions, &self.flushing);
+        let partitions = &self.partitions;
+        let flushing = &self.flushing;
         let writeback = &self.writeback;
         let config = partitions.config();
-        let (checkpoint, flush) =
-            (config.high_watermark_checkpoint_interval, config.flush_offset_checkpoint_interval);
+        let checkpoint = config.high_watermark_checkpoint_interval;
+        let flush = config.flush_offset_checkpoint_interval;
         let shrink = partitions.rules().lag_time_max / 2;
         self.timers.reschedule_each(|timer, at| match timer {
             Timer::IsrShrink => idle.task(at, shrink, || !partitions.has_lagging_follower()),

@@ -44,9 +44,10 @@ impl RemoteStart {
     ) -> RemoteStart {
         let log = &partitions[key].log;
         let is_empty = log.log_start_offset() == log.log_end_offset();
-        let (offset, epoch) = match is_empty && partitions.config().starts_at_last_tiered_offset {
-            true => (data.snapshot_id.end_offset, data.snapshot_id.epoch),
-            false => (data.diverging_epoch.end_offset, data.diverging_epoch.epoch),
+        let (offset, epoch) = if is_empty && partitions.config().starts_at_last_tiered_offset {
+            (data.snapshot_id.end_offset, data.snapshot_id.epoch)
+        } else {
+            (data.diverging_epoch.end_offset, data.diverging_epoch.epoch)
         };
         let id = log.id().clone();
         let call = partitions.remote.calls.start(Pool::Fetchers, &id, now);

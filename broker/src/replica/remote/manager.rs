@@ -83,7 +83,7 @@ impl RemoteLogManager {
                 && (log.settings().tiering.is_some() || log.is_remote(log.log_start_offset()))
         });
         let new = hosted.map(|(key, _)| key).filter(|key| !self.replicas.contains_key(key));
-        for key in Vec::from_iter(new.chain(self.replicas.keys()).copied()) {
+        for key in new.chain(self.replicas.keys()).copied().collect::<Vec<_>>() {
             match partitions.get(&key).filter(|partition| partition.log.settings().tiering.is_some()) {
                 Some(partition) => {
                     let epoch = partition.is_leader().then(|| partition.leader_epoch());
@@ -115,7 +115,8 @@ impl RemoteLogManager {
             if let Some(tasks) = replica.leader.take() {
                 tasks.cancel(partitions);
             }
-            let (copy, expiration) = (Task::Due(scope.now), Task::Due(scope.now));
+            let copy = Task::Due(scope.now);
+            let expiration = Task::Due(scope.now);
             replica.leader = epoch.map(|epoch| LeaderTasks {
                 epoch,
                 copy,
@@ -148,7 +149,7 @@ impl RemoteLogManager {
         let me = partitions.rules().me;
         self.purges.retain(|key, job| {
             let Some(segments) = partitions.remote.metadata.segments(key) else { return true };
-            let job = job.get_or_insert_with(|| Job::purge(&Vec::from_iter(segments.all().cloned())));
+            let job = job.get_or_insert_with(|| Job::purge(&segments.all().cloned().collect::<Vec<_>>()));
             job.poll(&mut partitions.remote, me, scope).is_none()
         });
         self.due = self.creation.map(|(_, next)| next);

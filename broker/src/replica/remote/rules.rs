@@ -10,7 +10,8 @@ use crate::time::Instant;
 /// Returns the highest uploaded offset of the log's newest epoch that has ever had an upload, or -1. As in Kafka
 /// 4.4.0, deleted segments count too. Source: `RemoteLogManager.findHighestRemoteOffset`.
 pub(super) fn highest_uploaded(remote: RemoteLog<'_>) -> Offset {
-    let (log, defects) = (remote.log, &remote.log.settings().defects);
+    let log = remote.log;
+    let defects = &remote.log.settings().defects;
     if defects.corrects(TieringDefect::Reenabled) {
         let start = log.local_log_start_offset();
         return remote.chain(start).last().map_or(start, |(_, offsets)| offsets.end) - 1;
@@ -41,8 +42,9 @@ pub(super) fn first_available(RemoteLog { log, segments }: RemoteLog<'_>) -> Off
 /// Returns the log start offset after `retention.ms` and `retention.bytes` are applied to the remote segments.
 /// Source: `RLMExpirationTask.cleanupExpiredRemoteLogSegments`.
 pub(super) fn retained_from(remote: RemoteLog<'_>, now: Instant) -> Offset {
-    let (log, settings) = (remote.log, remote.log.settings());
-    let valid = Vec::from_iter(remote.segments.finished().filter(|segment| segment.is_valid(log)));
+    let log = remote.log;
+    let settings = remote.log.settings();
+    let valid: Vec<_> = remote.segments.finished().filter(|segment| segment.is_valid(log)).collect();
     let sizes = sizes(remote, &valid);
     let is_expired = |segment: &&&Arc<RemoteSegment>| {
         let age_ms = settings.wall_clock_ms(now).saturating_sub(segment.max_timestamp);
@@ -64,7 +66,9 @@ pub(super) fn retained_from(remote: RemoteLog<'_>, now: Instant) -> Offset {
 ///
 /// Differs from Kafka: of two remote segments that overlap, only the first counts towards `retention.bytes`.
 fn sizes(RemoteLog { log, segments }: RemoteLog<'_>, valid: &[&Arc<RemoteSegment>]) -> Vec<(Offset, u64)> {
-    let (mut sizes, mut end, defects) = (Vec::new(), 0, &log.settings().defects);
+    let mut sizes = Vec::new();
+    let mut end = 0;
+    let defects = &log.settings().defects;
     for segment in valid {
         if segment.offsets.start >= end {
             sizes.push((segment.offsets.start, segment.bytes));

@@ -73,7 +73,8 @@ impl FetchSessionHandler {
             });
             return request.with_topics(self.all_round_robin());
         }
-        let (mut topics, mut forgotten) = (Vec::new(), Vec::new());
+        let mut topics = Vec::new();
+        let mut forgotten = Vec::new();
         for key in changed {
             let Some(entry) = self.partitions.get_mut(&key) else { continue };
             match &entry.wanted {
@@ -119,7 +120,8 @@ impl FetchSessionHandler {
             return false;
         }
         let is_full = self.epoch == INITIAL_EPOCH;
-        let (mut known, mut unknown) = (0, 0);
+        let mut known = 0;
+        let mut unknown = 0;
         for (key, data) in partitions(response) {
             let is_known = self.partitions.get(&key).is_some_and(|entry| entry.sent.is_some());
             *if is_known { &mut known } else { &mut unknown } += 1;

@@ -96,7 +96,7 @@ impl ShareCoordinator {
                     if let Some(request) = self.requests.get_mut(&id) {
                         request.results[index].1 = Ok(state);
                     }
-                    self.write(partition, Vec::from_iter(record), Some((id, index)), context);
+                    self.write(partition, record.into_iter().collect::<Vec<_>>(), Some((id, index)), context);
                 }
                 Err(error) => self.finish(vec![Some((id, index))], Err(error), context.out),
             }
@@ -194,9 +194,11 @@ impl ShareCoordinator {
         records: impl Fn(&ShareShard) -> Vec<ShareStateRecord>,
         context: &mut CoordinatorContext<'_>,
     ) {
-        let all = Vec::from_iter(
-            self.runtime.partitions().map(|(partition, shard)| (partition, records(&shard.written))),
-        );
+        let all: Vec<_> = self
+            .runtime
+            .partitions()
+            .map(|(partition, shard)| (partition, records(&shard.written)))
+            .collect();
         for (partition, records) in all {
             // A batch of several snapshots could exceed `max.message.bytes`.
             for record in records {
@@ -213,7 +215,8 @@ impl ShareCoordinator {
     /// Times out overdue writes, and does the periodic maintenance if it is due. Returns the partitions to prune, each with
     /// the offset below which no record is needed.
     pub fn handle_timer(&mut self, context: &mut CoordinatorContext<'_>) -> Vec<(i32, Offset)> {
-        let (expired, now) = (self.runtime.expire(context.now), context.now);
+        let expired = self.runtime.expire(context.now);
+        let now = context.now;
         self.finish(expired, Err(ErrorCode::CoordinatorNotAvailable), context.out);
         if self.maintenance_due.is_none_or(|at| now < at) {
             return Vec::new();
@@ -230,7 +233,8 @@ impl ShareCoordinator {
 
 /// Returns the offset of the oldest snapshot that is the last committed one of its share-partition.
 fn first_needed_offset(partition: i32, high_watermark: Offset, log: &dyn CoordinatorLog) -> Option<Offset> {
-    let (mut snapshots, mut next) = (VecMap::new(), 0);
+    let mut snapshots = VecMap::new();
+    let mut next = 0;
     while next < high_watermark {
         for batch in batches(log.read(partition, next).ok().filter(|bytes| !bytes.is_empty())?) {
             let batch = batch.ok()?;

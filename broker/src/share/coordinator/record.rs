@@ -28,7 +28,8 @@ impl ShareStateRecord {
     }
 
     pub(super) fn update(key: &ShareKey, value: ShareUpdate) -> ShareStateRecord {
-        let (group, (topic, partition)) = (key.group.clone(), key.partition);
+        let group = key.group.clone();
+        let (topic, partition) = key.partition;
         ShareStateRecord::Update { group, topic, partition, value: Some(value) }
     }
 

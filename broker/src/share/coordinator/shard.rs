@@ -29,7 +29,8 @@ struct Stored {
 impl Stored {
     fn apply(&mut self, update: &ShareUpdate) {
         let current = &mut self.current;
-        (current.leader_epoch, current.start_offset) = (update.leader_epoch, update.start_offset);
+        current.leader_epoch = update.leader_epoch;
+        current.start_offset = update.start_offset;
         current.complete_count = update.complete_count;
         current.batches = merge(&current.batches, &update.batches, update.start_offset);
         self.updates += 1;
@@ -52,9 +53,10 @@ impl Stored {
         if is_fenced(change.leader_epoch, self.current.leader_epoch) {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
-        match is_fenced(change.state_epoch, self.current.state_epoch) {
-            true => Err(ErrorCode::FencedStateEpoch),
-            false => Ok(()),
+        if is_fenced(change.state_epoch, self.current.state_epoch) {
+            Err(ErrorCode::FencedStateEpoch)
+        } else {
+            Ok(())
         }
     }
 
@@ -162,8 +164,10 @@ impl ShareShard {
             leader_epoch,
             ..PartitionState::default()
         };
+        if key.partition.1 < 0 {
+            return Err(ErrorCode::InvalidRequest);
+        }
         match (operation, self.0.get(key)) {
-            _ if key.partition.1 < 0 => Err(ErrorCode::InvalidRequest),
             (StateOperation::Read { .. } | StateOperation::Write(_), None) => Err(ErrorCode::InvalidRequest),
             (StateOperation::Write(change), _) if !change.batches.iter().all(is_valid) => {
                 Err(ErrorCode::InvalidRequest)

@@ -22,7 +22,8 @@ impl Acquisition<'_> {
     pub fn event(&self, records: &[AcquiredRecords]) -> ShareChange {
         let ShareGroupConfig { lock_duration, delivery_limit, max_record_locks, is_read_committed, .. } =
             *self.config;
-        let (member, records) = (self.lock.member.clone(), records.to_vec());
+        let member = self.lock.member.clone();
+        let records = records.to_vec();
         ShareChange::Acquired {
             member,
             records,
@@ -78,8 +79,8 @@ impl Window {
         };
         // While deleted records are in flight, a batch is acquired from its base even below the start offset.
         let has_earlier_run = self.runs.range(..=first.first).next().is_some();
-        let (mut next, mut acquired) =
-            (if has_earlier_run { first.first } else { first.first.max(self.start) }, Vec::new());
+        let mut next = if has_earlier_run { first.first } else { first.first.max(self.start) };
+        let mut acquired = Vec::new();
         while next <= last && count(&acquired) < most {
             let left = most - count(&acquired);
             let Some(batch) = self.run_at(next).map(|run| run.batch) else {
@@ -140,7 +141,8 @@ impl Window {
             self.start = span.first;
         }
         self.unread = last + 1;
-        let (mut parts, mut first) = (Vec::new(), span.first);
+        let mut parts = Vec::new();
+        let mut first = span.first;
         for batch in batches.iter().filter(|batch| !request.is_record_limit && batch.first <= last) {
             if batch.first - first >= request.batch_size.max(1) {
                 parts.push(Span::new(std::mem::replace(&mut first, batch.first), batch.first - 1));
@@ -157,8 +159,10 @@ impl Window {
     /// Acquires the available records in a part of one in-flight batch.
     fn acquire_again(&mut self, span: Span, most: i64, request: &Acquisition<'_>) -> Vec<AcquiredRecords> {
         let available = self.overlapping(span).filter(|run| run.is_available());
-        let available = Vec::from_iter(available.map(|run| (run.span, run.batch.len(), run.delivery_count)));
-        let (mut most, mut is_throttled) = (if request.is_record_limit { most } else { i64::MAX }, false);
+        let available: Vec<_> =
+            available.map(|run| (run.span, run.batch.len(), run.delivery_count)).collect();
+        let mut most = if request.is_record_limit { most } else { i64::MAX };
+        let mut is_throttled = false;
         let mut acquired: Vec<AcquiredRecords> = Vec::new();
         for (run, batch_size, deliveries) in available {
             let limit = request.config.delivery_limit;
@@ -169,7 +173,8 @@ impl Window {
                 let halvings = (deliveries - request.throttled_count() + 1).min(62);
                 most = most.min((batch_size >> halvings).max(1));
             }
-            let (first, left) = (run.first.max(span.first), most - count(&acquired));
+            let first = run.first.max(span.first);
+            let left = most - count(&acquired);
             if left <= 0 {
                 break;
             }
@@ -190,7 +195,8 @@ impl Window {
     fn lock(&mut self, span: Span, deliveries: i16, request: &Acquisition<'_>) -> AcquiredRecords {
         let delivery_count = deliveries.saturating_add(1);
         for run in self.within(span) {
-            (run.state, run.delivery_count) = (RecordState::Acquired, delivery_count);
+            run.state = RecordState::Acquired;
+            run.delivery_count = delivery_count;
             run.lock = Some(request.lock.clone());
         }
         AcquiredRecords { first_offset: span.first, last_offset: span.last, delivery_count }
@@ -205,7 +211,8 @@ impl Window {
     ) -> Vec<AcquiredRecords> {
         let mut rest = Vec::new();
         for mut range in acquired {
-            let (first, last) = (range.first_offset, range.last_offset);
+            let first = range.first_offset;
+            let last = range.last_offset;
             for batch in aborted.iter().filter(|batch| batch.first <= last && first <= batch.last) {
                 self.archive(Span::new(batch.first.max(first), batch.last.min(last)));
                 rest.push(AcquiredRecords { last_offset: batch.first - 1, ..range });

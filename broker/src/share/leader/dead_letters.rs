@@ -33,8 +33,8 @@ impl Destination {
         broker: &BrokerConfig,
         context: &LeaderContext<'_>,
     ) -> Option<Destination> {
-        let (topic, broker) =
-            (config.dead_letter_topic.clone()?, broker.with_overrides([context.image.broker_config(None)]));
+        let topic = config.dead_letter_topic.clone()?;
+        let broker = broker.with_overrides([context.image.broker_config(None)]);
         let configs = TopicConfig::resolve(&broker, context.image.topic_config(&topic)).ok()?;
         let accepts = match context.image.topic_id(&topic) {
             Some(_) => configs.accepts_dead_letters,
@@ -60,8 +60,10 @@ impl Destination {
         let span = Span::from(&discarded.records);
         let source = if config.copies_dead_letters { read_source(key, span, context) } else { Vec::new() };
         let mut contents = source.iter().flat_map(|batch| self.contents(batch, span)).peekable();
-        let (mut batches, mut batch, mut first, mut bytes) =
-            (Vec::new(), BatchBuilder::new(), span.first, HEADER_BYTES);
+        let mut batches = Vec::new();
+        let mut batch = BatchBuilder::new();
+        let mut first = span.first;
+        let mut bytes = HEADER_BYTES;
         for offset in span.first..=span.last {
             let (record_key, value) =
                 contents.next_if(|(own, _)| *own == offset).map(|(_, content)| content).unwrap_or_default();
@@ -72,10 +74,11 @@ impl Destination {
             if bytes + size > self.max_bytes && !batch.is_empty() {
                 let full = std::mem::replace(&mut batch, BatchBuilder::new());
                 batches.push((Span::new(first, offset - 1), full.build()));
-                (first, bytes) = (offset, HEADER_BYTES);
+                first = offset;
+                bytes = HEADER_BYTES;
             }
-            let headers =
-                Vec::from_iter(headers.iter().map(|(name, value)| (name.as_bytes(), Some(value.as_bytes()))));
+            let headers: Vec<_> =
+                headers.iter().map(|(name, value)| (name.as_bytes(), Some(value.as_bytes()))).collect();
             batch.push(context.now.as_unix_ms(), record_key.as_deref(), value.as_deref(), &headers);
             bytes += size;
         }
@@ -104,7 +107,8 @@ impl Destination {
 /// Differs from Kafka: reading the source of a dead letter from the object store takes no time.
 fn read_source(key: &ShareKey, span: Span, context: &LeaderContext<'_>) -> Vec<Batch> {
     let Ok(leader) = context.leader(&key.partition) else { return Vec::new() };
-    let (mut read, mut next) = (Vec::new(), span.first.max(leader.log.log_start_offset()));
+    let mut read = Vec::new();
+    let mut next = span.first.max(leader.log.log_start_offset());
     while next <= span.last
         && leader.log.is_remote(next)
         && context.disk.object_store().is_some_and(|store| store.admit(StoreOperation::Read).is_ok())
@@ -129,9 +133,10 @@ fn headers(
     context: &LeaderContext<'_>,
 ) -> [(&'static str, String); 6] {
     let topic = context.image.topic(&key.partition.0).map(|topic| topic.name.to_string());
-    let message = match discarded.is_rejected {
-        false => "Offset delivery count exceeded the threshold.",
-        true => "Offset rejected by client.",
+    let message = if discarded.is_rejected {
+        "Offset rejected by client."
+    } else {
+        "Offset delivery count exceeded the threshold."
     };
     [
         ("__dlq.errors.topic", topic.unwrap_or_default()),

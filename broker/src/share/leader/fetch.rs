@@ -59,7 +59,8 @@ fn read(
     log: &PartitionLog,
     range: (Offset, Offset),
     window_end: Offset,
-    (limits, at_least_one): (FetchLimits, bool),
+    limits: FetchLimits,
+    at_least_one: bool,
     disk: &dyn Disk,
 ) -> (Result<Vec<Batch>, LogError>, usize) {
     let mut bytes = 0;
@@ -104,18 +105,12 @@ fn read_all(
     let reads = positions.into_iter().filter_map(|(key, offset, window_end)| {
         let log = &context.leader(&key).ok()?.log;
         let until = if config.is_read_committed { log.last_stable_offset() } else { log.high_watermark() };
-        let (batches, available) = match log.is_remote(offset) {
-            true => {
-                let records = remote::read(
-                    request,
-                    (key, offset),
-                    (limits.max_bytes, at_least_one),
-                    partitions,
-                    context,
-                )?;
-                (Ok(batches(records.clone()).map_while(Result::ok).collect()), records.len())
-            }
-            false => read(log, (offset, until), window_end, (limits, at_least_one), context.disk),
+        let (batches, available) = if log.is_remote(offset) {
+            let records =
+                remote::read(request, key, offset, limits.max_bytes, at_least_one, partitions, context)?;
+            (Ok(batches(records.clone()).map_while(Result::ok).collect()), records.len())
+        } else {
+            read(log, (offset, until), window_end, limits, at_least_one, context.disk)
         };
         at_least_one &= available == 0;
         Some(Read { key, offset, batches, available })
@@ -148,17 +143,21 @@ pub(super) fn try_fetch(
         is_record_limit: limits.is_record_limit,
         config: &config,
     };
-    (request.fetch, request.read) = (None, reads.iter().map(|read| read.key).collect());
+    request.fetch = None;
+    request.read = reads.iter().map(|read| read.key).collect();
     for Read { key, offset, batches, .. } in reads {
         let Ok(leader) = context.leader(&key) else { continue };
         let share_key = ShareKey::new(&request.member.group, key.0, key.1);
         match batches {
             Ok(batches) => {
                 let end = batches.last().map_or(offset, |last| last.header.next_offset());
-                let aborted = match context.replica.remote_log(&key) {
-                    _ if !config.is_read_committed => Ok(Vec::new()),
-                    Some(remote) => remote.aborted(offset..end, context.disk),
-                    None => Ok(leader.log.transactions().aborted(offset, end)),
+                let aborted = if !config.is_read_committed {
+                    Ok(Vec::new())
+                } else {
+                    match context.replica.remote_log(&key) {
+                        Some(remote) => remote.aborted(offset..end, context.disk),
+                        None => Ok(leader.log.transactions().aborted(offset, end)),
+                    }
                 };
                 let Ok(aborted) = aborted else { continue };
                 let change = |window: &mut Window| acquire(window, offset, &batches, &acquisition, &aborted);
@@ -167,7 +166,8 @@ pub(super) fn try_fetch(
                 if !acquired.is_empty() {
                     context.emit(&share_key, acquisition.event(&acquired));
                     let result = request.result(key);
-                    (result.records, result.acquired_records) = (records_of(&acquired, &batches), acquired);
+                    result.records = records_of(&acquired, &batches);
+                    result.acquired_records = acquired;
                 }
             }
             // The member sees no error. Beyond the log end, after an unclean election, nothing changes.
@@ -186,7 +186,7 @@ fn acquire(
     acquisition: &Acquisition<'_>,
     transactions: &[AbortedTransaction],
 ) -> Vec<AcquiredRecords> {
-    let spans = Vec::from_iter(batches.iter().map(|batch| span(&batch.header)));
+    let spans: Vec<_> = batches.iter().map(|batch| span(&batch.header)).collect();
     let mut acquired = window.acquire(offset, &spans, acquisition);
     if acquisition.config.is_read_committed && !spans.is_empty() {
         let is_aborted = |header: &&BatchHeader| {
@@ -195,7 +195,8 @@ fn acquire(
                 && own
                     .any(|aborted| (aborted.first_offset..=aborted.last_offset).contains(&header.base_offset))
         };
-        let aborted = Vec::from_iter(batches.iter().map(|batch| &batch.header).filter(is_aborted).map(span));
+        let aborted: Vec<_> =
+            batches.iter().map(|batch| &batch.header).filter(is_aborted).map(span).collect();
         acquired = window.archive_aborted(acquired, &aborted);
     }
     // No acknowledgement will follow to move the start offset past what was archived.
@@ -207,9 +208,10 @@ fn acquire(
 
 /// Returns the batches from the one with the first acquired record to the one with the last.
 fn records_of(acquired: &[AcquiredRecords], batches: &[Batch]) -> Bytes {
-    let (first, last) = (acquired[0].first_offset, acquired[acquired.len() - 1].last_offset);
+    let first = acquired[0].first_offset;
+    let last = acquired[acquired.len() - 1].last_offset;
     let sent = batches
         .iter()
         .filter(|batch| batch.header.last_offset() >= first && batch.header.base_offset <= last);
-    Vec::from_iter(sent.map(|batch| &batch.bytes[..])).concat().into()
+    sent.map(|batch| &batch.bytes[..]).collect::<Vec<_>>().concat().into()
 }

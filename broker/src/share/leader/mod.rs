@@ -134,7 +134,9 @@ impl SharePartitionManager {
         context: &LeaderContext<'_>,
     ) -> Result<PendingRequest, ErrorCode> {
         let session = self.sessions.enter(&request.member, request.epoch, to.connection)?;
-        let (member, results, closed_partitions) = (request.member.clone(), VecMap::new(), VecSet::new());
+        let member = request.member.clone();
+        let results = VecMap::new();
+        let closed_partitions = VecSet::new();
         let mut pending = PendingRequest {
             to,
             member,
@@ -162,7 +164,7 @@ impl SharePartitionManager {
         let Some(mut limits) = request.limits else { return Ok(pending) };
         limits.max_bytes = limits.max_bytes.min(self.max_bytes);
         // As in Kafka, the session epoch decides which partition comes first.
-        let mut keys = Vec::from_iter(session.partitions.iter().copied());
+        let mut keys: Vec<_> = session.partitions.iter().copied().collect();
         keys.rotate_left(request.epoch as usize % session.partitions.len().max(1));
         pending.fetch = Some((limits, keys));
         for key in session.partitions.iter() {
@@ -188,7 +190,7 @@ impl SharePartitionManager {
             let key = (topic, *partition);
             let spans = context.check_readable(&key, access).and_then(|()| request.spans(batches));
             match spans
-                .and_then(|spans| self.partitions.acknowledge((&request.member, id), key, &spans, context))
+                .and_then(|spans| self.partitions.acknowledge(&request.member, id, key, &spans, context))
             {
                 Ok(is_writing) => {
                     pending.result(key);

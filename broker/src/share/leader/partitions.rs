@@ -220,7 +220,7 @@ impl SharePartitions {
 
     /// Forgets share-partitions with their locks. The next fetch loads the stored state.
     pub fn unload(&mut self, selects: impl Fn(&ShareKey) -> bool) {
-        for key in Vec::from_iter(self.loaded.keys().filter(|key| selects(key)).cloned()) {
+        for key in self.loaded.keys().filter(|key| selects(key)).cloned().collect::<Vec<_>>() {
             self.loaded.remove(&key);
             self.expiries.cancel(&key);
         }
@@ -240,7 +240,7 @@ impl SharePartitions {
         };
         let idle =
             self.loaded.iter().filter(|(_, partition)| partition.is_abandoned && !is_busy(partition.load));
-        let idle = Vec::from_iter(idle.map(|(key, _)| key.clone()));
+        let idle: Vec<_> = idle.map(|(key, _)| key.clone()).collect();
         self.unload(|key| idle.contains(key));
     }
 
@@ -252,18 +252,22 @@ impl SharePartitions {
     /// leader change.
     pub fn acknowledge(
         &mut self,
-        (member, request): (&Member, RequestId),
+        member: &Member,
+        request: RequestId,
         partition: PartitionKey,
         spans: &[(Span, i8)],
         context: &mut LeaderContext<'_>,
     ) -> Result<bool, ErrorCode> {
-        let (key, write) = (ShareKey::new(&member.group, partition.0, partition.1), self.next_id());
-        let (config, now) = (self.config(&member.group, context.image), context.now);
+        let key = ShareKey::new(&member.group, partition.0, partition.1);
+        let write = self.next_id();
+        let config = self.config(&member.group, context.image);
+        let now = context.now;
         let changed = self
             .with_window(&key, context, |window| window.acknowledge(&member.id, spans, write, &config, now));
         let changed = changed.ok_or(ErrorCode::UnknownTopicOrPartition)??;
         for (span, _) in spans.iter().filter(|(_, kind)| *kind == RENEW) {
-            let (member, lock_duration) = (member.id.clone(), config.lock_duration);
+            let member = member.id.clone();
+            let lock_duration = config.lock_duration;
             context
                 .emit(&key, ShareChange::Renewed { member, offsets: (span.first, span.last), lock_duration });
         }
@@ -274,7 +278,8 @@ impl SharePartitions {
 
     /// Releases a member's records in a partition. Their delivery counts stay.
     pub fn release(&mut self, member: &Member, partition: PartitionKey, context: &mut LeaderContext<'_>) {
-        let (key, write) = (ShareKey::new(&member.group, partition.0, partition.1), self.next_id());
+        let key = ShareKey::new(&member.group, partition.0, partition.1);
+        let write = self.next_id();
         let config = self.config(&member.group, context.image);
         let released = self.with_window(&key, context, |window| window.release(&member.id, write, &config));
         let released = released.unwrap_or_default();
@@ -299,7 +304,8 @@ impl SharePartitions {
         else {
             return false;
         };
-        let (start_offset, complete_count) = (window.start, window.complete_count());
+        let start_offset = window.start;
+        let complete_count = window.complete_count();
         let change = PartitionState {
             state_epoch: *state_epoch,
             leader_epoch: *leader_epoch,
@@ -307,8 +313,8 @@ impl SharePartitions {
             complete_count,
             batches,
         };
-        let (operation, token) =
-            (StateOperation::Write(change), Token { key: key.clone(), load: *load, purpose });
+        let operation = StateOperation::Write(change);
+        let token = Token { key: key.clone(), load: *load, purpose };
         self.coordinators.send(
             RemoteOperation::State(key.clone(), operation),
             token,
@@ -358,7 +364,8 @@ impl SharePartitions {
         if self.loaded.get(&key).is_none_or(|current| current.load != load) {
             return;
         }
-        let (config, now) = (self.config(&key.group, context.image), context.now);
+        let config = self.config(&key.group, context.image);
+        let now = context.now;
         let archiving = match purpose {
             Purpose::Load => self.finish_load(&key, result, &config, context),
             Purpose::DeadLetters(span) => return self.archive(&key, span, context),
@@ -397,7 +404,8 @@ impl SharePartitions {
                 self.events.push(Event::Unblocked(key.clone()));
                 partition.state_epoch = state.state_epoch;
                 let window = Window::load(start_offset, &state.batches, &self.defects);
-                let (leader_epoch, is_reset) = (partition.leader_epoch, state.start_offset < 0);
+                let leader_epoch = partition.leader_epoch;
+                let is_reset = state.start_offset < 0;
                 context.emit(
                     key,
                     ShareChange::Loaded { leader_epoch, start_offset, is_reset, batches: state.batches },
@@ -443,7 +451,8 @@ impl SharePartitions {
                 continue;
             };
             for (span, batch) in destination.batches(key, discarded, config, context) {
-                let (topic, source_partition) = (Arc::clone(&destination.topic), key.partition.1);
+                let topic = Arc::clone(&destination.topic);
+                let source_partition = key.partition.1;
                 let token = Token { key: key.clone(), load, purpose: Purpose::DeadLetters(span) };
                 let operation = RemoteOperation::DeadLetters { topic, source_partition, batch };
                 self.dead_letters.send(operation, token, context.image, context.now, context.out);
@@ -466,7 +475,8 @@ impl SharePartitions {
 
     /// Ends the locks that have expired, and retries calls.
     pub fn handle_timer(&mut self, context: &mut LeaderContext<'_>) {
-        let (image, now) = (context.image, context.now);
+        let image = context.image;
+        let now = context.now;
         if self.store.due.is_some_and(|at| at <= now) {
             self.store.poll(&self.broker, now, context.disk, context.out);
         }

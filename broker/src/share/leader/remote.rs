@@ -47,8 +47,10 @@ pub(super) fn are_done(request: &PendingRequest, partitions: &SharePartitions) -
 /// Returns the batches of a partition's read, unless it is late or has failed. A failure is the partition's error.
 pub(super) fn read(
     request: &mut PendingRequest,
-    (key, offset): (PartitionKey, Offset),
-    (max_bytes, at_least_one): (usize, bool),
+    key: PartitionKey,
+    offset: Offset,
+    max_bytes: usize,
+    at_least_one: bool,
     partitions: &SharePartitions,
     context: &mut LeaderContext<'_>,
 ) -> Option<Bytes> {

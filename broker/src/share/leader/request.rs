@@ -54,12 +54,13 @@ impl ShareRequest<'_> {
         match request {
             Request::ShareFetch(fetch) => ShareRequest::of_fetch(fetch, now),
             Request::ShareAcknowledge(request) => {
-                let (member, epoch) =
-                    (member(&request.group_id, &request.member_id)?, request.share_session_epoch);
+                let member = member(&request.group_id, &request.member_id)?;
+                let epoch = request.share_session_epoch;
                 if epoch == INITIAL_EPOCH {
                     return Err(ErrorCode::InvalidShareSessionEpoch);
                 }
-                let (topics, may_renew) = (&request.topics, request.is_renew_ack.0);
+                let topics = &request.topics;
+                let may_renew = request.is_renew_ack.0;
                 Ok(ShareRequest { member, epoch, topics, forgotten: Vec::new(), may_renew, limits: None })
             }
             _ => Err(ErrorCode::InvalidRequest),
@@ -67,8 +68,10 @@ impl ShareRequest<'_> {
     }
 
     fn of_fetch(request: &ShareFetchRequest, now: Instant) -> Result<ShareRequest<'_>, ErrorCode> {
-        let (member, epoch) = (member(&request.group_id, &request.member_id)?, request.share_session_epoch);
-        let (topics, may_renew) = (&request.topics, request.is_renew_ack.0);
+        let member = member(&request.group_id, &request.member_id)?;
+        let epoch = request.share_session_epoch;
+        let topics = &request.topics;
+        let may_renew = request.is_renew_ack.0;
         let acknowledges = each_partition(topics).any(|(_, (_, batches))| !batches.is_empty());
         let asks_for_records =
             [request.max_wait_ms, request.min_bytes, request.max_bytes, request.max_records] != [0; 4];
@@ -96,7 +99,8 @@ impl ShareRequest<'_> {
     /// Converts the acknowledgements of a partition to spans of one type each. Fails with INVALID_REQUEST if they are
     /// malformed or not sorted (`KafkaApis.validateAcknowledgementBatches`).
     pub fn spans(&self, batches: &[AcknowledgementBatch]) -> Result<Vec<(Span, i8)>, ErrorCode> {
-        let (mut spans, mut previous_end) = (Vec::new(), -1);
+        let mut spans = Vec::new();
+        let mut previous_end = -1;
         for AcknowledgementBatch { first_offset: first, last_offset: last, acknowledge_types: types } in
             batches
         {

@@ -93,13 +93,15 @@ impl Run {
     }
 
     fn to_stored(&self) -> StateBatch {
-        let (state, delivery_count) = (self.state, self.delivery_count);
+        let state = self.state;
+        let delivery_count = self.delivery_count;
         StateBatch { first_offset: self.span.first, last_offset: self.span.last, state, delivery_count }
     }
 
     /// Returns the parts that Kafka handles one by one: a whole batch, or each record of one that was split.
     fn units(&self) -> impl Iterator<Item = StateBatch> + use<> {
-        let (all, length) = (self.to_stored(), if self.span == self.batch { self.span.len() } else { 1 });
+        let all = self.to_stored();
+        let length = if self.span == self.batch { self.span.len() } else { 1 };
         let firsts = (self.span.first..=self.span.last).step_by(length as usize);
         firsts.map(move |first_offset| StateBatch {
             first_offset,
@@ -110,11 +112,10 @@ impl Run {
 
     /// Returns the state after a delivery that has not succeeded. Records below the start offset were deleted.
     fn state_after_release(&self, start: Offset, config: &ShareGroupConfig) -> RecordState {
-        match self.delivery_count >= config.delivery_limit {
-            _ if self.span.first < start => RecordState::Archived,
-            true => discarded(config),
-            false => RecordState::Available,
+        if self.span.first < start {
+            return RecordState::Archived;
         }
+        if self.delivery_count >= config.delivery_limit { discarded(config) } else { RecordState::Available }
     }
 
     fn is_complete(&self) -> bool {
@@ -215,10 +216,12 @@ impl Window {
             return to;
         }
         for run in self.runs.range(to..).map(|(_, run)| run) {
-            match run.span.first <= self.unread.max(to) {
-                true if run.is_complete() => to = run.span.last + 1,
-                true => return run.span.first,
-                false => break,
+            if (run.span.first > self.unread.max(to)) {
+                break;
+            } else if run.is_complete() {
+                to = run.span.last + 1;
+            } else {
+                return run.span.first;
             }
         }
         to
@@ -236,8 +239,8 @@ impl Window {
 
     /// Archives the available records of a span, which are no longer in the log. This is not stored.
     pub fn archive_available(&mut self, span: Span) {
-        let available =
-            Vec::from_iter(self.overlapping(span).filter(|run| run.is_available()).map(|run| run.span));
+        let available: Vec<_> =
+            self.overlapping(span).filter(|run| run.is_available()).map(|run| run.span).collect();
         for run in available {
             self.archive(Span::new(run.first.max(span.first), run.last.min(span.last)));
         }
@@ -246,7 +249,8 @@ impl Window {
     /// Archives the records of a span at once, and returns their new states.
     pub fn archive(&mut self, span: Span) -> Vec<StateBatch> {
         let archived = self.within(span).map(|run| {
-            (run.state, run.lock) = (RecordState::Archived, None);
+            run.state = RecordState::Archived;
+            run.lock = None;
             run.to_stored()
         });
         archived.collect()
@@ -268,9 +272,8 @@ impl Window {
     ) -> Result<Vec<(Trigger, StateBatch)>, ErrorCode> {
         let start = self.start;
         let in_flight = acknowledgements.iter().filter(|(span, _)| span.last >= start);
-        let in_flight = Vec::from_iter(
-            in_flight.map(|(span, kind)| (Span::new(span.first.max(start), span.last), *kind)),
-        );
+        let in_flight: Vec<_> =
+            in_flight.map(|(span, kind)| (Span::new(span.first.max(start), span.last), *kind)).collect();
         for (n, (span, kind)) in in_flight.iter().enumerate() {
             self.check_held(member, *span)?;
             let is_repeated = n > 0 && in_flight[n - 1].0.last >= span.first;
@@ -297,9 +300,12 @@ impl Window {
                     REJECT => (Trigger::Reject, discarded(config)),
                     _ => (Trigger::Release, run.state_after_release(start, config)),
                 };
-                (run.state, run.write, run.is_rejected) = (state, Some(write), kind == REJECT);
+                run.state = state;
+                run.write = Some(write);
+                run.is_rejected = kind == REJECT;
                 if is_unguarded {
-                    (run.write, run.lock) = (None, None);
+                    run.write = None;
+                    run.lock = None;
                 }
                 changed.push((trigger, run.to_stored()));
             }
@@ -324,8 +330,9 @@ impl Window {
         let start = self.start;
         let held = self.runs.values_mut().filter(|run| run.is_held_by(member));
         let released = held.map(|run| {
-            (run.state, run.write, run.is_rejected) =
-                (run.state_after_release(start, config), Some(write), false);
+            run.state = run.state_after_release(start, config);
+            run.write = Some(write);
+            run.is_rejected = false;
             run.to_stored()
         });
         released.collect()
@@ -340,7 +347,9 @@ impl Window {
         config: &ShareGroupConfig,
         now: Instant,
     ) -> (Vec<StateBatch>, Vec<Discarded>) {
-        let (mut undone, mut archiving, start) = (Vec::new(), Vec::new(), self.start);
+        let mut undone = Vec::new();
+        let mut archiving = Vec::new();
+        let start = self.start;
         for run in self.runs.values_mut().filter(|run| run.write == Some(write)) {
             run.write = None;
             run.lock.take_if(|lock| is_stored || lock.expires_at <= now);
@@ -389,7 +398,8 @@ impl Window {
     pub fn expire(&mut self, span: Span, config: &ShareGroupConfig) -> Vec<StateBatch> {
         let start = self.start;
         let expired = self.within(span).map(|run| {
-            (run.state, run.lock) = (run.state_after_release(start, config), None);
+            run.state = run.state_after_release(start, config);
+            run.lock = None;
             run.to_stored()
         });
         expired.collect()

@@ -200,7 +200,8 @@ fn txn_5_markers_follow_the_leader_and_end_with_the_topic() {
     let producer = harness.init(None).unwrap();
     harness.transact(producer, &[1], false);
     harness.respond_to_markers(ErrorCode::NotLeaderOrFollower.code());
-    let (topic_id, partition) = (Uuid::from_u128(3), 1);
+    let topic_id = Uuid::from_u128(3);
+    let partition = 1;
     let moved = PartitionChangeRecord {
         leader: Some(Some(NodeId(3))),
         ..PartitionChangeRecord::new(topic_id, partition)

@@ -49,8 +49,9 @@ impl Write {
         for record in records {
             match (record, writes.last_mut()) {
                 (MetadataRecord::Topic(topic), _) => {
-                    let (name, id, (replicas, config)) =
-                        (topic.name.as_str().into(), topic.topic_id, Default::default());
+                    let name = topic.name.as_str().into();
+                    let id = topic.topic_id;
+                    let (replicas, config) = Default::default();
                     writes.push(Write::CreateTopic { name, id, replicas, config });
                 }
                 (MetadataRecord::Config(set), Some(Write::CreateTopic { config, .. })) => {

@@ -30,7 +30,8 @@ impl Term {
             self.host.output(Output::Reply(response.into()));
             return Ok(());
         }
-        let (mut errors, mut changes) = (Errors::new(), Vec::new());
+        let mut errors = Errors::new();
+        let mut changes = Vec::new();
         for topic in &request.topics {
             let Some(name) = self.context.topic_name(topic.topic_id) else { continue };
             for requested in &topic.partitions {
@@ -72,7 +73,8 @@ impl Term {
         // Kafka's leader keeps the order of the ISR and appends a new member. Ours sends the ids sorted.
         let place = |member: &NodeId| current.state.isr.iter().position(|old| old == member);
         sort_by_key(&mut proposed.state.isr, |member| place(member).unwrap_or(usize::MAX));
-        let (new, old) = (&proposed.state, &current.state);
+        let new = &proposed.state;
+        let old = &current.state;
         let is_ahead =
             proposed.partition_epoch > current.partition_epoch || new.leader_epoch > old.leader_epoch;
         if is_ahead && !self.host.defects.has(Defect::StaleControllerFencesLeader) {

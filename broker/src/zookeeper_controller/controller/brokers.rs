@@ -28,7 +28,8 @@ impl Term {
         let current = self.read_brokers().await?;
         let dead: Vec<NodeId> =
             self.context.brokers.keys().copied().filter(|id| !current.contains_key(id)).collect();
-        let (mut new, mut bounced) = (VecMap::new(), VecMap::new());
+        let mut bounced = VecMap::new();
+        let mut new = VecMap::new();
         for (id, broker) in current {
             let changed = match self.context.brokers.get_mut(&id) {
                 None => &mut new,
@@ -57,8 +58,8 @@ impl Term {
         if brokers.is_empty() {
             return Ok(());
         }
-        let (existing, new): (_, Vec<NodeId>) =
-            (self.context.broker_ids(), brokers.keys().copied().collect());
+        let existing = self.context.broker_ids();
+        let new: Vec<NodeId> = brokers.keys().copied().collect();
         self.context.brokers.append(&mut brokers);
         self.send_metadata(&existing, &[]);
         self.send_metadata(&new, &self.context.select(|id, _| !self.context.is_being_deleted(&id.topic)));
@@ -118,7 +119,8 @@ impl Term {
             }
             Some(_) => self.context.shutting_down.insert(broker),
         };
-        let (led, followed) = (self.replicated_on(broker, true), self.replicated_on(broker, false));
+        let led = self.replicated_on(broker, true);
+        let followed = self.replicated_on(broker, false);
         self.elect(&led, Strategy::ControlledShutdown).await?;
         for id in &followed {
             self.add_stop_replica(id, broker, false);
@@ -194,7 +196,8 @@ impl Term {
         &self,
         request: &AllocateProducerIdsRequest,
     ) -> Handled<AllocateProducerIdsResponse> {
-        let (broker, response) = (NodeId(request.broker_id.0), AllocateProducerIdsResponse::default());
+        let broker = NodeId(request.broker_id.0);
+        let response = AllocateProducerIdsResponse::default();
         match self.context.brokers.get(&broker) {
             None => return Ok(response.with_error_code(ErrorCode::BrokerIdNotRegistered.code())),
             Some(cached) if cached.epoch != request.broker_epoch => {

@@ -152,7 +152,8 @@ impl Context {
             let adding = adding_replicas.remove(&number).unwrap_or_default();
             let removing = removing_replicas.remove(&number).unwrap_or_default();
             let assignment = Assignment { replicas, adding, removing };
-            let (phase, replicas) = (PartitionPhase::New, VecMap::new());
+            let phase = PartitionPhase::New;
+            let replicas = VecMap::new();
             self.partitions.insert(id.clone(), Partition { assignment, leadership: None, phase, replicas });
             added.push(id);
         }

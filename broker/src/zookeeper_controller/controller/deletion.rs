@@ -47,7 +47,8 @@ impl Term {
     pub(super) async fn unblock_deletions(&mut self, topics: VecSet<Arc<str>>) -> Handled {
         let mut is_any = false;
         for (_, deletion) in self.context.deletions.iter_mut().filter(|(topic, _)| topics.contains(*topic)) {
-            (deletion.is_blocked, is_any) = (false, true);
+            deletion.is_blocked = false;
+            is_any = true;
         }
         if is_any { self.resume_deletions().await } else { Ok(()) }
     }
@@ -75,7 +76,8 @@ impl Term {
         for result in response.partition_errors.iter().filter(|result| result.error_code == NO_ERROR) {
             succeeded.insert(TopicPartition::new(result.topic_name.clone(), result.partition_index));
         }
-        let (mut deleted, mut failed) = (Vec::new(), Vec::new());
+        let mut deleted = Vec::new();
+        let mut failed = Vec::new();
         for topic in &request.topic_states {
             let has_started = self.context.deletions.get(&topic.topic_name).is_some_and(|it| it.has_started);
             for state in topic.partition_states.iter().filter(|state| has_started && state.delete_partition) {
@@ -95,7 +97,8 @@ impl Term {
     /// Completes, retries or starts each deletion that is not waiting for a broker's response.
     pub(super) async fn resume_deletions(&mut self) -> Handled {
         let topics: Vec<Arc<str>> = self.context.deletions.keys().cloned().collect();
-        let (mut ineligible, mut eligible) = (Vec::new(), VecSet::new());
+        let mut ineligible = Vec::new();
+        let mut eligible = VecSet::new();
         for topic in topics {
             if self.replicas_of(&topic, |state| state != DeletionSuccessful).is_empty() {
                 self.complete_deletion(&topic).await?;

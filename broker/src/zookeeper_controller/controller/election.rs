@@ -75,9 +75,11 @@ impl Candidate {
         let last = self.last_epoch().await?;
         let next = Fence { epoch: last.epoch.saturating_add(1), version: last.version.wrapping_add(1) };
         let info = ControllerInfo { brokerid: self.host.node_id, kraft_controller_epoch: -1 };
-        let (path, data) = (CONTROLLER.to_owned(), znodes::encode(&info));
+        let path = CONTROLLER.to_owned();
+        let data = znodes::encode(&info);
         let create = Op::Create { path, data, mode: CreateMode::Ephemeral };
-        let (path, data) = (CONTROLLER_EPOCH.to_owned(), next.epoch.to_string().into());
+        let path = CONTROLLER_EPOCH.to_owned();
+        let data = next.epoch.to_string().into();
         let raise = Op::SetData { path, data, version: last.version };
         if let Response::Multi(Ok(_)) = self.host.zk.call(Request::Multi(vec![create, raise])).await? {
             return Ok(next);

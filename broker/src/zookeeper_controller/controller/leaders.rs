@@ -30,7 +30,8 @@ pub(super) fn elect(
     current: &Leadership,
     strategy: Strategy,
 ) -> Option<Leadership> {
-    let (replicas, isr) = (context.assigned(id), &current.state.isr);
+    let replicas = context.assigned(id);
+    let isr = &current.state.isr;
     let candidates = if strategy == Strategy::Preferred { replicas.get(..1)? } else { replicas };
     let online = context.online(id, candidates);
     let Some(&leader) = online.iter().find(|replica| isr.contains(replica)) else {

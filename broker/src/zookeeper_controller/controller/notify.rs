@@ -14,7 +14,8 @@ impl Term {
     pub(super) fn add_leader_and_isr(&mut self, recipients: &[NodeId], id: &TopicPartition, is_new: bool) {
         let Some(partition) = self.context.partitions.get(id) else { return };
         let Some(leadership) = &partition.leadership else { return };
-        let (state, assignment) = (&leadership.state, &partition.assignment);
+        let state = &leadership.state;
+        let assignment = &partition.assignment;
         for recipient in recipients {
             let described = LeaderAndIsrPartition {
                 partition_index: id.partition,
@@ -65,8 +66,9 @@ impl Term {
                 .collect(),
         };
         if self.context.is_being_deleted(&id.topic) {
-            (described.leader, described.leader_epoch, described.partition_epoch) =
-                (LEADER_DURING_DELETE, 0, 0);
+            described.leader = LEADER_DURING_DELETE;
+            described.leader_epoch = 0;
+            described.partition_epoch = 0;
         }
         self.batch.add_metadata(self.context.topic_of(id), described);
     }

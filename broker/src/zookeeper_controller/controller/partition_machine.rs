@@ -97,7 +97,8 @@ impl Term {
     async fn initialize(&mut self, ids: &[TopicPartition]) -> Handled {
         let states = ids.iter().filter_map(|id| {
             let isr = self.context.online(id, self.context.assigned(id));
-            let (leader, controller_epoch) = (*isr.first()?, self.fence.epoch);
+            let leader = *isr.first()?;
+            let controller_epoch = self.fence.epoch;
             let state =
                 PartitionState { leader, leader_epoch: 0, isr, controller_epoch, leader_recovery_state: 0 };
             Some((id.clone(), Leadership { state, partition_epoch: 0 }))
@@ -114,7 +115,8 @@ impl Term {
     /// Returns the next states of the partitions that can have a leader. An offline partition without an
     /// online ISR member has an unclean election if its topic's config allows that.
     async fn choose_leaders(&self, current: States, strategy: Strategy) -> Handled<States> {
-        let (mut next, mut failed) = (Vec::new(), Vec::new());
+        let mut next = Vec::new();
+        let mut failed = Vec::new();
         for (id, leadership) in current {
             match leaders::elect(&self.context, &id, &leadership, strategy) {
                 Some(elected) => next.push((id, elected)),

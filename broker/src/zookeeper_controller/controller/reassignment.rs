@@ -78,7 +78,8 @@ impl Term {
             None if current.is_reassigning() => original.clone(),
             None => return Err((ErrorCode::NoReassignmentInProgress, "No reassignment is in progress.")),
         };
-        let (adding, removing) = (without(&target, &original), without(&original, &target));
+        let adding = without(&target, &original);
+        let removing = without(&original, &target);
         if target.is_empty() || target.iter().collect::<VecSet<_>>().len() < target.len() {
             return Err((
                 ErrorCode::InvalidReplicaAssignment,

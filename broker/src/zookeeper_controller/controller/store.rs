@@ -72,7 +72,8 @@ impl Term {
         let infos = self.read::<BrokerInfo>(ids.iter().copied().map(znodes::broker).collect(), false).await?;
         let brokers = ids.into_iter().zip(infos).filter_map(|(id, info)| {
             let (info, stat) = info?;
-            let (endpoints, rack) = (info.listeners(), info.rack.map(Arc::from));
+            let endpoints = info.listeners();
+            let rack = info.rack.map(Arc::from);
             Some((id, Broker { epoch: stat.czxid, endpoints, rack }))
         });
         Ok(brokers.collect())
@@ -96,9 +97,10 @@ impl Term {
 
     /// Applies each operation in its own fenced transaction, without waiting in between.
     async fn write_all(&self, ops: Vec<Op>) -> Handled<Vec<ZkResult<OpResult>>> {
-        let version = match self.host.defects.has(Defect::UnfencedControllerWrites) {
-            true => ANY_VERSION,
-            false => self.fence.version,
+        let version = if self.host.defects.has(Defect::UnfencedControllerWrites) {
+            ANY_VERSION
+        } else {
+            self.fence.version
         };
         let requests = ops.into_iter().map(|op| Fence { version, ..self.fence }.guard(op)).collect();
         let results = self.host.zk.call_all(requests).await.into_iter().map(|response| match response? {
@@ -116,7 +118,8 @@ impl Term {
     pub(super) async fn write_states(&mut self, mut states: States) -> Handled<Written> {
         let ops = states.iter_mut().map(|(id, leadership)| {
             leadership.state.controller_epoch = self.fence.epoch;
-            let (path, data) = (znodes::partition_state(id), znodes::encode(&leadership.state));
+            let path = znodes::partition_state(id);
+            let data = znodes::encode(&leadership.state);
             Op::SetData { path, data, version: leadership.partition_epoch }
         });
         let ops = ops.collect();

@@ -142,9 +142,12 @@ impl MigrationDriver {
             self.channels.remove_all(out);
             emit(MigrationEvent::State(DriverState::Inactive), out);
         }
-        (self.epoch, self.queues) = (controller.active_epoch(), Shared::default());
+        self.epoch = controller.active_epoch();
+        self.queues = Shared::default();
         self.task = self.epoch.map_or_else(Task::default, |epoch| {
-            let (zk, queues, image) = (self.zk.clone(), self.queues.clone(), controller.image().clone());
+            let zk = self.zk.clone();
+            let queues = self.queues.clone();
+            let image = controller.image().clone();
             Task::new(Term::new(self.node_id, epoch, self.defects.clone(), zk, queues, image).run())
         });
     }

@@ -62,7 +62,8 @@ impl Leadership {
 
     /// Returns the header of this controller's requests to brokers.
     pub fn sender(&self) -> Sender {
-        let (controller_id, controller_epoch) = (self.progress.kraft_controller_id, self.controller_epoch);
+        let controller_id = self.progress.kraft_controller_id;
+        let controller_epoch = self.controller_epoch;
         Sender { controller_id, controller_epoch, is_kraft_controller: true, request_type: 0 }
     }
 
@@ -104,7 +105,8 @@ impl Leadership {
         };
         match controller.as_ref().and_then(|(data, stat)| Some((znodes::decode(data)?, stat.czxid))) {
             Some((current, created)) if own == current => {
-                (self.controller_epoch, self.controller_epoch_version) = (epoch, stat.version);
+                self.controller_epoch = epoch;
+                self.controller_epoch_version = stat.version;
                 return Ok(created == stat.mzxid);
             }
             Some((current, _)) if current.kraft_controller_epoch >= own.kraft_controller_epoch => {
@@ -114,7 +116,8 @@ impl Leadership {
         }
         self.controller_epoch = epoch.saturating_add(1);
         self.controller_epoch_version = stat.version.wrapping_add(1);
-        let (path, data) = (CONTROLLER_EPOCH.to_owned(), self.controller_epoch.to_string().into());
+        let path = CONTROLLER_EPOCH.to_owned();
+        let data = self.controller_epoch.to_string().into();
         let mut ops = vec![Op::SetData { path, data, version: stat.version }];
         let delete = |version| Op::Delete { path: CONTROLLER.to_owned(), version };
         ops.extend(controller.as_ref().map(|(_, stat)| delete(stat.version)));
@@ -130,7 +133,8 @@ impl Leadership {
 
     /// Records that ZooKeeper has the metadata log up to this record.
     pub async fn record_position(&mut self, epoch: LeaderEpoch, offset: Offset) -> Result<(), Failure> {
-        (self.progress.kraft_metadata_epoch, self.progress.kraft_metadata_offset) = (epoch, offset);
+        self.progress.kraft_metadata_epoch = epoch;
+        self.progress.kraft_metadata_offset = offset;
         self.write_progress(self.migration_version).await
     }
 

@@ -46,7 +46,8 @@ impl Propagator {
     /// Returns the requests for one change. A broker whose registration has changed gets all metadata and roles.
     pub fn send_change(&mut self, before: &MetadataImage, after: &MetadataImage) -> Vec<Output> {
         self.update_channels(after);
-        let (all, delta) = (self.recipients.clone(), MetadataDelta::between(before, after));
+        let all = self.recipients.clone();
+        let delta = MetadataDelta::between(before, after);
         let (changed, others): (Vec<_>, Vec<_>) =
             all.iter().partition(|id| delta.changed_brokers.contains(*id));
         if !delta.changed_brokers.is_empty() {

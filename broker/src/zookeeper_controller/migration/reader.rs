@@ -116,7 +116,8 @@ fn partition(
 ) -> PartitionRecord {
     let [replicas, adding, removing] = assignment.replicas(number);
     let (state, partition_epoch) = state.unwrap_or_else(|| {
-        let (leader, isr) = (replicas.first().copied().unwrap_or(NO_LEADER), replicas.clone());
+        let leader = replicas.first().copied().unwrap_or(NO_LEADER);
+        let isr = replicas.clone();
         (PartitionState { leader, leader_epoch: 0, isr, controller_epoch: 0, leader_recovery_state: 0 }, 0)
     });
     PartitionRecord {
@@ -138,9 +139,10 @@ fn partition(
 }
 
 fn producer_ids(last: &ProducerIdBlock, defects: &DefectSet) -> Option<MetadataRecord> {
-    let next_producer_id = match defects.has(Defect::MigrationRepeatsProducerIds) {
-        true => last.block_start,
-        false => last.block_end.saturating_add(1),
+    let next_producer_id = if defects.has(Defect::MigrationRepeatsProducerIds) {
+        last.block_start
+    } else {
+        last.block_end.saturating_add(1)
     };
     let record = ProducerIdsRecord { broker_id: last.broker, broker_epoch: -1, next_producer_id };
     if next_producer_id > 0 { Some(record.into()) } else { None }

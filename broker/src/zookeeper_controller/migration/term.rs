@@ -94,8 +94,8 @@ impl Term {
         while !self.leadership.claim().await? {
             self.catch_up().await;
         }
-        let (controller_epoch, quorum_epoch) =
-            (self.leadership.controller_epoch(), self.leadership.quorum_epoch());
+        let controller_epoch = self.leadership.controller_epoch();
+        let quorum_epoch = self.leadership.quorum_epoch();
         self.report(MigrationEvent::Claimed { controller_epoch, quorum_epoch });
         if self.defects.has(Defect::StaleMigrationVersion) {
             return Ok(());

@@ -62,12 +62,14 @@ pub(super) async fn write_change(
 
 /// Returns the new value of each config that has changed or belongs to a new topic.
 fn changed_configs(before: &MetadataImage, after: &MetadataImage) -> VecMap<Entity, EntityConfig> {
-    let (old, mut new) = (configs(before), configs(after));
+    let old = configs(before);
+    let mut new = configs(after);
     let of_topic = |topic: &TopicImage| Entity::Resource(ResourceType::Topic, topic.name.to_string());
     let only_in = |left: &MetadataImage, right: &MetadataImage| -> VecSet<Entity> {
         left.topics.values().filter(|topic| right.topic(&topic.id).is_none()).map(of_topic).collect()
     };
-    let (created, deleted) = (only_in(after, before), only_in(before, after));
+    let created = only_in(after, before);
+    let deleted = only_in(before, after);
     for entity in old.keys().filter(|entity| !deleted.contains(*entity)).chain(created.iter()) {
         new.entry(entity.clone()).or_default();
     }
@@ -148,7 +150,8 @@ async fn put_all(to: &Leadership, contents: Vec<Content>) -> Result<(), Failure>
     let set =
         |(path, data): &Content| Op::SetData { path: path.clone(), data: data.clone(), version: ANY_VERSION };
     let errors = to.write_all(contents.iter().map(set).collect()).await?;
-    let (mut creations, mut created) = (Vec::new(), VecSet::new());
+    let mut creations = Vec::new();
+    let mut created = VecSet::new();
     for ((path, data), _) in
         contents.iter().zip(errors).filter(|(_, error)| *error == Some(KeeperError::NoNode))
     {

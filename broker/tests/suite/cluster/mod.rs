@@ -143,7 +143,8 @@ fn a_partition_is_reassigned_to_newly_added_brokers() {
     for _ in 0..5 {
         assert_eq!(acknowledged(&mut cluster, old, topic_id), 0);
     }
-    let (a, b) = (cluster.add_broker(), cluster.add_broker());
+    let a = cluster.add_broker();
+    let b = cluster.add_broker();
     cluster.run_for(SECOND * 5);
     let Some(Response::AlterPartitionReassignments(response)) =
         cluster.call(NodeId(0), reassign("orders", &[a.0, b.0]))

@@ -125,7 +125,7 @@ fn the_permissions_of_the_table_suffice_for_every_api() {
     for api in offered(Listener::Client) {
         let needed =
             permissions(api).iter().map(|permission| (permission.operation, permission.resource, "*"));
-        allow_only(&mut fixture, &Vec::from_iter(needed));
+        allow_only(&mut fixture, &needed.into_iter().collect::<Vec<_>>());
         let version = wire::versions(api).1;
         let request = sample(&fixture, Listener::Client, api, version);
         let error = error_for(&mut fixture, alice, &request, version);
@@ -153,7 +153,7 @@ fn a_request_that_needs_several_permissions_is_refused_without_any_one() {
     ];
     for missing in [TransactionalId, Group, Topic] {
         let others = [TransactionalId, Group, Topic].into_iter().filter(|kind| *kind != missing);
-        allow_only(&mut fixture, &Vec::from_iter(others.map(|kind| (All, kind, "*"))));
+        allow_only(&mut fixture, &others.map(|kind| (All, kind, "*")).collect::<Vec<_>>());
         for (request, version, _) in cases.iter().filter(|case| case.2.contains(&missing)) {
             let Some(response) = alice.call(&mut fixture.cluster, request, *version) else {
                 panic!("{request:?}")
@@ -172,9 +172,8 @@ fn a_client_sees_and_writes_only_its_topics_until_its_acl_is_deleted() {
     let alice = Client::of(&mut fixture.cluster, fixture.leader, "alice");
     let all = MetadataRequest::default().with_topics(None).with_include_topic_authorized_operations(true);
     let Some(Response::Metadata(all)) = alice.call(&mut fixture.cluster, &all.into(), 12) else { panic!() };
-    let listed = Vec::from_iter(
-        all.topics.iter().map(|topic| (topic.name.clone(), topic.topic_authorized_operations)),
-    );
+    let listed: Vec<_> =
+        all.topics.iter().map(|topic| (topic.name.clone(), topic.topic_authorized_operations)).collect();
     assert_eq!(
         listed,
         [(Some(topic_name(TOPIC)), 1 << Read as i32 | 1 << Write as i32 | 1 << Describe as i32)]
@@ -192,11 +191,14 @@ fn a_client_sees_and_writes_only_its_topics_until_its_acl_is_deleted() {
     };
     let results =
         done.responses.iter().map(|topic| (topic.name.as_str(), topic.partition_responses[0].error_code));
-    assert_eq!(Vec::from_iter(results), [(TOPIC, NO_ERROR), ("secret", Topic.denied().code())]);
+    assert_eq!(
+        results.into_iter().collect::<Vec<_>>(),
+        [(TOPIC, NO_ERROR), ("secret", Topic.denied().code())]
+    );
 
     let Request::Fetch(fetch) = net::fetch(fixture.topic_id, 0) else { panic!() };
-    let (full, incremental) =
-        (fetch.clone().with_session_epoch(0).into(), fetch.with_session_epoch(1).into());
+    let full = fetch.clone().with_session_epoch(0).into();
+    let incremental = fetch.with_session_epoch(1).into();
     let Some(Response::Fetch(read)) = alice.call(&mut fixture.cluster, &full, 13) else { panic!() };
     assert_eq!((read.session_id, net::values(read.responses[0].partitions[0].records.clone()).len()), (0, 1));
     assert_eq!(error_for(&mut fixture, alice, &incremental, 13), Some(ErrorCode::FetchSessionIdNotFound));

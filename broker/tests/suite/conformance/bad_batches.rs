@@ -201,7 +201,8 @@ fn list_offsets(fixture: &mut Fixture, timestamp: i64) {
 /// Asserts that the log's batches are complete, ordered and readable, and returns its end offset.
 fn readable_end(fixture: &mut Fixture) -> i64 {
     let end = end(fixture).expect("a log end");
-    let (leader, topic_id) = (fixture.leader, fixture.topic_id);
+    let leader = fixture.leader;
+    let topic_id = fixture.topic_id;
     let mut offset = 0;
     while offset < end {
         let Some(Response::Fetch(r)) = fixture.cluster.call(leader, net::fetch(topic_id, offset)) else {
@@ -240,7 +241,8 @@ fn every_accepted_batch_is_readable_replicated_and_recovered() {
         &[0x80, 0],
         &[0],
     ];
-    let (mut taken, mut rejected) = (0, 0);
+    let mut taken = 0;
+    let mut rejected = 0;
     for batch in [records(2).build(), producer] {
         for at in AT_ATTRIBUTES..batch.len() {
             for number in numbers.iter().filter(|number| at + number.len() <= batch.len()) {

@@ -80,7 +80,8 @@ pub fn sample(api_key: ApiKey, version: i16) -> Request {
             ConsumerGroupDescribeRequest::default().with_group_ids(vec![group()]).into()
         }
         ApiKey::StreamsGroupHeartbeat => {
-            let (group_id, member_id) = (group().as_str().into(), "m".into());
+            let group_id = group().as_str().into();
+            let member_id = "m".into();
             StreamsGroupHeartbeatRequest { group_id, member_id, member_epoch: 1, ..Default::default() }.into()
         }
         ApiKey::StreamsGroupDescribe => {
@@ -183,14 +184,15 @@ fn committed_offsets_are_returned_in_every_version() {
 fn an_unknown_topic_id_fails_alone_and_all_offsets_are_listed_by_id() {
     let mut fixture = Fixture::new();
     let node = coordinator(&mut fixture);
-    let (known, unknown) = (topic_id_field(fixture.topic_id), topic_id_field(TopicId::from_u128(7)));
+    let known = topic_id_field(fixture.topic_id);
+    let unknown = topic_id_field(TopicId::from_u128(7));
     let mut request = commit(5);
     request.topics = [&known, &unknown].map(|id| request.topics[0].clone().with_name(id.clone())).into();
     let Some(Response::OffsetCommit(done)) = fixture.call(node, Listener::Client, &request.into(), 10) else {
         panic!("no response")
     };
-    let results =
-        Vec::from_iter(done.topics.iter().map(|topic| (&topic.name, topic.partitions[0].error_code)));
+    let results: Vec<_> =
+        done.topics.iter().map(|topic| (&topic.name, topic.partitions[0].error_code)).collect();
     assert_eq!(results, [(&known, NO_ERROR), (&unknown, ErrorCode::UnknownTopicId.code())]);
     let mut request = fetch(10);
     request.groups[0].topics = None;
@@ -233,7 +235,8 @@ fn invalid_group_requests_get_kafkas_error_and_change_nothing() {
     let node = coordinator(&mut fixture);
     let mut call = |request: Request, version| fixture.call(node, Listener::Client, &request, version);
     let Some(Response::JoinGroup(member)) = call(join("", 3).into(), 3) else { panic!("no response") };
-    let (id, generation) = (member.member_id.clone(), member.generation_id);
+    let id = member.member_id.clone();
+    let generation = member.generation_id;
     let ours =
         |offset| commit(offset).with_member_id(id.clone()).with_generation_id_or_member_epoch(generation);
     let strategy = JoinGroupRequestProtocol::default().with_name(text("sticky"));

@@ -159,7 +159,8 @@ fn settings() -> Vec<Case> {
 
 fn quotas() -> Vec<Case> {
     use ErrorCode::InvalidRequest;
-    let (client, rate) = (("client-id", Some("p")), "producer_byte_rate");
+    let client = ("client-id", Some("p"));
+    let rate = "producer_byte_rate";
     let good = (rate, 1_000.0);
     let with_bad_quota =
         |what, quota| (what, alter_client_quota(&[client], &[good, quota]), 1, InvalidRequest);

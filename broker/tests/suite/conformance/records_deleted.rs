@@ -40,7 +40,8 @@ fn kip_107_delete_records_completes_when_every_live_replica_has_deleted_them() {
     for offset in 0..6 {
         assert_eq!(fixture.produce(batch()), (0, offset));
     }
-    let (leader, follower) = (fixture.leader, fixture.follower);
+    let leader = fixture.leader;
+    let follower = fixture.follower;
     assert_eq!(
         delete(&mut fixture, leader, 7, 2),
         (ErrorCode::OffsetOutOfRange.code(), -1),
@@ -97,7 +98,8 @@ fn nothing_is_deleted_where_the_policy_is_to_compact() {
 fn a_replica_that_is_alive_and_does_not_follow_times_the_request_out() {
     let mut fixture = Fixture::new();
     assert_eq!(fixture.produce(batch()), (0, 0));
-    let (leader, follower) = (fixture.leader, fixture.follower);
+    let leader = fixture.leader;
+    let follower = fixture.follower;
     fixture.cluster.crash(follower);
     assert_eq!(delete(&mut fixture, leader, 1, 2), (ErrorCode::RequestTimedOut.code(), -1));
     assert_eq!(earliest(&mut fixture), 1, "the leader has done its part");
@@ -135,7 +137,8 @@ fn kip_516_a_broker_that_missed_a_topics_re_creation_deletes_the_old_log() {
     for offset in 0..5 {
         assert_eq!(fixture.produce(batch()), (0, offset));
     }
-    let (leader, follower) = (fixture.leader, fixture.follower);
+    let leader = fixture.leader;
+    let follower = fixture.follower;
     fixture.cluster.crash(follower);
     fixture.cluster.run_for(Duration::from_secs(12));
     fixture.call(leader, Listener::Client, &delete_topics(TOPIC, 6), 6).expect("a response");

@@ -56,7 +56,8 @@ impl Fixture {
         };
         let leader = response.topics[0].partitions[0].leader_id.0;
         assert!(leader >= 0, "a leader");
-        (self.leader, self.follower) = (NodeId(leader), NodeId((leader + 1) % 3));
+        self.leader = NodeId(leader);
+        self.follower = NodeId((leader + 1) % 3);
     }
 
     /// Returns the node to which samples for this listener are sent.

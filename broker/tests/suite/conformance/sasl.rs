@@ -62,7 +62,7 @@ impl Client {
     /// Connects and authenticates with PLAIN.
     pub fn of(cluster: &mut TestCluster, node: NodeId, user: &str) -> Client {
         let client = Client::connect(cluster, node);
-        assert!(client.log_in(cluster, ("PLAIN", 1), user, PASSWORD), "{user} cannot authenticate");
+        assert!(client.log_in(cluster, "PLAIN", 1, user, PASSWORD), "{user} cannot authenticate");
         client
     }
 
@@ -106,7 +106,8 @@ impl Client {
     fn log_in(
         self,
         cluster: &mut TestCluster,
-        (mechanism, version): (&str, i16),
+        mechanism: &str,
+        version: i16,
         user: &str,
         password: &str,
     ) -> bool {
@@ -118,11 +119,12 @@ impl Client {
             return false;
         };
         let last = format!("c=biws,{}", challenge.split(',').next().unwrap());
-        let (signed, salted) = (format!("n={user},r=own,{challenge},{last}"), salted(scram, password));
+        let signed = format!("n={user},r=own,{challenge},{last}");
+        let salted = salted(scram, password);
         let keys = scram.credential(user, &salted, Bytes::new(), ITERATIONS);
         let signature = scram.hmac(&keys.stored_key, signed.as_bytes());
-        let proof =
-            Vec::from_iter(scram.hmac(&salted, b"Client Key").iter().zip(&signature).map(|(a, b)| a ^ b));
+        let proof: Vec<_> =
+            scram.hmac(&salted, b"Client Key").iter().zip(&signature).map(|(a, b)| a ^ b).collect();
         let verifier = format!("v={}", BASE64.encode(scram.hmac(&keys.server_key, signed.as_bytes())));
         let response = self.exchange(cluster, version, &format!("{last},p={}", BASE64.encode(proof)));
         response.inspect(|response| assert_eq!(*response, verifier)).is_some()
@@ -160,10 +162,10 @@ fn each_mechanism_accepts_only_the_right_password() {
     for (mechanism, user) in [("PLAIN", "alice"), ("SCRAM-SHA-256", "carol"), ("SCRAM-SHA-512", "carol")] {
         for version in [0, 1] {
             for (name, password) in [(user, PASSWORD), (user, "wrong"), ("stranger", PASSWORD)] {
-                let (client, is_right) =
-                    (Client::connect(cluster, NodeId(0)), (name, password) == (user, PASSWORD));
+                let client = Client::connect(cluster, NodeId(0));
+                let is_right = (name, password) == (user, PASSWORD);
                 let case = format!("{mechanism} v{version} as {name} with {password}");
-                assert_eq!(client.log_in(cluster, (mechanism, version), name, password), is_right, "{case}");
+                assert_eq!(client.log_in(cluster, mechanism, version, name, password), is_right, "{case}");
                 assert_eq!(client.call(cluster, &metadata(TOPIC), 12).is_some(), is_right, "{case}");
             }
         }
@@ -185,8 +187,8 @@ fn a_session_ends_unless_the_same_user_authenticates_again() {
     let cluster = &mut secured(Some(LIFETIME)).cluster;
     let [renewed, expired, changed] = [(); 3].map(|()| Client::of(cluster, NodeId(0), "alice"));
     cluster.run_for(LIFETIME * 2);
-    assert!(renewed.log_in(cluster, ("PLAIN", 1), "alice", PASSWORD));
-    assert!(!changed.log_in(cluster, ("PLAIN", 1), "admin", PASSWORD));
+    assert!(renewed.log_in(cluster, "PLAIN", 1, "alice", PASSWORD));
+    assert!(!changed.log_in(cluster, "PLAIN", 1, "admin", PASSWORD));
     let is_served = [renewed, expired, changed]
         .map(|connection| connection.call(cluster, &metadata(TOPIC), 12).is_some());
     assert_eq!(is_served, [true, false, false]);
@@ -212,12 +214,14 @@ fn changed_credentials_survive_a_controller_failover() {
     cluster.restart(controller);
     cluster.run_for(Duration::from_secs(15));
     let log_in =
-        |user| Client::connect(cluster, controller).log_in(cluster, ("SCRAM-SHA-256", 1), user, PASSWORD);
+        |user| Client::connect(cluster, controller).log_in(cluster, "SCRAM-SHA-256", 1, user, PASSWORD);
     assert_eq!(["carol", "dave"].map(log_in), [false, true]);
     let all = cluster.call(controller, DescribeUserScramCredentialsRequest::default().into());
     let Some(Response::DescribeUserScramCredentials(all)) = all else { panic!("no response") };
-    let users = Vec::from_iter(
-        all.results.iter().map(|result| (result.user.as_str(), result.credential_infos[0].mechanism)),
-    );
+    let users: Vec<_> = all
+        .results
+        .iter()
+        .map(|result| (result.user.as_str(), result.credential_infos[0].mechanism))
+        .collect();
     assert_eq!(users, [("carol", 2), ("dave", 1)]);
 }

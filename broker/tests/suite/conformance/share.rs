@@ -9,8 +9,10 @@ use super::samples::TOPIC;
 
 /// Returns a well-formed request of this API, for partition 0 of a topic.
 pub fn sample(api_key: ApiKey, topic: TopicId) -> Request {
-    let (group_id, partition) = (std::sync::Arc::<str>::from("workers"), 0);
-    let (group, member_id) = (Some(group_id.clone()), Some("m".into()));
+    let group_id = std::sync::Arc::<str>::from("workers");
+    let partition = 0;
+    let group = Some(group_id.clone());
+    let member_id = Some("m".into());
     let accepted = AcknowledgementBatch {
         first_offset: 0,
         last_offset: 1,

@@ -125,15 +125,10 @@ fn begun(call: &mut dyn FnMut(Request) -> Response, name: &str) -> ProducerId {
 
 /// Builds a transactional Produce request with one record.
 pub fn produce(name: &str, producer: ProducerId, sequence: i32, version: i16) -> Request {
-    produce_in_epoch(name, (producer, 0), sequence, version)
+    produce_in_epoch(name, producer, 0, sequence, version)
 }
 
-fn produce_in_epoch(
-    name: &str,
-    (producer, epoch): (ProducerId, i16),
-    sequence: i32,
-    version: i16,
-) -> Request {
+fn produce_in_epoch(name: &str, producer: ProducerId, epoch: i16, sequence: i32, version: i16) -> Request {
     let mut batch = BatchBuilder::new().producer(producer.0, epoch, sequence).transactional();
     batch.push(0, None, Some(b"value"), &[]);
     let Request::Produce(request) = produce_request(TopicId::default(), version, -1, batch.build()) else {
@@ -148,7 +143,8 @@ fn a_write_after_the_transaction_ended_is_rejected() {
     let mut fixture = Fixture::new();
     for (version, refusal) in [(10, ErrorCode::InvalidTxnState), (11, ErrorCode::TransactionAbortable)] {
         let name = format!("late-{version}");
-        let (node, leader) = (coordinator(&mut fixture, &name), fixture.leader);
+        let node = coordinator(&mut fixture, &name);
+        let leader = fixture.leader;
         let mut call = |node, request: Request, version: i16| {
             let response = fixture.call(node, Listener::Client, &request, version).expect("a response");
             fixture.cluster.run_for(Duration::from_millis(50));
@@ -198,7 +194,8 @@ fn the_leader_retries_while_the_previous_transaction_is_ending() {
         let add_partitions_retry_max = Duration::from_millis(retry_max_ms);
         let config = BrokerConfig { add_partitions_retry_max, ..BrokerConfig::default() };
         let mut fixture = Fixture::of(TestCluster::configured(3, 3, &config));
-        let (node, leader) = (coordinator(&mut fixture, "t"), fixture.leader);
+        let node = coordinator(&mut fixture, "t");
+        let leader = fixture.leader;
         let mut call = |node, request: Request, version| {
             fixture.cluster.run_for(Duration::from_millis(if request.api_key() == ApiKey::Produce {
                 0
@@ -210,7 +207,7 @@ fn the_leader_retries_while_the_previous_transaction_is_ending() {
         let producer = begun(&mut |request| call(node, request, 5), "t");
         assert_eq!(error_of(&call(leader, produce("t", producer, 0, 12), 12)), NO_ERROR);
         assert_eq!(error_of(&call(node, end("t", producer, 0), 5)), NO_ERROR);
-        let next = call(leader, produce_in_epoch("t", (producer, 1), 0, 12), 12);
+        let next = call(leader, produce_in_epoch("t", producer, 1, 0, 12), 12);
         assert_eq!(error_of(&next), expected, "with retries for {retry_max_ms} ms");
     }
 }

@@ -368,7 +368,8 @@ fn fetch_returns_the_records_and_names_topics_as_its_version_does() {
             let Some(Response::Fetch(r)) = fixture.call(leader, listener, &request, version) else {
                 panic!("Fetch v{version}")
             };
-            let (topic, partition) = (&r.responses[0], &r.responses[0].partitions[0]);
+            let topic = &r.responses[0];
+            let partition = &r.responses[0].partitions[0];
             assert_eq!(partition.high_watermark, 1, "v{version}");
             assert_eq!(net::values(partition.records.clone()), [b"value".to_vec()], "v{version}");
             match version {
@@ -481,7 +482,8 @@ fn topics_are_created_and_deleted_in_every_version_by_name_and_by_id() {
             let topic = delete_topics_request::DeleteTopicState::default().with_topic_id(id).with_name(None);
             DeleteTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(30_000).into()
         };
-        let (target, delete) = (fixture.target(listener), by_id(fixture.topic_id));
+        let target = fixture.target(listener);
+        let delete = by_id(fixture.topic_id);
         for code in [0, ErrorCode::UnknownTopicId.code()] {
             let response = fixture.call(target, listener, &delete, 6).expect("a response");
             assert_eq!(error_of(&response), code);
@@ -529,8 +531,8 @@ fn describe_cluster_names_brokers_and_refuses_controller_endpoints() {
 fn features_are_listed_and_changed_in_every_version_that_supports_them() {
     let mut fixture = Fixture::new();
     let levels = |fixture: &mut Fixture, listener, version| {
-        let (target, request) =
-            (fixture.target(listener), sample(fixture, listener, ApiKey::ApiVersions, version));
+        let target = fixture.target(listener);
+        let request = sample(fixture, listener, ApiKey::ApiVersions, version);
         let Some(Response::ApiVersions(r)) = fixture.call(target, listener, &request, version) else {
             panic!("ApiVersions v{version}")
         };

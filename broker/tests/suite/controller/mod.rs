@@ -211,7 +211,9 @@ fn elect_leaders(c: &Args<'_>) -> ElectLeadersRequest {
 }
 
 fn start(c: &Args<'_>) -> World {
-    let (mut settings, mut features, mut defects) = (BrokerConfig::default(), Vec::new(), Vec::new());
+    let mut settings = BrokerConfig::default();
+    let mut features = Vec::new();
+    let mut defects = Vec::new();
     // No-op records would clutter the scripts. The one script about them enables them.
     settings.set("metadata.max.idle.interval.ms", "3600000").unwrap();
     for (name, value) in c.values() {
@@ -383,7 +385,8 @@ fn random_step(rng: &mut ChaCha8Rng, world: &mut World, walkers: &mut [BrokerPro
         }
         2..=8 => {
             let offset = world.current().applied_offset - rng.gen_range(0..3);
-            let (fence, shut_down) = (rng.gen_bool(0.05), rng.gen_bool(0.05));
+            let fence = rng.gen_bool(0.05);
+            let shut_down = rng.gen_bool(0.05);
             world.send(active, rng.gen_range(0..2), heartbeat(id, epoch, offset, fence, shut_down));
         }
         9 => {
@@ -426,7 +429,11 @@ fn random_step(rng: &mut ChaCha8Rng, world: &mut World, walkers: &mut [BrokerPro
 /// interesting states.
 #[test]
 fn random_walks_keep_the_invariants() {
-    let (mut unclean, mut clean, mut leaderless, mut eligible, mut empty) = (0, 0, 0, 0, 0);
+    let mut unclean = 0;
+    let mut clean = 0;
+    let mut leaderless = 0;
+    let mut eligible = 0;
+    let mut empty = 0;
     for seed in 0..150 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let min_isr = rng.gen_range(1..3);

@@ -159,7 +159,7 @@ impl World {
 
     /// Creates the controllers of a cluster with the given features and defects.
     pub fn with(ids: &[i32], broker: BrokerConfig, features: &[(String, i16)], defects: DefectSet) -> World {
-        let mut levels = VecMap::from_iter(broker.release.features().map(|name| (name.to_string(), 0)));
+        let mut levels: VecMap<_, _> = broker.release.features().map(|name| (name.to_string(), 0)).collect();
         levels.extend(features.iter().cloned());
         let controller = |id: &i32| {
             let config = NodeConfig {
@@ -215,7 +215,8 @@ impl World {
             self.log.batches.truncate(self.log.committed);
         }
         self.log.epoch += 1;
-        let (base, epoch) = (self.log.end(), self.log.epoch);
+        let base = self.log.end();
+        let epoch = self.log.epoch;
         self.log.batches.push(CommittedBatch {
             timestamp_ms: 0,
             base_offset: base,
@@ -242,7 +243,8 @@ impl World {
     pub fn overwrite_tail(&mut self) {
         self.log.batches.truncate(self.log.committed);
         self.log.epoch += 1;
-        let (base, epoch) = (self.log.end(), self.log.epoch);
+        let base = self.log.end();
+        let epoch = self.log.epoch;
         let records =
             (base..base + 5).map(|offset| (offset, MetadataRecord::from(NoOpRecord {}).encode())).collect();
         self.log.batches.push(CommittedBatch {
@@ -382,7 +384,8 @@ impl World {
                 let lines: Vec<String> = partitions
                     .map(|(t, p)| {
                         let what = error(p.error_code).unwrap_or_else(|| {
-                            let (isr, leader) = (brokers(&p.isr), p.leader_id.0);
+                            let isr = brokers(&p.isr);
+                            let leader = p.leader_id.0;
                             let epochs = format!("{}/{}", p.leader_epoch, p.partition_epoch);
                             let recovering = if p.leader_recovery_state == 1 { " recovering" } else { "" };
                             format!("leader={leader} isr={isr} epochs={epochs}{recovering}")
@@ -402,7 +405,8 @@ impl World {
                             format!("{} {e}{reason}", t.name.as_str())
                         }
                         None => {
-                            let (n, rf) = (t.num_partitions, t.replication_factor);
+                            let n = t.num_partitions;
+                            let rf = t.replication_factor;
                             format!("{} partitions={n} rf={rf}", t.name.as_str())
                         }
                     })
@@ -455,7 +459,8 @@ impl World {
                 let partitions = r.topics.iter().flat_map(|t| t.partitions.iter().map(move |p| (t, p)));
                 let lines: Vec<String> = partitions
                     .map(|(t, p)| {
-                        let (all, adding) = (brokers(&p.replicas), brokers(&p.adding_replicas));
+                        let all = brokers(&p.replicas);
+                        let adding = brokers(&p.adding_replicas);
                         let removing = brokers(&p.removing_replicas);
                         let name = t.name.as_str();
                         format!(

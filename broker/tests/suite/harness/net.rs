@@ -162,7 +162,7 @@ impl TestCluster {
     pub fn thaw(&mut self, id: NodeId, process: Node) {
         self.machines.get_mut(&id).expect("a known node").process = Some(process);
         for ((node, connection), _) in
-            Vec::from_iter(self.peers.extract_if(.., |left, right| left.0 == id || right.0 == id))
+            self.peers.extract_if(.., |left, right| left.0 == id || right.0 == id).collect::<Vec<_>>()
         {
             self.post(node, LATENCY, Input::ConnectionClosed { connection });
         }

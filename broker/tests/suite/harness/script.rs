@@ -28,7 +28,8 @@ pub(crate) use scripts;
 /// transcript.
 pub fn run_script<W: Default>(name: &str, script: &str, execute: fn(&mut W, &str) -> Vec<String>) {
     assert!(script.lines().any(|line| line.starts_with('>')), "the script file has no commands");
-    let (mut world, mut transcript) = (W::default(), Vec::new());
+    let mut world = W::default();
+    let mut transcript = Vec::new();
     for line in script.lines() {
         if line.starts_with("script:") {
             world = W::default();

@@ -77,7 +77,9 @@ fn batch(codec: u8, body: &[u8]) -> Bytes {
 
 /// Appends the batch to a log and looks up a timestamp in its middle. Returns the result and the memory used.
 fn look_up_timestamp(batch: Bytes) -> (Option<(i64, Offset)>, u64) {
-    let (mut disk, mut out, now) = (MemoryDisk::new(), Outbox::default(), Instant(1_000_000));
+    let mut disk = MemoryDisk::new();
+    let mut out = Outbox::default();
+    let now = Instant(1_000_000);
     let id = LogId { partition: TopicPartition::new("orders", 0), topic_id: Uuid::from_u128(7) };
     let hints = RecoveryHints::default();
     let mut log =

@@ -38,7 +38,8 @@ fn there_is_a_good_frame_of_every_message() {
 #[ignore = "a campaign"]
 fn a_large_frame_does_not_allocate_an_array_that_it_does_not_contain() {
     const BYTES: usize = 1 << 18;
-    let (plain, compact) = ((BYTES as u32).to_be_bytes(), [0x80, 0x80, (BYTES >> 14) as u8]);
+    let plain = (BYTES as u32).to_be_bytes();
+    let compact = [0x80, 0x80, (BYTES >> 14) as u8];
     for frame in good_frames() {
         for (before, announced) in [(0, &plain[..]), (4, &plain), (0, &compact), (4, &compact)] {
             let body = [&[0; 4][..before], announced, &[0; BYTES]].concat();

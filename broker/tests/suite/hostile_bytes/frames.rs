@@ -44,7 +44,8 @@ pub fn all() -> Vec<Frame> {
         let (min, max) = wire::versions(api_key);
         for (version, is_request) in (min..=max).flat_map(|version| [(version, true), (version, false)]) {
             let found = (0..ATTEMPTS).filter_map(|_| {
-                let (mut choices, mut body) = ([0; 60], Vec::with_capacity(512));
+                let mut choices = [0; 60];
+                let mut body = Vec::with_capacity(512);
                 rng.fill_bytes(&mut choices);
                 for choice in choices {
                     body.extend_from_slice(FRAGMENTS[choice as usize % FRAGMENTS.len()]);

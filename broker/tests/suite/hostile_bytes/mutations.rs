@@ -57,7 +57,8 @@ impl Mutation {
             return;
         }
         let range = |first: &Index, second: &Index| {
-            let (first, second) = (first.index(bytes.len()), second.index(bytes.len()));
+            let first = first.index(bytes.len());
+            let second = second.index(bytes.len());
             first.min(second)..first.max(second) + 1
         };
         match self {

@@ -78,7 +78,8 @@ fn append(log: &mut PartitionLog, disk: &mut MemoryDisk, epoch: LeaderEpoch, val
 impl Workload {
     /// Performs the operations and returns the resulting disk.
     fn run_workload(&self) -> MemoryDisk {
-        let (mut disk, mut out) = (MemoryDisk::new(), Outbox::default());
+        let mut disk = MemoryDisk::new();
+        let mut out = Outbox::default();
         let mut log = open(&mut disk, RecoveryHints::default()).expect("a new log");
         let at = |log: &PartitionLog, percent: i64| log.log_end_offset() * percent / 100;
         for n in 0..self.batches {
@@ -122,7 +123,8 @@ fn corrupt(damage: &Damage, disk: &mut MemoryDisk) {
             write(path, [&content[..], &bytes[..]].concat().into());
         }
         Damage::Swapped(left, right) => {
-            let ((left, first), (right, second)) = (pick(left), pick(right));
+            let (left, first) = pick(left);
+            let (right, second) = pick(right);
             write(left, second.clone());
             write(right, first.clone());
         }
@@ -146,7 +148,9 @@ fn first_damage(before: &[(String, Bytes)], disk: &MemoryDisk) -> Offset {
 
 /// Reads the whole log as a consumer does.
 fn read(log: &PartitionLog, disk: &MemoryDisk) -> Vec<Batch> {
-    let (mut from, end, mut found) = (log.log_start_offset(), log.log_end_offset(), Vec::new());
+    let mut from = log.log_start_offset();
+    let end = log.log_end_offset();
+    let mut found = Vec::new();
     while from < end {
         let bytes = log.read(from, end, 1, true, disk).expect("offsets of the log");
         let batch = Batch::parse(&bytes).expect("whole batches");
@@ -176,7 +180,8 @@ proptest! {
             let content = before.iter().find(|(found, _)| *found == path).map(|(_, content)| content);
             disk.read_file(&path).expect("a disk that works").as_ref() == content
         };
-        let (has_identity, has_start) = (is_intact("partition.metadata"), is_intact("log-start-offset"));
+        let has_identity = is_intact("partition.metadata");
+let has_start = is_intact("log-start-offset");
         let damage = first_damage(&before, &disk);
 
         let hints = RecoveryHints { clean_shutdown: false, recovery_point, high_watermark };
@@ -192,7 +197,8 @@ proptest! {
             };
             prop_assert!(written.iter().any(is_same), "{batch:?} was never written");
         }
-        let (start, end) = (log.log_start_offset(), log.log_end_offset());
+        let start = log.log_start_offset();
+let end = log.log_end_offset();
         prop_assert!((start..=end).contains(&log.high_watermark()));
         prop_assert!(end >= damage || !has_identity || !has_start, "{end}, but the first damage is at {damage}");
 

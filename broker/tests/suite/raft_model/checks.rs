@@ -51,7 +51,9 @@ impl NodeState {
         {
             chain = (chain ^ word as u64).wrapping_mul(0x0100_0000_01b3).rotate_left(17);
         }
-        let (base_offset, last_offset, epoch) = (batch.base_offset, batch.last_offset, batch.leader_epoch);
+        let base_offset = batch.base_offset;
+        let last_offset = batch.last_offset;
+        let epoch = batch.leader_epoch;
         assert_eq!(base_offset, self.log_end(), "a gap in the log");
         self.log.push(Link { base_offset, last_offset, epoch, chain });
     }
@@ -96,7 +98,10 @@ impl Checks {
 
     pub fn rebooted(&mut self, node: NodeId) {
         let seen = self.nodes.entry(node).or_default();
-        (seen.high_watermark, seen.delivered_to, seen.announced, seen.role) = (0, 0, None, None);
+        seen.high_watermark = 0;
+        seen.delivered_to = 0;
+        seen.announced = None;
+        seen.role = None;
         seen.state = (0, 0);
         self.sets.remove(&node);
     }
@@ -121,8 +126,9 @@ impl Checks {
                     seen.flushed
                 );
                 seen.log.clear();
-                (seen.log_start, seen.chain_before, seen.high_watermark) =
-                    (*log_start, chain_before, *high_watermark);
+                seen.log_start = *log_start;
+                seen.chain_before = chain_before;
+                seen.high_watermark = *high_watermark;
                 for batch in batches {
                     seen.push(batch);
                 }
@@ -140,7 +146,8 @@ impl Checks {
                 let seen = self.nodes.entry(node).or_default();
                 assert_eq!(seen.flushed, 0, "D-1: node {node} lost its log");
                 seen.log.clear();
-                (seen.log_start, seen.chain_before) = (0, 0);
+                seen.log_start = 0;
+                seen.chain_before = 0;
             }
             // The `LogOpened` event that follows has the full state. A power failure may also undo an
             // unsynced truncation: the log then extends past its known end, with records of an older epoch
@@ -152,15 +159,18 @@ impl Checks {
                 assert!(*to >= seen.high_watermark, "Q-9: node {node} resets its log to {to}");
                 self.installed += 1;
                 seen.log.clear();
-                (seen.log_start, seen.chain_before) = (*to, chain_before);
-                (seen.flushed, seen.high_watermark) = (seen.flushed.min(*to), *to);
+                seen.log_start = *to;
+                seen.chain_before = chain_before;
+                seen.flushed = seen.flushed.min(*to);
+                seen.high_watermark = *to;
             }
             Observation::LogStartAdvanced { to, .. } => {
                 let chain_before = self.chain_before(*to);
                 let seen = self.nodes.entry(node).or_default();
                 assert!(*to <= seen.high_watermark, "P-8: node {node} deletes uncommitted records");
                 seen.log.retain(|link| link.last_offset >= *to);
-                (seen.log_start, seen.chain_before) = (*to, chain_before);
+                seen.log_start = *to;
+                seen.chain_before = chain_before;
             }
             Observation::SnapshotWritten { offset, .. } => {
                 let committed = self.committed.last().map_or(0, |link| link.last_offset + 1);
@@ -248,7 +258,8 @@ impl Checks {
     /// resumed after a restart does not count as a new one.
     fn check_pre_vote(&mut self, node: NodeId, epoch: LeaderEpoch, role: QuorumRole) {
         let voters = self.sets.get(&node).unwrap_or(&self.configured);
-        let (majority, own) = (voters.len() / 2 + 1, usize::from(voters.contains(&node)));
+        let majority = voters.len() / 2 + 1;
+        let own = usize::from(voters.contains(&node));
         let seen = self.nodes.entry(node).or_default();
         let before = seen.role.replace((role, epoch));
         match (role, before) {
@@ -298,7 +309,8 @@ impl Checks {
         assert!(to >= seen.high_watermark, "node {node}: the high watermark fell to {to}");
         assert!(to <= seen.log_end());
         seen.high_watermark = to;
-        let (own, start) = (seen.prefix(to).to_vec(), seen.log_start);
+        let own = seen.prefix(to).to_vec();
+        let start = seen.log_start;
         // committed prefixes are prefixes of each other.
         let known = self.committed_from(start);
         let common = own.len().min(known.len());
@@ -374,6 +386,7 @@ impl Checks {
             Some(&state),
             "Q-17: node {node} loads another state"
         );
-        (seen.delivered_to, seen.state) = (snapshot.end_offset, (state, snapshot.epoch));
+        seen.delivered_to = snapshot.end_offset;
+        seen.state = (state, snapshot.epoch);
     }
 }

@@ -100,7 +100,8 @@ fn k05_leaves_two_leaders_where_there_is_one() {
 fn epoch_growth_while_one_cannot_reach_the_leader(defects: &[Defect]) -> i32 {
     let mut world = World::with_defects(3, 1, defects);
     world.run_for(Duration::from_secs(10));
-    let (leader, before) = (world.leader().expect("a leader"), world.epoch());
+    let leader = world.leader().expect("a leader");
+    let before = world.epoch();
     let voter = (1..=3).map(NodeId).find(|voter| *voter != leader).expect("another voter");
     world.block(voter, leader);
     world.run_for(Duration::from_secs(60));

@@ -49,7 +49,8 @@ macro_rules! single_topic {
 }
 
 fn request(w: &Fields) -> Request {
-    let (a, b) = (w.a, BrokerId(w.b));
+    let a = w.a;
+    let b = BrokerId(w.b);
     match w.kind % 5 {
         0 => VoteRequest::default()
             .with_topics(single_topic!(
@@ -127,7 +128,8 @@ fn records(w: &Fields) -> Bytes {
 
 /// Builds a response of the right type for `call`, with arbitrary content.
 fn response(call: &Call, w: &Fields) -> Response {
-    let (epoch, leader) = (w.a, BrokerId(w.b));
+    let epoch = w.a;
+    let leader = BrokerId(w.b);
     match call.request.api_key() {
         ApiKey::Vote => VoteResponse::default()
             .with_topics(single_topic!(
@@ -200,7 +202,9 @@ fn response(call: &Call, w: &Fields) -> Response {
 /// In between, disks sync and timers fire.
 pub fn feed_messages(node: NodeId, reported: &[Fields]) {
     let voters: Vec<NodeId> = (1..=3).map(NodeId).collect();
-    let (mut disk, mut out, mut now) = (MemoryDisk::new(), Outbox::default(), Instant::ZERO);
+    let mut disk = MemoryDisk::new();
+    let mut out = Outbox::default();
+    let mut now = Instant::ZERO;
     let mut raft = Raft::boot(&quorum_config(node, &voters), 1, now, &mut disk, &mut out).unwrap();
     let mut calls: Vec<Call> = Vec::new();
     for w in reported {

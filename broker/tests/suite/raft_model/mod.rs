@@ -140,9 +140,10 @@ fn changes(world: &mut World) {
     for (adds, voter) in [(true, NodeId(5)), (true, NodeId(6)), (false, NodeId(1)), (true, NodeId(1))] {
         let leader = world.leader().expect("a leader");
         let reported = world.operator_responses.len();
-        match adds {
-            true => world.add_voter(leader, voter),
-            false => world.remove_voter(leader, voter),
+        if adds {
+            world.add_voter(leader, voter);
+        } else {
+            world.remove_voter(leader, voter);
         }
         world.run_for(Duration::from_secs(10));
         let response = world.operator_responses[reported..].last().cloned().flatten();

@@ -55,8 +55,8 @@ impl World {
         let hosts = (1..=voters + observers + spares).map(NodeId).map(|node| {
             let is_spare = node.0 > voters + observers;
             let config = quorum_config(node, &ids);
-            let (is_broker, is_controller) =
-                (config.is_broker && !is_spare, config.is_controller || is_spare);
+            let is_broker = config.is_broker && !is_spare;
+            let is_controller = config.is_controller || is_spare;
             let config = NodeConfig { is_broker, is_controller, defects: defects.clone(), ..config };
             (node, Machine::new(config))
         });

@@ -58,7 +58,8 @@ impl Model {
     }
 
     pub fn alter_partition(&mut self, request: &AlterPartitionRequest) -> AlterPartitionResponse {
-        let (sender, requested) = (NodeId(request.broker_id.0), &request.topics[0].partitions[0]);
+        let sender = NodeId(request.broker_id.0);
+        let requested = &request.topics[0].partitions[0];
         let current = self.registration().expect("the partition exists");
         let isr: Vec<NodeId> =
             requested.new_isr_with_epochs.iter().map(|member| NodeId(member.broker_id.0)).collect();

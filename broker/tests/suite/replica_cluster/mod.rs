@@ -128,7 +128,8 @@ impl Model {
         let broker = self.brokers.get_mut(&id).expect("a known broker");
         let mut out = Outbox::default();
         broker.machine.boot_registered(epoch, CONTROLLER, self.now, &mut out);
-        (broker.image, broker.applied) = (MetadataImage::default(), 0);
+        broker.image = MetadataImage::default();
+        broker.applied = 0;
         self.apply_effects(id, out);
     }
 

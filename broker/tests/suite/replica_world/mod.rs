@@ -158,7 +158,8 @@ impl World {
     /// Boots and registers the broker. No metadata is applied before the next `metadata`, `node` or `wait`
     /// command.
     fn boot(&mut self, out: &mut Outbox) {
-        let (epoch, now) = (101 + self.machine().boots as i64 * 100, self.now);
+        let epoch = 101 + self.machine().boots as i64 * 100;
+        let now = self.now;
         self.machine().boot_registered(epoch, CONTROLLER, now, out);
         self.register(ME, epoch);
     }
@@ -210,8 +211,13 @@ impl World {
             Some(&"fenced") => registration.fenced = true,
             Some(&"unfenced") => registration.fenced = false,
             Some(&"leaving") => registration.in_controlled_shutdown = true,
-            _ if args.value("rack").is_some() => registration.rack = args.value("rack").map(Into::into),
-            _ => registration.broker_epoch = args.number("epoch").expect("epoch"),
+            _ => {
+                if args.value("rack").is_some() {
+                    registration.rack = args.value("rack").map(Into::into);
+                } else {
+                    registration.broker_epoch = args.number("epoch").expect("epoch");
+                }
+            }
         }
         self.apply(
             &MetadataDelta { changed_brokers: std::iter::once(id).collect(), ..Default::default() },

@@ -14,7 +14,8 @@ use crate::harness::Args;
 impl World {
     pub(super) fn reply_to(&mut self, api_key: ApiKey, api_version: i64, listener: Listener) -> ReplyTo {
         self.requests += 1;
-        let (correlation_id, api_version) = (self.requests, api_version as i16);
+        let correlation_id = self.requests;
+        let api_version = api_version as i16;
         ReplyTo { connection: client(), correlation_id, api_key, api_version, listener }
     }
 

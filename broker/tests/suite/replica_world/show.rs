@@ -75,7 +75,8 @@ fn fetched(response: &FetchResponse) -> String {
         0 if data.preferred_read_replica.0 >= 0 => format!("go to {}", data.preferred_read_replica.0),
         0 => format!("[{}] hw {}", values(data.records.as_ref().expect("records")), data.high_watermark),
         error => {
-            let (id, epoch) = (data.current_leader.leader_id.0, data.current_leader.leader_epoch);
+            let id = data.current_leader.leader_id.0;
+            let epoch = data.current_leader.leader_epoch;
             let reported = response.node_endpoints.iter().find(|known| known.node_id.0 == id);
             let reported = reported.map(|reported| format!("{}:{}", reported.host, reported.port));
             format!("{}{}", code(error), leader(id, epoch, reported))
@@ -93,7 +94,8 @@ fn reply(to: &ReplyTo, response: &Response, image: &MetadataImage) -> String {
                 error => {
                     let offset = Some(data.base_offset).filter(|offset| *offset >= 0);
                     let offset = offset.map_or(String::new(), |offset| format!(" at {offset}"));
-                    let (id, epoch) = (data.current_leader.leader_id.0, data.current_leader.leader_epoch);
+                    let id = data.current_leader.leader_id.0;
+                    let epoch = data.current_leader.leader_epoch;
                     let reported = body.node_endpoints.iter().find(|known| known.node_id.0 == id);
                     let reported = reported.map(|reported| format!("{}:{}", reported.host, reported.port));
                     format!("{}{offset}{}", code(error), leader(id, epoch, reported))
@@ -205,7 +207,8 @@ fn observed(observation: &Observation) -> Option<String> {
 
 /// Formats a log's offsets, leader epochs and records.
 pub fn log(log: &PartitionLog, disk: &dyn Disk) -> String {
-    let (start, end) = (log.log_start_offset(), log.log_end_offset());
+    let start = log.log_start_offset();
+    let end = log.log_end_offset();
     let epochs = log.epochs().entries().iter().map(|entry| format!("{}@{}", entry.epoch, entry.start_offset));
     let mut all = bytes::BytesMut::new();
     let mut at = start;

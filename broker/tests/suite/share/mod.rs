@@ -157,8 +157,9 @@ fn a_fetch_takes_one_batch_beyond_its_byte_limit_and_counts_unread_bytes_as_avai
     for _ in 0..3 {
         queue.write(2, BatchBuilder::new());
     }
-    let (group_id, member_id, topics) =
-        (Some("g".into()), Some("A".into()), vec![(queue.topic, vec![(0, Vec::new())])]);
+    let group_id = Some("g".into());
+    let member_id = Some("A".into());
+    let topics = vec![(queue.topic, vec![(0, Vec::new())])];
     let request = ShareFetchRequest {
         group_id,
         member_id,
@@ -241,7 +242,7 @@ fn partitions_are_assigned_once_initialized_and_an_added_one_begins_at_zero() {
         ShareStateRecord::Snapshot { partition, value, .. } => Some((partition, value?.start_offset)),
         ShareStateRecord::Update { .. } => None,
     });
-    assert_eq!(Vec::from_iter(starts), [(0, -1), (1, 0)]);
+    assert_eq!(starts.into_iter().collect::<Vec<_>>(), [(0, -1), (1, 0)]);
 }
 
 #[test]

@@ -78,7 +78,7 @@ pub fn ranges(acquired: &[AcquiredRecords]) -> String {
     let each = acquired.iter().map(|acquired| {
         format!("{} x{}", range(acquired.first_offset, acquired.last_offset), acquired.delivery_count)
     });
-    Vec::from_iter(each).join(", ")
+    each.into_iter().collect::<Vec<_>>().join(", ")
 }
 
 impl Queue {
@@ -133,8 +133,9 @@ impl Queue {
     }
 
     pub fn heartbeat(&mut self, member: &str, member_epoch: i32) -> ShareGroupHeartbeatResponse {
-        let (group_id, member_id, subscribed_topic_names) =
-            ("g".into(), member.into(), Some(vec!["t".into()]));
+        let group_id = "g".into();
+        let member_id = member.into();
+        let subscribed_topic_names = Some(vec!["t".into()]);
         let request = ShareGroupHeartbeatRequest {
             group_id,
             member_id,
@@ -148,7 +149,8 @@ impl Queue {
     /// Writes one batch in which the `n`-th record is `kn=vn` and has a header. Returns its base offset.
     pub fn write(&mut self, records: i64, mut batch: BatchBuilder) -> Offset {
         for n in 0..records {
-            let (key, value) = (format!("k{n}"), format!("v{n}"));
+            let key = format!("k{n}");
+            let value = format!("v{n}");
             batch.push(
                 self.cluster.now().as_unix_ms(),
                 Some(key.as_bytes()),
@@ -219,19 +221,22 @@ impl Queue {
 
     /// Sends acknowledgements like `ACCEPT 0-2, RELEASE 3`, in the session's epoch or another one. Returns the error's name.
     pub fn acknowledge_in(&mut self, member: &str, epoch: Option<i32>, acknowledgements: &str) -> String {
-        let batches = Vec::from_iter(acknowledgements.split(", ").filter_map(|acknowledgement| {
-            let (kind, offsets) = acknowledgement.split_once(' ')?;
-            let (first, last) = offsets.split_once('-').unwrap_or((offsets, offsets));
-            let kind = ["GAP", "ACCEPT", "RELEASE", "REJECT", "RENEW"]
-                .iter()
-                .position(|name| *name == kind)
-                .unwrap();
-            Some(AcknowledgementBatch {
-                first_offset: first.parse().unwrap(),
-                last_offset: last.parse().unwrap(),
-                acknowledge_types: vec![kind as i8],
+        let batches: Vec<_> = acknowledgements
+            .split(", ")
+            .filter_map(|acknowledgement| {
+                let (kind, offsets) = acknowledgement.split_once(' ')?;
+                let (first, last) = offsets.split_once('-').unwrap_or((offsets, offsets));
+                let kind = ["GAP", "ACCEPT", "RELEASE", "REJECT", "RENEW"]
+                    .iter()
+                    .position(|name| *name == kind)
+                    .unwrap();
+                Some(AcknowledgementBatch {
+                    first_offset: first.parse().unwrap(),
+                    last_offset: last.parse().unwrap(),
+                    acknowledge_types: vec![kind as i8],
+                })
             })
-        }));
+            .collect();
         let share_session_epoch = epoch.unwrap_or(self.session(member).epoch);
         let request = ShareAcknowledgeRequest {
             group_id: Some("g".into()),
@@ -291,7 +296,7 @@ impl Queue {
                 let text = |bytes: Option<&[u8]>| {
                     bytes.map_or("null".into(), |bytes| String::from_utf8(bytes.to_vec()).unwrap())
                 };
-                let headers = Vec::from_iter(record.headers.iter().map(|(_, value)| text(*value)));
+                let headers: Vec<_> = record.headers.iter().map(|(_, value)| text(*value)).collect();
                 let [topic, partition, offset, group, count, message] = &headers[..] else {
                     panic!("{headers:?}")
                 };

@@ -67,7 +67,9 @@ impl Script {
                 let deleted = call!(queue, FIRST, DeleteRecords, delete_records("t", numbers(step)[0]));
                 format!("log start {}", deleted.topics[0].partitions[0].low_watermark)
             }
-            "reassign" => self.move_leader(&Vec::from_iter(numbers(step).iter().map(|id| *id as i32 - 1))),
+            "reassign" => {
+                self.move_leader(&numbers(step).iter().map(|id| *id as i32 - 1).collect::<Vec<_>>())
+            }
             member => self.act(member, step, expected),
         }
     }
@@ -81,7 +83,8 @@ impl Script {
     }
 
     fn write(&mut self, step: &str, expected: &str) -> String {
-        let (first, mut batch) = (self.end_offset(), BatchBuilder::new());
+        let first = self.end_offset();
+        let mut batch = BatchBuilder::new();
         if step.starts_with("X begins") {
             let request = InitProducerIdRequest::default()
                 .with_transactional_id(Some(text("X").into()))
@@ -140,7 +143,8 @@ impl Script {
 
     /// Executes a step of a member.
     fn act(&mut self, member: &str, step: &str, expected: &str) -> String {
-        let (queue, epoch) = (&mut self.queue, number_after("epoch ", step).map(|epoch| epoch as i32));
+        let queue = &mut self.queue;
+        let epoch = number_after("epoch ", step).map(|epoch| epoch as i32);
         if let Some((_, rest)) = step.split_once("closes its session (epoch -1)") {
             return queue.acknowledge_in(member, Some(-1), rest.trim_start_matches(" with "));
         } else if let Some((_, acknowledgements)) = step.split_once(": ") {
@@ -178,10 +182,11 @@ fn describe_fetch(fetched: &FetchedPartition, with_batches: bool) -> String {
         let header = batch.unwrap().header;
         range(header.base_offset, header.last_offset()) + if header.is_control() { " (marker)" } else { "" }
     });
-    let (acquired, (leader, epoch)) = (ranges(&fetched.acquired_records), fetched.current_leader);
+    let acquired = ranges(&fetched.acquired_records);
+    let (leader, epoch) = fetched.current_leader;
     match fetched.error_code {
         0 if acquired.is_empty() => "nothing".to_owned(),
-        0 if with_batches => format!("{acquired}; sent: {}", Vec::from_iter(sent).join(", ")),
+        0 if with_batches => format!("{acquired}; sent: {}", sent.into_iter().collect::<Vec<_>>().join(", ")),
         0 => acquired,
         code => format!("{}, current leader {}, epoch {epoch}", error_name(code), leader + 1),
     }
@@ -213,8 +218,11 @@ fn describe_record(record: &ShareStateRecord) -> String {
             batch.delivery_count
         )
     };
-    let batches =
-        if batches.is_empty() { "-".to_owned() } else { Vec::from_iter(batches.iter().map(each)).join(", ") };
+    let batches = if batches.is_empty() {
+        "-".to_owned()
+    } else {
+        batches.iter().map(each).collect::<Vec<_>>().join(", ")
+    };
     format!("| {kind} | {leader_epoch} | {start} | {count} | {batches} |")
 }
 
@@ -225,13 +233,13 @@ fn compare(name: &str, file: &str) {
             let rows = paragraph.lines().skip(2);
             if paragraph.starts_with("| step") {
                 for row in rows {
-                    let cells = Vec::from_iter(row.split('|').map(str::trim));
+                    let cells: Vec<_> = row.split('|').map(str::trim).collect();
                     let expected = cells[3].split("; accepted in all").next().unwrap();
                     assert_eq!(script.execute(cells[2], expected), expected, "{name}: {row}");
                 }
             } else if paragraph.starts_with("| kind") {
-                let stored = Vec::from_iter(script.queue.stored().iter().map(describe_record));
-                assert_eq!(stored, Vec::from_iter(rows), "{name}");
+                let stored: Vec<_> = script.queue.stored().iter().map(describe_record).collect();
+                assert_eq!(stored, rows.into_iter().collect::<Vec<_>>(), "{name}");
             }
         }
     }
@@ -239,8 +247,8 @@ fn compare(name: &str, file: &str) {
 
 #[test]
 fn responses_and_stored_records_match_kafkas() {
-    let files =
-        Vec::from_iter(std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/share")).unwrap());
+    let files: Vec<_> =
+        std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/share")).unwrap().collect();
     assert!(files.len() >= 10);
     for file in files {
         let path = file.unwrap().path();

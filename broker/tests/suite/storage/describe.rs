@@ -35,10 +35,12 @@ impl Node {
 
     /// Returns what a consumer reads from the beginning, fetching one batch at a time.
     pub fn read(&mut self, is_read_committed: bool) -> String {
-        let (mut next, mut read) = (self.offset(-2).0, Vec::new());
+        let mut next = self.offset(-2).0;
+        let mut read = Vec::new();
         loop {
             let Request::Fetch(mut request) = net::fetch(self.topic_id, next) else { unreachable!() };
-            (request.isolation_level, request.max_wait_ms) = (is_read_committed.into(), 0);
+            request.isolation_level = is_read_committed.into();
+            request.max_wait_ms = 0;
             let Response::Fetch(mut response) = self.call(Request::Fetch(request)) else { unreachable!() };
             let data = response.responses.remove(0).partitions.remove(0);
             let Some(Ok(batch)) = batches(data.records.unwrap_or_default()).next() else {
@@ -57,7 +59,8 @@ impl Node {
 
     /// Returns a table row for each batch on disk.
     pub fn batches(&self) -> Vec<String> {
-        let (disk, mut rows) = (self.cluster.disk(NODE), Vec::new());
+        let disk = self.cluster.disk(NODE);
+        let mut rows = Vec::new();
         for name in disk.list(&format!("{TOPIC}-0")).iter().filter(|name| name.ends_with(".log")) {
             let base: i64 = name.trim_end_matches(".log").parse().expect("Kafka's name of a segment");
             let bytes = disk.read_file(&format!("{TOPIC}-0/{name}")).ok().flatten().expect("it was listed");
@@ -85,8 +88,8 @@ impl Node {
             marker.or(header.is_transactional().then_some("transactional")),
             header.delete_horizon().map(|_| "delete horizon set"),
         ];
-        let (records, notes) =
-            (list(&records(batch, 0), "-"), notes.into_iter().flatten().collect::<Vec<_>>().join(" "));
+        let records = list(&records(batch, 0), "-");
+        let notes = notes.into_iter().flatten().collect::<Vec<_>>().join(" ");
         format!(
             "{}-{} | {records} | {} | {producer} | {notes}",
             header.base_offset,

@@ -119,7 +119,8 @@ impl Topic {
         batch.push(timestamp_ms, None, Some(&[letter; 1_000]), &[]);
         let Request::Produce(mut request) = net::produce(self.id, -1, b"") else { unreachable!() };
         let data = &mut request.topic_data[0].partition_data[0];
-        (data.index, data.records) = (self.partition, Some(batch.build()));
+        data.index = self.partition;
+        data.records = Some(batch.build());
         assert_eq!(
             call!(self, self.leader, Produce, *request).responses[0].partition_responses[0].error_code,
             0
@@ -206,7 +207,8 @@ impl Topic {
             .iter()
             .zip(0..)
             .map(|(offset, n)| first.clone().with_partition(n).with_fetch_offset(*offset));
-        (request.topics[0].partitions, request.max_bytes) = (each.collect(), max_bytes);
+        request.topics[0].partitions = each.collect();
+        request.max_bytes = max_bytes;
         let letters = |data: &fetch_response::PartitionData| {
             let all = batches(data.records.clone().unwrap_or_default());
             result(data.error_code).map(|()| all.map(|batch| char::from(batch.unwrap().bytes[500])).collect())
@@ -227,6 +229,6 @@ impl Topic {
             let first = std::mem::replace(next, *next + run.len() as Offset);
             Some(format!("{}{first}-{}", char::from(run[0]), *next - 1))
         });
-        Vec::from_iter(runs.chain(error)).join(" ")
+        runs.chain(error).collect::<Vec<_>>().join(" ")
     }
 }

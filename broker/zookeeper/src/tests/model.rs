@@ -133,8 +133,8 @@ impl Model {
 
     fn random_fault(&mut self) {
         let world = &mut self.world;
-        let (any, other) =
-            (world.rng.gen_range(0..world.hosts.len()), world.rng.gen_range(0..world.hosts.len()));
+        let any = world.rng.gen_range(0..world.hosts.len());
+        let other = world.rng.gen_range(0..world.hosts.len());
         let server = match world.leader() {
             Some(leader) if world.rng.r#gen() => leader,
             _ => any % world.servers,
@@ -194,7 +194,9 @@ impl Model {
     }
 
     fn check_trace(&self) {
-        let (mut epochs, mut history, mut committed) = (BTreeSet::new(), BTreeMap::new(), 0);
+        let mut epochs = BTreeSet::new();
+        let mut history = BTreeMap::new();
+        let mut committed = 0;
         for (_, _, event) in &self.world.trace {
             match *event {
                 ZooKeeperEvent::RoleChanged { role: ServerRole::Leading, epoch, .. } => {
@@ -255,5 +257,5 @@ fn random_faults_break_no_guarantee() {
             _ => None,
         }));
     }
-    assert_eq!(Vec::from_iter(reached), ["DIFF", "SNAP", "TRUNC", "expiry"]);
+    assert_eq!(reached.into_iter().collect::<Vec<_>>(), ["DIFF", "SNAP", "TRUNC", "expiry"]);
 }

@@ -86,7 +86,8 @@ impl World {
 
     /// Starts a host's server or a new client, unless one is running.
     pub fn start(&mut self, id: usize) {
-        let (host, mut out) = (&mut self.hosts[id], Effects::default());
+        let host = &mut self.hosts[id];
+        let mut out = Effects::default();
         if id >= self.servers && host.client.is_none() {
             let servers = (0..self.servers).map(|server| address(server, Listener::ZooKeeper)).collect();
             host.client = Some(Client::new(servers, SESSION_TIMEOUT, self.rng.r#gen(), self.now));
@@ -94,7 +95,8 @@ impl World {
             let peers = (0..self.servers).map(|peer| (peer as u32, address(peer, Listener::ZooKeeperPeer)));
             let config = ServerConfig::new(id as u32, peers.collect());
             let config = ServerConfig { snap_count: self.snap_count, ..config };
-            let (listener, seed) = (Box::new(|_, _: &_, _: &_, _: &mut _| {}), self.rng.r#gen());
+            let listener = Box::new(|_, _: &_, _: &_, _: &mut _| {});
+            let seed = self.rng.r#gen();
             host.server =
                 Some(Server::boot(config, listener, &mut host.disk, self.now, seed, &mut out).unwrap());
         }
@@ -168,11 +170,17 @@ impl World {
 
     /// Handles the next input before `end`, and returns whether there was one.
     pub fn step(&mut self, end: Instant) -> bool {
-        let deadline = |host: &Host| match (&host.server, &host.client) {
-            _ if host.is_paused => None,
-            _ if !host.mailbox.is_empty() => Some(Instant::ZERO),
-            (Some(server), _) => server.next_deadline(),
-            (_, client) => client.as_ref()?.next_deadline(),
+        let deadline = |host: &Host| {
+            if host.is_paused {
+                None
+            } else if !host.mailbox.is_empty() {
+                Some(Instant::ZERO)
+            } else {
+                match (&host.server, &host.client) {
+                    (Some(server), _) => server.next_deadline(),
+                    (_, client) => client.as_ref()?.next_deadline(),
+                }
+            }
         };
         let due = self.hosts.iter().enumerate().filter_map(|(id, host)| Some((deadline(host)?, id))).min();
         let (due_at, id) = due.unwrap_or((Instant::NEVER, 0));
@@ -202,7 +210,8 @@ impl World {
     }
 
     fn deliver(&mut self, id: usize, input: Input) {
-        let (host, mut out) = (&mut self.hosts[id], Effects::default());
+        let host = &mut self.hosts[id];
+        let mut out = Effects::default();
         match (&mut host.server, &mut host.client) {
             (Some(server), _) => server.step(self.now, input, &mut host.disk, &mut out),
             (_, Some(client)) => client.step(self.now, input, &mut out),
@@ -224,8 +233,8 @@ impl World {
             self.ends.insert(receiver, sender);
             self.transmit(receiver, sender, Input::ConnectionOpened { connection: sender.2 });
         }
-        let (is_open, is_close) =
-            (self.ends.contains_key(&receiver), matches!(input, Input::ConnectionClosed { .. }));
+        let is_open = self.ends.contains_key(&receiver);
+        let is_close = matches!(input, Input::ConnectionClosed { .. });
         if is_open {
             self.hosts[to].mailbox.push_back(input);
         }
@@ -266,8 +275,8 @@ impl World {
     }
 
     fn connect(&mut self, end: End, to: &Address) {
-        let (server, listener): (usize, _) =
-            (to.host.parse().unwrap(), Listener::from_port(to.port).unwrap());
+        let server: usize = to.host.parse().unwrap();
+        let listener = Listener::from_port(to.port).unwrap();
         self.counter += 1;
         let other = (server, self.hosts[server].incarnation, ConnectionId::incoming(self.counter));
         self.ends.insert(end, other);

@@ -11,9 +11,11 @@ const DEPTH_MAX: usize = 128;
 
 /// For each byte value, whether it terminates a word.
 static ENDS_WORD: [bool; 256] = {
-    let (mut table, mut bytes) = ([false; 256], b" ,\n\t\r;\"[](){}".as_slice());
+    let mut table = [false; 256];
+    let mut bytes = b" ,\n\t\r;\"[](){}".as_slice();
     while let [byte, rest @ ..] = bytes {
-        (table[*byte as usize], bytes) = (true, rest);
+        table[*byte as usize] = true;
+        bytes = rest;
     }
     table
 };

@@ -43,9 +43,10 @@ pub fn read(bytes: &[u8], ignores_times: bool) -> Result<History, HistoryError> 
     })?;
     let text = text.trim_start_matches('\u{feff}');
     let mut reader = Reader::new(ignores_times);
-    match text.trim_start_matches(|c: char| c.is_whitespace() || c == '{' || c == '[').starts_with('"') {
-        true => json_lines(text, &mut reader)?,
-        false => edn(text, &mut reader)?,
+    if text.trim_start_matches(|c: char| c.is_whitespace() || c == '{' || c == '[').starts_with('"') {
+        json_lines(text, &mut reader)?;
+    } else {
+        edn(text, &mut reader)?;
     }
     reader.finish()
 }
@@ -70,7 +71,8 @@ fn json_lines(text: &str, reader: &mut Reader) -> Result<(), HistoryError> {
 
 /// Parses EDN operations, given either one after another or in a single vector or list.
 fn edn(text: &str, reader: &mut Reader) -> Result<(), HistoryError> {
-    let (mut edn, mut tape) = (Edn::new(text), Tape::default());
+    let mut edn = Edn::new(text);
+    let mut tape = Tape::default();
     let mut closing = [b"[]", b"()"].into_iter().find(|pair| edn.consume(pair[0])).map(|pair| pair[1]);
     while edn.peek().is_some() {
         if closing.take_if(|bracket| edn.consume(*bracket)).is_some() {

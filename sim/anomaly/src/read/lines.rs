@@ -188,11 +188,12 @@ impl Reader {
         let Some(function) = self.function(word, line) else {
             let mut actions =
                 fields.value.into_iter().flat_map(Item::items).filter_map(|pair| pair.items().next()?.text());
-            return match actions.any(|action| matches!(action, "send" | "poll")) {
-                true => Err(format!(
+            return if actions.any(|action| matches!(action, "send" | "poll")) {
+                Err(format!(
                     "`{word}` is unknown, so its records would be ignored: call it send, poll or txn"
-                )),
-                false => Ok(()),
+                ))
+            } else {
+                Ok(())
             };
         };
         let event = Some(self.names.history.events.len());
@@ -256,7 +257,8 @@ impl Reader {
     }
 
     fn fill(&mut self, op: &mut Op, fields: &Fields<'_>) -> Result<(), &'static str> {
-        let (mut offsets, mut lists) = (fields.offsets, Vec::new());
+        let mut offsets = fields.offsets;
+        let mut lists = Vec::new();
         match op.function {
             Function::Send | Function::Poll | Function::Txn => {
                 fields.value.map(|list| self.names.micro_ops(list, op)).transpose()?;
@@ -295,7 +297,8 @@ impl Reader {
         let is_same =
             invocation.function == op.function || (invocation.sends_or_polls() && op.sends_or_polls());
         if op.invoked.is_some() || !is_same {
-            let (name, line) = (history.text(op.process), history.events[invocation.last_event()].line);
+            let name = history.text(op.process);
+            let line = history.events[invocation.last_event()].line;
             return Err(format!(
                 "client {name} has not completed its operation of line {line}: give each client a unique name, or give \
                  each overlapping operation of one client its own \"call\""

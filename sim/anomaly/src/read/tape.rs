@@ -100,7 +100,8 @@ impl<'a> Item<'a> {
 
     /// Returns the elements of a list.
     pub fn items(self) -> impl Iterator<Item = Item<'a>> {
-        let (mut at, end) = (self.at + 1, self.end());
+        let mut at = self.at + 1;
+        let end = self.end();
         std::iter::from_fn(move || {
             if at >= end {
                 return None;

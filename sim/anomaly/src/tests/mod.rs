@@ -18,7 +18,8 @@ use super::{History, check_history, read};
 /// to, `x` a key, `g3` a generation, and a longer word the operation type. A completion without a pending
 /// invocation gets one just before it. JSON is passed through unchanged.
 fn history(short: &str) -> History {
-    let (mut text, mut open) = (String::new(), std::collections::BTreeSet::new());
+    let mut text = String::new();
+    let mut open = std::collections::BTreeSet::new();
     for op in short.split(';').map(str::trim) {
         if op.starts_with('{') {
             text += &format!("{op}\n");
@@ -49,7 +50,10 @@ fn line(description: &[&str]) -> Value {
                 push("mops", json!(["poll", {key: [[number(&position[1..]), value]]}]))
             }
             (("@", position), _) => line["offsets"] = json!({&position[..1]: number(&position[1..])}),
-            (("g", generation), _) => (line["group"], line["gen"]) = (json!("g"), json!(number(generation))),
+            (("g", generation), _) => {
+                line["group"] = json!("g");
+                line["gen"] = json!(number(generation));
+            }
             ((key, ""), _) => push("keys", json!(key)),
             _ => line["f"] = json!(word),
         }

@@ -28,7 +28,9 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
     let outcome = prop::sample::select(&["ok", "ok", "ok", "fail", "info"][..]);
     let op = (0..3usize, outcome, 1..4usize, prop::collection::vec(micro_op, 0..4));
     prop::collection::vec(op, 1..9).prop_map(|drawn| {
-        let (mut clocks, mut sent, mut ops) = ([0, 1, 2], BTreeMap::new(), Vec::new());
+        let mut clocks = [0, 1, 2];
+        let mut sent = BTreeMap::new();
+        let mut ops = Vec::new();
         for (process, outcome, length, micro_ops) in drawn {
             let start = clocks[process] + 3;
             clocks[process] = start + 3 * length;
@@ -127,8 +129,8 @@ impl Naive {
         let all = self.0.iter().flat_map(|op| op.sends.iter().chain(&op.reads)).map(|seen| seen.0);
         let all: BTreeSet<Record> = all.filter(|record| record.0 == key).collect();
         for &record in &all {
-            let (writer, positions) =
-                (self.0.iter().find(|op| has(&op.sends, record)), self.positions(record));
+            let writer = self.0.iter().find(|op| has(&op.sends, record));
+            let positions = self.positions(record);
             count(counts, "duplicate", positions.len() > 1);
             count(counts, "phantom-read", writer.is_none());
             let Some(writer) = writer else { continue };
@@ -158,7 +160,8 @@ impl Naive {
             count(counts, back, delta < 1);
         };
         for op in &self.0 {
-            let (reads, sends) = (own(&op.reads), own(&op.sends));
+            let reads = own(&op.reads);
+            let sends = own(&op.sends);
             for two in reads.windows(2) {
                 step(Some("int-poll-skip"), "int-nonmonotonic-poll", Some(two[0]), two.last());
             }
@@ -202,7 +205,8 @@ impl Naive {
     }
 
     fn cycles(&self, ww: bool, counts: &mut Counts) {
-        let (all, n) = (self.closure(ww, true, true), self.0.len());
+        let all = self.closure(ww, true, true);
+        let n = self.0.len();
         count(counts, "empty-transaction-graph", !all.concat().contains(&true));
         let component = |a: usize| (0..n).filter(|b| all[a][*b] && all[*b][a]).collect::<Vec<_>>();
         for component in (0..n).map(component).filter(|members| !members.is_empty()).collect::<BTreeSet<_>>()
@@ -231,7 +235,8 @@ proptest! {
     #[test]
     fn the_checker_counts_what_the_definitions_count(ops in ops(), ww in any::<bool>()) {
         let mut history = history(&short(&ops));
-        let (naive, mut counts) = (Naive(ops), Counts::new());
+        let naive = Naive(ops);
+let mut counts = Counts::new();
         for key in ['x', 'y'] {
             naive.records(key, &mut counts);
             naive.sequences(key, &mut counts);

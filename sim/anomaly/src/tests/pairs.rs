@@ -125,7 +125,8 @@ fn jepsen_compatible_mode_has_jepsens_blind_spots() {
 
 #[test]
 fn a_header_permits_only_what_it_explains() {
-    let (lost, aborted) = ("0 ok +x0=a; 0 ok +x1=b; 1 ok x1=b", "0 fail +x0=a; 1 ok x0=a");
+    let lost = "0 ok +x0=a; 0 ok +x1=b; 1 ok x1=b";
+    let aborted = "0 fail +x0=a; 1 ok x0=a";
     for (header, tolerated, verdict, other) in [
         (r#""keys":{"x":{"permits":{"lost":"acks=1"}}}"#, lost, Verdict::Harm, aborted),
         (r#""keys":{"x":{"compacted":true}}"#, lost, Verdict::Pass, aborted),

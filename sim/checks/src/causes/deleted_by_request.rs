@@ -116,7 +116,7 @@ impl Deletions {
             taints.add(taint(Cause::DeletedByRequest(DeletionTarget::Purged), next, end));
             next = end;
         }
-        record_retention(index, (from, to), next, observed, taints);
+        record_retention(index, from, to, next, observed, taints);
     }
 }
 

@@ -18,10 +18,13 @@ fn scope(producer: &ExternalProducer, records: &std::ops::Range<i64>) -> Scope {
 
 /// Returns the cause of a duplicate or a reordering by a retry that no sequence number identifies.
 fn retry_cause(producer: &ExternalProducer) -> Cause {
-    let reason = match producer.acks {
-        _ if producer.is_idempotent => return Cause::SequenceReset(ResetTrigger::External),
-        Acks::All => NotIdempotent::Disabled,
-        weak => NotIdempotent::Acks(weak),
+    let reason = if producer.is_idempotent {
+        return Cause::SequenceReset(ResetTrigger::External);
+    } else {
+        match producer.acks {
+            Acks::All => NotIdempotent::Disabled,
+            weak => NotIdempotent::Acks(weak),
+        }
     };
     Cause::ClientSetting(ClientSetting::NotIdempotent { reason, may_duplicate: true, may_reorder: true })
 }
@@ -105,8 +108,8 @@ impl Detector for ExternalClients {
             }
         }
         for ((log, id), progress) in &external.reads.groups {
-            let (reads, topic) =
-                (Subject::Reads(*log, ReaderClass::Group(id.clone())), &model.log(*log).id.partition.topic);
+            let reads = Subject::Reads(*log, ReaderClass::Group(id.clone()));
+            let topic = &model.log(*log).id.partition.topic;
             if let Some(end) = progress.former_position.max(progress.refused_to)
                 && let Some((event, at)) = model.last_deletion(topic)
             {

@@ -200,7 +200,8 @@ impl Causes {
 
     /// Processes one event. Call it after the model is updated and before the checks run.
     pub fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model) {
-        let (observed, taints) = (Observed { event, step, model }, &mut self.taints);
+        let observed = Observed { event, step, model };
+        let taints = &mut self.taints;
         taints.next_event();
         self.context.outages.observe(observed);
         if let Some(taint) = metadata_lost::quorum_taint(observed) {

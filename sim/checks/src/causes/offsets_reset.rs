@@ -33,7 +33,8 @@ impl Detector for OffsetResets {
         };
         let earlier = 0..event.event as i64;
         for moved in model.offset_moves().iter().rev().take_while(|moved| moved.event == event.event) {
-            let (request, group) = (&*moved.request, &moved.request.group);
+            let request = &*moved.request;
+            let group = &moved.request.group;
             taints.add(taint(request, group_reads(group, moved.log).over(moved.skipped.clone())));
             taints.add(
                 taint(request, Subject::Input(moved.log, group.clone()).over(moved.repeated.clone()))

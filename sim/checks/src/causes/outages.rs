@@ -60,34 +60,42 @@ impl Outages {
         if let Some(change) = &step.partition {
             self.on_partition_changed(change.log, change.before.as_ref(), model);
         }
-        match (&event.data, event.host) {
-            _ if step.fault.is_some() => self.update_all(model),
-            (EventData::World(data), Some(host)) if model.is_server(host) => {
-                self.on_server_event(data, host, model)
-            }
-            (EventData::World(_), _) => {}
-            (EventData::Node(Observation::LogDirFailed { .. }), Some(host)) => {
-                self.has_failed_log_dir = true;
-                self.on_error(host, model);
-                self.update_all(model);
-            }
-            (EventData::Node(Observation::IsrCommitted { .. }), _) if model.cluster().is_zookeeper_mode() => {
-                if let Some(log) = step.log {
-                    self.update(log, model);
+        if step.fault.is_some() {
+            self.update_all(model);
+        } else {
+            match (&event.data, event.host) {
+                (EventData::World(data), Some(host)) if model.is_server(host) => {
+                    self.on_server_event(data, host, model)
                 }
-                return;
+                (EventData::World(_), _) => {}
+                (EventData::Node(Observation::LogDirFailed { .. }), Some(host)) => {
+                    self.has_failed_log_dir = true;
+                    self.on_error(host, model);
+                    self.update_all(model);
+                }
+                (EventData::Node(Observation::IsrCommitted { .. }), _)
+                    if model.cluster().is_zookeeper_mode() =>
+                {
+                    if let Some(log) = step.log {
+                        self.update(log, model);
+                    }
+                    return;
+                }
+                _ if step.started_serving.is_some() => self.update_all(model),
+                (
+                    EventData::Node(
+                        Observation::ControllerActive { .. }
+                        | Observation::ZkMode(ZkModeEvent::WriteAbandoned { .. })
+                        | Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { .. }),
+                    ),
+                    _,
+                ) => self.update_all(model),
+                (
+                    EventData::Client(HistoryEvent::Bootstrap { .. } | HistoryEvent::BrokersKnown { .. }),
+                    _,
+                ) => {}
+                _ => return,
             }
-            _ if step.started_serving.is_some() => self.update_all(model),
-            (
-                EventData::Node(
-                    Observation::ControllerActive { .. }
-                    | Observation::ZkMode(ZkModeEvent::WriteAbandoned { .. })
-                    | Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { .. }),
-                ),
-                _,
-            ) => self.update_all(model),
-            (EventData::Client(HistoryEvent::Bootstrap { .. } | HistoryEvent::BrokersKnown { .. }), _) => {}
-            _ => return,
         }
         let is_cut_off = |host| network_faults(model).any(|fault| fault.targets.contains(&host));
         self.bootstrap_waits.update(is_cut_off, model);

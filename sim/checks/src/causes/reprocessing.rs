@@ -33,7 +33,7 @@ impl Detector for Reprocessing {
                 rewound_after_loss(name, partition, *offset, observed, taints)
             }
             HistoryEvent::Stream(StreamEvent::RestoredTo { changelog, end, by }) => {
-                restored_from_stale_leader(name, changelog, (*end, *by), observed)
+                restored_from_stale_leader(name, changelog, *end, *by, observed)
             }
             _ => None,
         };
@@ -93,7 +93,8 @@ fn rewound_after_loss(
 fn restored_from_stale_leader(
     name: &str,
     changelog: &TopicPartition,
-    (end, by): (Offset, NodeId),
+    end: Offset,
+    by: NodeId,
     Observed { event, model, .. }: Observed<'_>,
 ) -> Option<Taint> {
     let index = model.log_of(changelog)?;
@@ -127,7 +128,8 @@ fn zombie_writes(spec: &StreamSpec, records: &StreamRecords, model: &Model) -> V
             rows.insert(((log, Offset::MAX), *id), record);
         }
     }
-    let (mut newest_owners, mut taints) = (BTreeMap::new(), Vec::new());
+    let mut newest_owners = BTreeMap::new();
+    let mut taints = Vec::new();
     for (((log, _), id), record) in rows {
         let newest = newest_owners.entry((log, record.output.task)).or_insert(record.owner);
         *newest = record.owner.max(*newest);

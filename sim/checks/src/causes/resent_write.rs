@@ -26,9 +26,10 @@ impl Behaviour for AbandonedWrite {
     }
 
     fn text(&self) -> String {
-        let effect = match self.is_first_state {
-            true => "no broker leads the new partition",
-            false => "the leader cannot change the ISR",
+        let effect = if self.is_first_state {
+            "no broker leads the new partition"
+        } else {
+            "the leader cannot change the ISR"
         };
         let reason = "the controller did not recognise a write that it had sent to ZooKeeper twice (a defect \
         of Kafka 3.9)";

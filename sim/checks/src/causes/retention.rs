@@ -64,7 +64,8 @@ impl Behaviour for RetentionRule {
 /// Records how much of the deletion of `from..to` retention covers, from offset `next` on.
 pub fn record_retention(
     index: usize,
-    (from, to): (Offset, Offset),
+    from: Offset,
+    to: Offset,
     mut next: Offset,
     Observed { event, model, .. }: Observed<'_>,
     taints: &mut Taints,
@@ -86,7 +87,7 @@ fn retention(
     model: &Model,
     value: fn(&broker::config::TopicConfig) -> i64,
 ) -> Option<i64> {
-    let configs = Vec::from_iter(model.topic_configs_on(host, &log.id.partition.topic, model.now()));
+    let configs: Vec<_> = model.topic_configs_on(host, &log.id.partition.topic, model.now()).collect();
     let deletes = configs.iter().any(|config| config.cleanup_policy.deletes);
     configs.into_iter().map(value).filter(|value| deletes && *value >= 0).min()
 }

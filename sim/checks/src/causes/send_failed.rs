@@ -38,7 +38,7 @@ pub fn observe(observed: Observed<'_>, outages: &Outages, taints: &mut Taints) -
         HistoryEvent::Refused { value, error, bytes, .. } => {
             let producer = model.config().producer_of(*value)?;
             let delay = delay(producer, None, model.client(host).last_sent_at, outages, model);
-            (error, client_side_limit(host, (*value, *bytes), *error, delay, model)?)
+            (error, client_side_limit(host, *value, *bytes, *error, delay, model)?)
         }
         _ => return None,
     };
@@ -56,7 +56,8 @@ fn refusal(
     observed: Observed<'_>,
 ) -> Option<Limit> {
     let model = observed.model;
-    let (code, limits) = (error.code()?, &model.config().producer_of(last)?.limits);
+    let code = error.code()?;
+    let limits = &model.config().producer_of(last)?.limits;
     if !error.is_retriable() && model.client(host).was_injected_into(code, last) {
         return Some(Limit::Injected);
     }
@@ -168,7 +169,8 @@ fn delay(
     if !logs.is_empty() && logs.iter().all(|log| model.log(*log).is_deleted) {
         return Some(Delay::TopicDeleted);
     }
-    let (period, needs_isr) = ((since, model.now()), producer.acks == Acks::All);
+    let period = (since, model.now());
+    let needs_isr = producer.acks == Acks::All;
     let half = (model.now() - since) / 2;
     // Another broker in the list helps only if the partitions accept writes.
     let is_served =
@@ -189,7 +191,8 @@ fn delay(
 /// Returns the limit for which the producer itself may refuse a record.
 fn client_side_limit(
     host: HostId,
-    (value, bytes): (Value, Option<u64>),
+    value: Value,
+    bytes: Option<u64>,
     error: ClientError,
     delay: Option<Delay>,
     model: &Model,

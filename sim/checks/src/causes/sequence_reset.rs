@@ -74,7 +74,8 @@ pub struct Sequences {
 /// flight to a partition, starting at `refused` if that is earlier.
 fn taint_in_flight(
     cause: Cause,
-    (host, partition): (HostId, &TopicPartition),
+    host: HostId,
+    partition: &TopicPartition,
     refused: Option<Value>,
     observed: Observed<'_>,
     taints: &mut Taints,
@@ -125,13 +126,14 @@ fn on_first_batch_overtaken(
     };
     for &host in owners.iter().filter(|host| has_deletions || !is_transactional(**host)) {
         let cause = Cause::SequenceReset(ResetTrigger::FirstBatchOvertaken);
-        taint_in_flight(cause, (host, &model.log(log).id.partition), None, observed, taints);
+        taint_in_flight(cause, host, &model.log(log).id.partition, None, observed, taints);
     }
 }
 
 impl Detector for Sequences {
     fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
-        let (branch, failure) = (context.branch, context.failure.as_ref());
+        let branch = context.branch;
+        let failure = context.failure.as_ref();
         let Observed { event, step, model } = observed;
         if let (Some(branch), Some(log), Some(fork)) = (branch, step.log, &step.fork) {
             let batches = model.log(log).discarded_batches(fork).filter(|batch| batch.producer_id >= 0);
@@ -152,8 +154,8 @@ impl Detector for Sequences {
             }
             (EventData::Node(_), Some(log)) => on_records_removed(log, observed, taints),
             (EventData::Client(HistoryEvent::OutOfSequence { partition, first, identity, by }), _) => {
-                if let Some(cause) = self.reset_cause(partition, (*first, *identity), *by, observed, taints) {
-                    taint_in_flight(cause, (host, partition), Some(*first), observed, taints);
+                if let Some(cause) = self.reset_cause(partition, *first, *identity, *by, observed, taints) {
+                    taint_in_flight(cause, host, partition, Some(*first), observed, taints);
                 }
             }
             // A batch that expires leaves the later sequences alone; one that fails with a broker's error
@@ -164,7 +166,8 @@ impl Detector for Sequences {
                 let Some(failure) = failure else { return };
                 taint_in_flight(
                     reset_after(failure),
-                    (host, partition),
+                    host,
+                    partition,
                     values.first().copied(),
                     observed,
                     taints,
@@ -198,8 +201,8 @@ impl Sequences {
         if batch.base_sequence < 0 {
             return;
         }
-        let (model, identity) =
-            (observed.model, (batch.producer_id, batch.producer_epoch, batch.base_sequence));
+        let model = observed.model;
+        let identity = (batch.producer_id, batch.producer_epoch, batch.base_sequence);
         let recent = self.recent.entry((log, batch.producer_id)).or_default();
         let owners = self.owners.entry(batch.producer_id).or_default();
         let is_in_log = |appended: &&Appended| {
@@ -223,7 +226,8 @@ impl Sequences {
             }
         }
         for owner in owners.iter() {
-            let (partition, now) = (&model.log(log).id.partition, model.now());
+            let partition = &model.log(log).id.partition;
+            let now = model.now();
             if let Some([(first, sent_at), (last, _)]) = model.client(*owner).pending(partition)
                 && model
                     .config()
@@ -237,7 +241,9 @@ impl Sequences {
         while recent.back().is_some_and(|last| last.identity >= identity) {
             recent.pop_back();
         }
-        let (offset, epoch, max_timestamp) = (batch.base_offset, batch.leader_epoch, batch.max_timestamp);
+        let offset = batch.base_offset;
+        let epoch = batch.leader_epoch;
+        let max_timestamp = batch.max_timestamp;
         recent.push_back(Appended { identity, offset, epoch, max_timestamp, event: observed.event.event });
         if recent.len() > RECENT_BATCHES {
             recent.pop_front();
@@ -250,7 +256,8 @@ impl Sequences {
     fn reset_cause(
         &self,
         partition: &TopicPartition,
-        (first, identity): (Value, BatchIdentity),
+        first: Value,
+        identity: BatchIdentity,
         by: NodeId,
         observed: Observed<'_>,
         taints: &Taints,
@@ -315,7 +322,7 @@ impl Sequences {
             self.stale_metadata.push((host, topic.to_owned()));
             let cause = reset_after(&Cause::TopicReplaced(ReplacedTopic(topic.into(), Carryover::Offset)));
             for log in logs() {
-                taint_in_flight(cause.clone(), (host, &log.id.partition), None, observed, taints);
+                taint_in_flight(cause.clone(), host, &log.id.partition, None, observed, taints);
             }
         }
     }
@@ -343,7 +350,7 @@ fn on_producer_expired(
             let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
             taints.add(Taint::new(cause.clone(), scope, observed.event.event));
         }
-        taint_in_flight(cause.clone(), (host, partition), None, observed, taints);
+        taint_in_flight(cause.clone(), host, partition, None, observed, taints);
     }
 }
 
@@ -364,7 +371,7 @@ fn on_records_removed(log: usize, observed: Observed<'_>, taints: &mut Taints) {
     for host in active_writers(&partition.topic, model) {
         let acked = model.client(host).acked.get(partition);
         if acked.is_none_or(|acked| acked.log != Some(log) || acked.offset + 1 < to) {
-            taint_in_flight(cause.clone(), (host, partition), None, observed, taints);
+            taint_in_flight(cause.clone(), host, partition, None, observed, taints);
         }
     }
 }

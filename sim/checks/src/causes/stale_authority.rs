@@ -77,7 +77,7 @@ impl Detector for StaleResponses {
             EventData::Client(HistoryEvent::OffsetsFetched { group, by, sent_at, offsets })
                 if model.config().has_groups() =>
             {
-                on_offset_fetch(group, (*by, *sent_at), offsets, observed, taints)
+                on_offset_fetch(group, *by, *sent_at, offsets, observed, taints)
             }
             _ => {}
         }
@@ -91,7 +91,8 @@ fn stale_end_offset_taint(
     end: Offset,
     Observed { event, model, .. }: Observed<'_>,
 ) -> Option<Taint> {
-    let (client, leader) = (event.host?, model.leader_of(log));
+    let client = event.host?;
+    let leader = model.leader_of(log);
     let started = model.client(client).started;
     let mut stale =
         log.replicas.iter().filter(|(host, replica)| Some(**host) != leader && replica.led_until >= started);
@@ -106,7 +107,8 @@ fn stale_end_offset_taint(
 /// `findings/deposed-coordinator-doubles.sh`).
 fn on_offset_fetch(
     group: &Arc<str>,
-    (by, requested_at): (NodeId, Instant),
+    by: NodeId,
+    requested_at: Instant,
     offsets: &[(TopicPartition, Option<Offset>)],
     observed: Observed<'_>,
     taints: &mut Taints,

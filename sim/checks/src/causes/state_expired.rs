@@ -158,7 +158,8 @@ impl ExpiredState {
 /// Records the tombstones that the cleaner has removed as the last record of their keys. `tombstones-seen`
 /// checks the time.
 fn expire_tombstones(index: usize, Observed { event, step, model }: Observed<'_>, taints: &mut Taints) {
-    let (log, subject) = (model.log(index), Subject::Tombstones(index));
+    let log = model.log(index);
+    let subject = Subject::Tombstones(index);
     let configs = model.past_topic_configs(&log.id.partition.topic).iter();
     let Some(ms) = configs.map(|config| config.delete_retention_ms).min() else { return };
     if model.config().has_external_clients {

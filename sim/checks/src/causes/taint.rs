@@ -112,8 +112,8 @@ impl Taint {
     }
 
     fn extend(&mut self, next: &Taint) {
-        let (end, last) =
-            (self.scope.range.end, self.extensions.last().map_or(self.opened, |(event, _)| *event));
+        let end = self.scope.range.end;
+        let last = self.extensions.last().map_or(self.opened, |(event, _)| *event);
         if next.scope.range.end > end {
             if next.opened > last {
                 self.extensions.push((next.opened, end));
@@ -136,7 +136,8 @@ impl Taint {
 
     /// Returns whether `next` only extends this taint's range.
     fn is_extended_by(&self, next: &Taint) -> bool {
-        let (own, other) = (&self.scope, &next.scope);
+        let own = &self.scope;
+        let other = &next.scope;
         own.range.start <= other.range.start
             && other.range.start <= own.range.end
             && (other.range.start < own.range.end || !self.is_per_producer())

@@ -75,12 +75,7 @@ impl Detector for Tiered {
         let Observed { event, step, model } = observed;
         let Some((data, index, host)) = step.replica_event(event) else { return };
         if let Observation::Tiered(tiered) = data {
-            return self.0.entry(index).or_default().on_change(
-                (index, host),
-                &tiered.change,
-                observed,
-                taints,
-            );
+            return self.0.entry(index).or_default().on_change(index, host, &tiered.change, observed, taints);
         }
         let Some(state) = self.0.get_mut(&index) else { return };
         match data {
@@ -138,7 +133,8 @@ impl Tiered {
 impl TieredLog {
     fn on_change(
         &mut self,
-        (index, host): (usize, HostId),
+        index: usize,
+        host: HostId,
         change: &TieredChange,
         observed: Observed<'_>,
         taints: &mut Taints,
@@ -148,7 +144,7 @@ impl TieredLog {
             TieredChange::HighestUploaded { offset } => {
                 _ = self.highest.insert(host, (self.upload_end - 1).min(*offset))
             }
-            TieredChange::Disabled => self.on_disabled((index, host), observed, taints),
+            TieredChange::Disabled => self.on_disabled(index, host, observed, taints),
             TieredChange::Recorded(segment, _) => {
                 if let Some(metadata) = metadata_log(index, observed.model) {
                     self.recorded.insert(segment.offsets.start, observed.model.log(metadata).committed.end());
@@ -158,10 +154,10 @@ impl TieredLog {
                 }
             }
             TieredChange::LocalDeleted { offsets } => {
-                self.on_local_deletion((index, host), offsets, observed.model, taints)
+                self.on_local_deletion(index, host, offsets, observed.model, taints)
             }
             TieredChange::Read { segment, offsets } => {
-                on_read((index, host), segment, offsets, observed, taints)
+                on_read(index, host, segment, offsets, observed, taints)
             }
             _ => {}
         }
@@ -169,7 +165,8 @@ impl TieredLog {
 
     fn on_disabled(
         &mut self,
-        (index, host): (usize, HostId),
+        index: usize,
+        host: HostId,
         Observed { event, model, .. }: Observed<'_>,
         taints: &mut Taints,
     ) {
@@ -212,7 +209,8 @@ impl TieredLog {
 
     fn on_local_deletion(
         &self,
-        (index, host): (usize, HostId),
+        index: usize,
+        host: HostId,
         offsets: &Range<Offset>,
         model: &Model,
         taints: &mut Taints,
@@ -244,7 +242,8 @@ impl TieredLog {
 
 /// Records a read that begins in the broker's history and continues into a discarded branch.
 fn on_read(
-    (index, host): (usize, HostId),
+    index: usize,
+    host: HostId,
     segment: &RemoteSegment,
     offsets: &Range<Offset>,
     Observed { event, model, .. }: Observed<'_>,

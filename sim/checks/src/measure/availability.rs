@@ -200,7 +200,8 @@ impl AvailabilityTracker {
     pub fn failed(&mut self, producer: HostId, values: &[Value], at: Instant, is_unrelated: bool) {
         let first = self.complete(producer, values, at);
         if !is_unrelated {
-            (self.failed_at, self.failed) = (at, self.failed.into_iter().chain(first).min());
+            self.failed_at = at;
+            self.failed = self.failed.into_iter().chain(first).min();
             self.producer_recovered_at = None;
         }
         if self.waiting.values().all(InFlightRecords::is_empty) {
@@ -245,7 +246,8 @@ impl AvailabilityTracker {
 
     /// Records a delivery to a consumer that takes no processing time.
     pub fn read(&mut self, at: Instant, partition: &TopicPartition, model: &Model) {
-        let (last, transaction) = (self.read_at.replace(at), self.longest_transaction.take());
+        let last = self.read_at.replace(at);
+        let transaction = self.longest_transaction.take();
         let open_transaction_time = std::mem::take(&mut self.open_transaction_time);
         let Some(since) = self.unread_since.take().map(|since| since.max(last.unwrap_or(since))) else {
             return;
@@ -287,7 +289,7 @@ impl AvailabilityTracker {
         let mut first = None;
         self.waiting.get_mut(&producer)?.remove(values, &mut |sent, _| first = earliest(first, Some(sent)));
         let sent = first?;
-        self.producer_waits.waited(producer, (sent, at), self.succeeded_at);
+        self.producer_waits.waited(producer, sent, at, self.succeeded_at);
         Some(sent)
     }
 
@@ -295,7 +297,7 @@ impl AvailabilityTracker {
     pub fn on_producer_stopped(&mut self, producer: HostId, at: Instant) {
         let oldest = self.waiting.remove(&producer).and_then(|records| records.oldest());
         if let Some(sent) = oldest {
-            self.producer_waits.waited(producer, (sent, at), self.succeeded_at);
+            self.producer_waits.waited(producer, sent, at, self.succeeded_at);
             if at - sent >= STALL_THRESHOLD + self.linger {
                 self.abandon_stalled(sent, at);
             }
@@ -308,7 +310,8 @@ impl AvailabilityTracker {
     /// Counts the outage of records that get no response any more. It ends now, unless others still wait.
     fn abandon_stalled(&mut self, sent: Instant, at: Instant) {
         if self.oldest_pending_send().is_some() {
-            (self.failed, self.failed_at) = (earliest(self.failed, Some(sent)), at);
+            self.failed = earliest(self.failed, Some(sent));
+            self.failed_at = at;
             return;
         }
         let interrupted = self.interrupted;
@@ -386,11 +389,12 @@ impl AvailabilityTracker {
         self.close(if has_recovered { self.recovery() } else { at }, self.oldest_pending_send());
         for (producer, records) in &self.waiting {
             if let Some(sent) = records.oldest() {
-                self.producer_waits.waited(*producer, (sent, at), self.succeeded_at);
+                self.producer_waits.waited(*producer, sent, at, self.succeeded_at);
             }
         }
         let of_producers = self.producer_waits.windows(&self.availability.windows, self.linger, model);
         self.availability.windows.extend(of_producers);
-        (self.waiting, self.failed) = (VecMap::new(), None);
+        self.waiting = VecMap::new();
+        self.failed = None;
     }
 }

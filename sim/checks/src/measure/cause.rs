@@ -32,10 +32,17 @@ impl FailoverCauses {
     /// by itself.
     pub fn of(&self, host: HostId, firings: &Firings) -> Option<(String, Instant)> {
         let down = self.down_since.get(&host);
-        let firing = firings.of(host).rfind(|firing| match down {
-            _ if Self::INSTANT_FAULTS.contains(&firing.kind) => false,
-            Some((since, _)) => firing.start.event <= *since && firing.end.is_none_or(|end| end >= *since),
-            None => firing.end.is_none() && firing.kind != FaultType::RollingRestart,
+        let firing = firings.of(host).rfind(|firing| {
+            if Self::INSTANT_FAULTS.contains(&firing.kind) {
+                false
+            } else {
+                match down {
+                    Some((since, _)) => {
+                        firing.start.event <= *since && firing.end.is_none_or(|end| end >= *since)
+                    }
+                    None => firing.end.is_none() && firing.kind != FaultType::RollingRestart,
+                }
+            }
         })?;
         // A rolling restart takes effect on each host when that host goes down.
         let at = if firing.kind == FaultType::RollingRestart { down?.1 } else { firing.start.at };

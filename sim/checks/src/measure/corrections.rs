@@ -22,7 +22,8 @@ impl Measurements {
         for partition in self.availability.values_mut() {
             partition.windows.retain(|window| window.to_us <= at.0);
             if partition.unreadable_from_us + partition.unreadable_us > at.0 {
-                (partition.unreadable_us, partition.unreadable_reason) = (0, None);
+                partition.unreadable_us = 0;
+                partition.unreadable_reason = None;
                 partition.is_unreadable_at_end = false;
             }
         }
@@ -59,8 +60,10 @@ impl Measurements {
             let is_of_verifier =
                 config.is_read_by_groups(topic) && has_separate_read_outage(partition) && !is_of_cluster;
             if is_changelog || is_of_verifier {
-                (partition.unreadable_us, partition.unreadable_from_us) = (0, 0);
-                (partition.unreadable_reason, partition.is_unreadable_at_end) = (None, false);
+                partition.unreadable_us = 0;
+                partition.unreadable_from_us = 0;
+                partition.unreadable_reason = None;
+                partition.is_unreadable_at_end = false;
             }
         }
     }
@@ -111,7 +114,7 @@ fn read_outage_reason(log: usize, partition: &Availability, outages: &Outages) -
     if !has_separate_read_outage(partition) || partition.unreadable_reason.is_some() {
         return None;
     }
-    let (from, length) =
-        (Instant(partition.unreadable_from_us), Duration::from_micros(partition.unreadable_us));
+    let from = Instant(partition.unreadable_from_us);
+    let length = Duration::from_micros(partition.unreadable_us);
     main_cause(&outages.durations([log], (from, from + length), true), length * 2)
 }

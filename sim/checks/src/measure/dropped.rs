@@ -30,7 +30,7 @@ pub(super) fn count(
             (DropKind::Unsent, unsent(host, values, model))
         }
         EventData::Node(Observation::SegmentsExpired { log, segments }) => {
-            let ages = Vec::from_iter(segments.iter().map(|segment| (segment.end, segment.age_ms)));
+            let ages: Vec<_> = segments.iter().map(|segment| (segment.end, segment.age_ms)).collect();
             (
                 DropKind::ExpiredEarly,
                 model.index_of(log).and_then(|log| expired_early(log, &ages, times, model)),
@@ -49,7 +49,9 @@ pub(super) fn count(
     match totals.iter_mut().find(|total| total.kind == kind && total.topic == topic) {
         Some(total) => total.count += count,
         None => {
-            let (t_us, event, node) = (event.at.0, event.event, model.name(host));
+            let t_us = event.at.0;
+            let event = event.event;
+            let node = model.name(host);
             totals.push(DroppedRecords { kind, topic, count, t_us, event, node, reason });
         }
     }
@@ -57,7 +59,8 @@ pub(super) fn count(
 
 fn unsent(host: HostId, values: &[Value], model: &Model) -> Option<Found> {
     let producer = model.config().producer_of(*values.first()?)?;
-    let (name, linger) = (model.name(host), producer.limits.linger.as_millis());
+    let name = model.name(host);
+    let linger = producer.limits.linger.as_millis();
     let reason = match model.logs_of(&producer.topic).find(|log| !log.is_deleted && !model.is_writable(log)) {
         Some(log) => format!("{name} ended without a flush while {} accepted no writes", log.id.partition),
         None => format!("{name} ended without a flush (linger.ms={linger})"),
@@ -67,7 +70,8 @@ fn unsent(host: HostId, values: &[Value], model: &Model) -> Option<Found> {
 
 /// Returns the end and the age in milliseconds of each remote segment that a broker expires, in order.
 fn remote_ages(log: usize, to: Offset, host: HostId, model: &Model) -> Vec<(Offset, i64)> {
-    let (log, mut ages) = (model.log(log), Vec::new());
+    let log = model.log(log);
+    let mut ages = Vec::new();
     for segment in log.remote.segments.values().map(|known| &known.segment) {
         if (log.start + 1..=to).contains(&segment.offsets.end) {
             ages.push((segment.offsets.end, model.wall_clock_ms(host) - segment.max_timestamp));
@@ -85,7 +89,8 @@ fn expired_early(
     times: &CommitTimes,
     model: &Model,
 ) -> Option<Found> {
-    let (log, now) = (model.log(index), model.now());
+    let log = model.log(index);
+    let now = model.now();
     let topic = &log.id.partition.topic;
     let ms =
         model.topic_configs(topic).iter().map(|config| config.retention_ms).filter(|ms| *ms >= 0).min()?;

@@ -28,7 +28,8 @@ fn waits(sites: &SiteModel, flow: &Flow, copied: &CopiedPartition) -> Vec<(Insta
     let first_fault = flow.interruptions.first_fault_at.unwrap_or(Instant::NEVER);
     let period = firsts.min().unwrap_or(Instant::ZERO).min(first_fault)..=end.unwrap_or(Instant::NEVER);
     // A record that never arrives has waited until the flow went past it.
-    let (mut next_copy, mut waits) = (end, Vec::new());
+    let mut next_copy = end;
+    let mut waits = Vec::new();
     for record in copied.records.iter().rev().filter(|record| record.is_durable) {
         next_copy = record.copied_at.or(next_copy);
         waits.extend(record.waiting_since.filter(|since| period.contains(since)).zip(next_copy));

@@ -297,7 +297,7 @@ impl Meter {
                 }
             }
             HistoryEvent::Acked { partition, acks, base_offset, values, .. } => {
-                self.on_acked(host, partition, (*acks, *base_offset), values, model, observer)
+                self.on_acked(host, partition, *acks, *base_offset, values, model, observer)
             }
             HistoryEvent::Polled { partition, records, .. } => {
                 let Some(tracker) = self.partitions.get_mut(partition) else { return };
@@ -317,7 +317,8 @@ impl Meter {
         &mut self,
         host: HostId,
         partition: &TopicPartition,
-        (acks, base_offset): (Acks, Option<Offset>),
+        acks: Acks,
+        base_offset: Option<Offset>,
         values: &[Value],
         model: &Model,
         observer: &mut dyn MeterObserver,

@@ -34,15 +34,16 @@ impl ProducerWaits {
 
     /// Records that records have waited from `sent` until `to`. `served_at` is the time of the partition's last
     /// successful write.
-    pub fn waited(&mut self, producer: HostId, (sent, to): (Instant, Instant), served_at: Option<Instant>) {
+    pub fn waited(&mut self, producer: HostId, sent: Instant, to: Instant, served_at: Option<Instant>) {
         let Some(earliest) = self.counted_from.get(&producer).copied().unwrap_or(Some(sent)) else { return };
         let from = sent.max(earliest);
         match self.waits.get_mut(&producer).and_then(|waits| waits.last_mut()) {
             Some((_, end)) if from < *end => *end = to,
-            _ if to >= from + TOLERANCE && served_at > Some(from) => {
-                self.waits.entry(producer).or_default().push((from, to))
+            _ => {
+                if to >= from + TOLERANCE && served_at > Some(from) {
+                    self.waits.entry(producer).or_default().push((from, to))
+                }
             }
-            _ => {}
         }
     }
 
@@ -55,7 +56,8 @@ impl ProducerWaits {
                     |window: &Window| window.to_us.min(to_us).saturating_sub(window.from_us.max(from_us));
                 let explained = outages.iter().map(overlap).max().unwrap_or(0);
                 if to_us - from_us - explained >= micros(TOLERANCE + linger) {
-                    let (producer, reason) = (Some(model.name(*producer)), "no answer".to_owned());
+                    let producer = Some(model.name(*producer));
+                    let reason = "no answer".to_owned();
                     windows.push(Window { from_us, to_us, producer, reason, ..Window::default() });
                 }
             }

@@ -8,7 +8,8 @@ use crate::fixture::*;
 /// Returns a trace in which successive leaders acknowledge one record at offsets 0 and 1, without a retry.
 fn acknowledged_twice(is_overwritten: bool) -> TraceBuilder {
     let mut trace = TraceBuilder::started(config().with_producer(|producer| {
-        (producer.acks, producer.not_idempotent) = (Acks::Leader, Some(NotIdempotent::Disabled));
+        producer.acks = Acks::Leader;
+        producer.not_idempotent = Some(NotIdempotent::Disabled);
     }));
     let followers: &[u32] = if is_overwritten { &[] } else { &[1] };
     trace.write(0, followers, batch(0, 1, 0, 1)).ack_as(Acks::Leader, 0, values(1..2));

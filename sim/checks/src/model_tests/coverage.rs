@@ -20,8 +20,10 @@ fn events_are_counted() {
         .crash(2, CrashMode::Process)
         .world(1, WorldEvent::Paused);
     trace.fire("f", FaultType::Partition, &[0]);
-    let (fault, message) = ("f".to_owned(), "Fetch response".to_owned());
-    let (from, to) = (HostId(0), HostId(1));
+    let fault = "f".to_owned();
+    let message = "Fetch response".to_owned();
+    let from = HostId(0);
+    let to = HostId(1);
     trace.world(1, WorldEvent::MessageHeld { fault: fault.clone(), message: message.clone(), from, to });
     trace.world(1, WorldEvent::MessageDropped { fault, message, from, to });
     for reason in [ExitReason::ControlledShutdown, ExitReason::fatal("disk failure")] {

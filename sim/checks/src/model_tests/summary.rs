@@ -22,8 +22,8 @@ fn written(recent_records: i64, interval_ms: u64) -> TraceBuilder {
     config.plan.faults.clear();
     let mut trace = TraceBuilder::started(CheckerConfig { recent_records: Some(recent_records), ..config });
     for batch in batches() {
-        let (base, records) =
-            (batch.base_offset, values(batch.base_offset as u64..batch.last_offset as u64 + 1));
+        let base = batch.base_offset;
+        let records = values(batch.base_offset as u64..batch.last_offset as u64 + 1);
         trace.write(0, &[1, 2], batch).commit(0, 0, base, base + 2);
         for host in [1, 2] {
             trace.high_watermark(host, base, base + 2, base + 2, None);
@@ -57,7 +57,8 @@ fn a_quiet_log_is_summarised_after_hours_and_a_duplicate_is_still_found() {
 #[test]
 fn an_old_batch_that_changed_during_recovery_is_found() {
     for (crc, expected) in [(1, Outcome::Held), (2, Outcome::Violated)] {
-        let (mut trace, mut batches) = (long(), batches());
+        let mut trace = long();
+        let mut batches = batches();
         batches[3].crc = crc;
         trace.crash(1, CrashMode::Process).open(1, 1, &batches);
         assert_eq!(trace.outcome("recovery-is-prefix"), expected);
@@ -72,7 +73,8 @@ fn wrong_producer_state_is_found_after_a_reopened_log_was_summarised_again() {
         base_sequence: batch.base_offset as i32,
         ..*batch
     };
-    let (batches, log_end) = (Vec::from_iter(batches().iter().map(with_producer)), 2 * BATCHES);
+    let batches: Vec<_> = batches().iter().map(with_producer).collect();
+    let log_end = 2 * BATCHES;
     let states = |last_offset| {
         let last_sequence = last_offset as i32;
         let state = ProducerSummary { producer_id: 7, producer_epoch: 0, last_sequence, last_offset };
@@ -89,7 +91,8 @@ fn wrong_producer_state_is_found_after_a_reopened_log_was_summarised_again() {
 #[test]
 fn an_old_batch_that_is_fetched_again_with_other_content_is_found() {
     for (crc, expected) in [(1, Outcome::Held), (2, Outcome::Violated)] {
-        let (mut trace, mut batches) = (long(), batches());
+        let mut trace = long();
+        let mut batches = batches();
         batches[3].crc = crc;
         trace.crash(1, CrashMode::Wipe).open(1, 1, &[]);
         for batch in batches {

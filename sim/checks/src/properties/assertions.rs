@@ -51,7 +51,8 @@ mod tests {
         let mut trace = TraceBuilder::started(config());
         let message = "broker invariant broken: isr is empty (isr.rs:7:1)".to_owned();
         trace.world(1, WorldEvent::Stopped { kind: StopKind::Panic { message } });
-        let (at, result) = (trace.at(), trace.verdict("broker-invariants"));
+        let at = trace.at();
+        let result = trace.verdict("broker-invariants");
         let violation = &result.violations[0];
         assert_eq!((result.count, violation.host, violation.at), (1, Some(HostId(1)), at));
         assert!(

@@ -158,7 +158,8 @@ impl Check for MetadataLogMatching {
         if !self.reported.insert(host) {
             return;
         }
-        let (name, other) = (model.name(host), model.name(other));
+        let name = model.name(host);
+        let other = model.name(other);
         let summary =
             format!("{name}: {description} offset {offset} of the metadata log differs from that of {other}");
         let log = model.metadata_log().map(|(log, _)| log);

@@ -60,7 +60,8 @@ impl ThrottlingLegal {
         let &Observation::QuotaChecked { ref client_id, quota, bytes, throttle_time } = observation else {
             return None;
         };
-        let (config, ms) = (model.config(), throttle_time.as_millis() as u64);
+        let config = model.config();
+        let ms = throttle_time.as_millis() as u64;
         let Some(rate) = model.lowest_quota(broker, client_id, quota, model.now()) else {
             return if ms > 0 { Some(format!("throttles {client_id}, which has no {quota}")) } else { None };
         };
@@ -135,7 +136,8 @@ mod tests {
 
     #[test]
     fn a_raised_or_removed_quota_applies_until_the_broker_has_fetched_the_change() {
-        let (quota, throttle_time) = (QuotaKey::ConsumerByteRate.name(), Duration::from_secs(2));
+        let quota = QuotaKey::ConsumerByteRate.name();
+        let throttle_time = Duration::from_secs(2);
         for (rate, broker, expected) in [(9_000, 0, Violated), (0, 0, Violated), (9_000, 1, Held)] {
             let mut trace = with_quotas(None, quota, &[1_000, rate]);
             for end in 20..23 {

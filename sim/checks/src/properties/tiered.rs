@@ -56,7 +56,8 @@ impl Place<'_> {
         model: &Model,
         limits: impl Fn(Tiering) -> (i64, i64),
     ) -> bool {
-        let (chain, now_ms) = (&self.replica.chain, model.max_wall_clock_ms(self.host));
+        let chain = &self.replica.chain;
+        let now_ms = model.max_wall_clock_ms(self.host);
         let total: i64 =
             self.log.batches(chain, offsets.start..chain.end()).map(|batch| i64::from(batch.bytes)).sum();
         let configs = model.topic_configs(&self.log.id.partition.topic).iter().filter_map(upload_settings);
@@ -71,8 +72,8 @@ impl Place<'_> {
 
     /// Describes why a segment may not be uploaded now or with this metadata, if that is so.
     fn wrong_upload(&self, segment: &RemoteSegment, model: &Model) -> Option<String> {
-        let (Replica { chain, high_watermark, first_unstable_offset, .. }, offsets) =
-            (self.replica, &segment.offsets);
+        let Replica { chain, high_watermark, first_unstable_offset, .. } = self.replica;
+        let offsets = &segment.offsets;
         let stable = first_unstable_offset.unwrap_or(Offset::MAX).min(*high_watermark);
         if offsets.end > stable {
             return Some(format!("but its last stable offset is {stable}"));
@@ -319,7 +320,8 @@ impl Check for StateMatches {
         else {
             return;
         };
-        let (chain, last) = (&at.replica.chain, offsets.end - 1);
+        let chain = &at.replica.chain;
+        let last = offsets.end - 1;
         let loaded = |offset| epochs.iter().rfind(|(_, start)| *start <= offset).map(|(epoch, _)| *epoch);
         let is_discarded = |epoch| at.log.forks.iter().any(|fork| fork.contains_batch(last, epoch));
         if !chain.is_anchored()

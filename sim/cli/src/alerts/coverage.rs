@@ -117,7 +117,7 @@ impl Available<'_> {
 
 /// Returns why a selector matches none of these series; `None` if it matches one.
 fn mismatch(selector: &Selector, series: &[Labels]) -> Option<String> {
-    let own = Vec::from_iter(series.iter().filter(|labels| selector.accepts_name(&labels[NAME])));
+    let own: Vec<_> = series.iter().filter(|labels| selector.accepts_name(&labels[NAME])).collect();
     if own.iter().any(|labels| selector.matches(labels)) {
         return None;
     }

@@ -43,7 +43,7 @@ pub fn evaluate(source: &AlertRules, metrics: &Metrics, start_us: u64) -> Result
     let mut phases = vec![BTreeMap::new(); PHASES as usize];
     // promtool ignores the interval of a group.
     let alerts = source.file.rules.iter().filter(|rule| rule.is_alert);
-    for interval_s in BTreeSet::from_iter(alerts.map(|rule| evaluation.interval_s(rule))) {
+    for interval_s in alerts.map(|rule| evaluation.interval_s(rule)).collect::<BTreeSet<_>>() {
         for (phase, histories) in (0..).zip(&mut phases) {
             let schedule =
                 Schedule::new(phase, evaluation.span_s, source.options.scrape_interval_s, interval_s);
@@ -64,7 +64,8 @@ fn add_unknown_times(rules: &[Rule], default_s: u64, gaps: &mut Gaps) {
         }
         for source in rules.iter().filter(|other| !other.is_alert && interval_s(other) > interval_s(rule)) {
             if rule.selectors.iter().any(|selector| selector.accepts_name(&source.name)) {
-                let (name, seconds) = (&source.name, interval_s(source));
+                let name = &source.name;
+                let seconds = interval_s(source);
                 gaps.insert(
                     index,
                     format!("{name} is recorded only every {seconds}s; give both groups that interval"),
@@ -93,8 +94,10 @@ impl<'a> Evaluation<'a> {
     fn add_unsuitable_intervals(&mut self) {
         let length_s = self.span_s[1].saturating_sub(self.span_s[0]);
         for (index, rule) in self.rules().filter(|(_, rule)| rule.is_alert) {
-            let (scrape_s, evaluation_s) = (self.source.options.scrape_interval_s, self.interval_s(rule));
-            let (shorter_s, longer_s) = (scrape_s.min(evaluation_s), scrape_s.max(evaluation_s));
+            let scrape_s = self.source.options.scrape_interval_s;
+            let evaluation_s = self.interval_s(rule);
+            let shorter_s = scrape_s.min(evaluation_s);
+            let longer_s = scrape_s.max(evaluation_s);
             if length_s < longer_s {
                 self.gaps
                     .insert(index, format!("the run is shorter than an interval of {longer_s}s; run longer"));
@@ -156,7 +159,8 @@ impl<'a> Evaluation<'a> {
                     series.push(own);
                 }
             }
-            let recorded = Vec::from_iter(rules.iter().filter(|rule| !rule.is_alert).map(|rule| &*rule.name));
+            let recorded: Vec<_> =
+                rules.iter().filter(|rule| !rule.is_alert).map(|rule| &*rule.name).collect();
             let groups = self.source.file.groups_with(&rules);
             let test = Test { groups: &groups, series: &series, recorded: &recorded, schedule };
             match self.source.promtool.evaluate(&test)? {
@@ -207,6 +211,6 @@ mod tests {
           - { rules: [{ alert: Faster, expr: slow }, { alert: Day, expr: up and on() hour () > 8 }, { alert: A, expr: per_hour }] }";
         let mut gaps = Gaps::new();
         add_unknown_times(&RuleFile::parse(text).unwrap().rules, 15, &mut gaps);
-        assert_eq!(Vec::from_iter(gaps.into_keys()), [2, 3]);
+        assert_eq!(gaps.into_keys().collect::<Vec<_>>(), [2, 3]);
     }
 }

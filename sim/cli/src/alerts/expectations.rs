@@ -33,12 +33,13 @@ pub fn check(
             (false, Some(time)) => format!("{key} must fire within {time}"),
             (false, None) => format!("{key} must stay silent"),
         };
-        let (outcome, seen) = match within_us {
-            _ if subject.alerts.is_empty() && !is_any => {
-                (Outcome::Inconclusive, "there is no such alert".to_owned())
+        let (outcome, seen) = if subject.alerts.is_empty() && !is_any {
+            (Outcome::Inconclusive, "there is no such alert".to_owned())
+        } else {
+            match within_us {
+                Some(within_us) => subject.fires(within_us, results, end_us),
+                None => subject.stays_silent(),
             }
-            Some(within_us) => subject.fires(within_us, results, end_us),
-            None => subject.stays_silent(),
         };
         checked.push(AlertExpectation {
             alert: key.clone(),
@@ -126,14 +127,15 @@ pub fn apply(expectations: &[AlertExpectation], report: &mut Report) {
     let with = |outcome| {
         expectations.iter().filter(move |own| own.outcome == outcome).map(|own| own.description.clone())
     };
-    let (failed, open) =
-        (Vec::from_iter(with(Outcome::Unexpected)), Vec::from_iter(with(Outcome::Inconclusive)));
+    let failed: Vec<_> = with(Outcome::Unexpected).collect();
+    let open: Vec<_> = with(Outcome::Inconclusive).collect();
     if report.outcome != Outcome::AsExpected || failed.is_empty() && open.is_empty() {
         return;
     }
     // The summary begins with the first reason of an inconclusive run, and with the last of an unexpected one.
     if failed.is_empty() {
-        (report.verdict, report.outcome) = (Verdict::Inconclusive, Outcome::Inconclusive);
+        report.verdict = Verdict::Inconclusive;
+        report.outcome = Outcome::Inconclusive;
         report.run.reasons.splice(..0, open);
     } else {
         report.outcome = Outcome::Unexpected;

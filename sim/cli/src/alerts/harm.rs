@@ -74,13 +74,14 @@ impl Incident {
     pub fn harms(&self, alerts: &[Evaluated]) -> Vec<Harm> {
         let mut harms = self.harms.clone();
         for harm in &mut harms {
-            let (period, mut following) = (harm.period, Vec::new());
+            let period = harm.period;
+            let mut following = Vec::new();
             for alert in alerts {
                 let name = || alert.name.clone();
                 if let Some(delay) = alert.delay(period.from_us, |firing| self.follows(firing, period)) {
                     following.push(FirstAlert { name: name(), delay });
                 }
-                let periods = Vec::from_iter(alert.phases.iter().flat_map(History::periods));
+                let periods: Vec<_> = alert.phases.iter().flat_map(History::periods).collect();
                 if periods.iter().any(|own| own.from_us < period.from_us && period.from_us < own.to_us) {
                     harm.already_firing.push(name());
                 }
@@ -98,7 +99,7 @@ impl Incident {
 
     /// Summarizes what an alert did in all phases.
     pub fn summary(&self, alert: &Evaluated) -> Alert {
-        let fired = Vec::from_iter(alert.phases.iter().filter(|history| !history.firings.is_empty()));
+        let fired: Vec<_> = alert.phases.iter().filter(|history| !history.firings.is_empty()).collect();
         let state = match &alert.gap {
             Some(_) => AlertState::NotEvaluated,
             None if !fired.is_empty() => AlertState::Fired,

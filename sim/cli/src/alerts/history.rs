@@ -34,7 +34,7 @@ pub struct History {
 impl History {
     /// Returns the periods in which the alert was firing for any labels, in order.
     pub fn periods(&self) -> Vec<Period> {
-        let mut all = Vec::from_iter(self.firings.iter().map(|firing| firing.period));
+        let mut all: Vec<_> = self.firings.iter().map(|firing| firing.period).collect();
         all.sort();
         let mut merged: Vec<Period> = Vec::new();
         for period in all {
@@ -103,7 +103,8 @@ pub fn add(
     };
     let mut previous: BTreeMap<Labels, Active> = BTreeMap::new();
     for (&time_s, series) in alerts {
-        let (now_us, mut current) = (schedule.simulated_us(time_s), BTreeMap::new());
+        let now_us = schedule.simulated_us(time_s);
+        let mut current = BTreeMap::new();
         for labels in series {
             let mut labels = labels.clone();
             let is_firing = labels.remove("alertstate").is_some_and(|state| state == "firing");
@@ -139,8 +140,9 @@ mod tests {
         let schedule = Schedule { origin_s: 100, length_s: 45, offset_s: 0, scrape_s: 10, evaluation_s: 10 };
         let mut histories = BTreeMap::new();
         add(&mut histories, &parse_report(report).unwrap().alerts, schedule);
-        let (a, b) = (&histories["A"], &histories["B"]);
-        assert_eq!(Vec::from_iter(a.firings.iter().map(|firing| firing.active_us / SECOND)), [100, 110]);
+        let a = &histories["A"];
+        let b = &histories["B"];
+        assert_eq!(a.firings.iter().map(|firing| firing.active_us / SECOND).collect::<Vec<_>>(), [100, 110]);
         assert_eq!(a.periods(), [Period { from_us: 110 * SECOND, to_us: 130 * SECOND }]);
         assert_eq!(b.periods(), [Period { from_us: 140 * SECOND, to_us: 145 * SECOND }]);
         assert_eq!(

@@ -118,8 +118,8 @@ impl AlertRules {
         if file.alert_names().is_empty() {
             return Err(invalid("expected at least one alerting rule, found none".to_owned()));
         }
-        let (path, digest) =
-            (crate::report::relative(path, directory), reports::digest::of_bytes(text.as_bytes()));
+        let path = crate::report::relative(path, directory);
+        let digest = reports::digest::of_bytes(text.as_bytes());
         Ok(AlertRules { path, digest, options, file, promtool })
     }
 
@@ -132,7 +132,9 @@ impl AlertRules {
                     Some(name) => format!("did you mean `{name}`?"),
                     None => format!("its alerts are {}", names.join(", ")),
                 };
-                let (scenario, alert, path) = (scenario.name.clone(), alert.clone(), self.path.clone());
+                let scenario = scenario.name.clone();
+                let alert = alert.clone();
+                let path = self.path.clone();
                 return Err(AlertError::UnknownAlert { scenario, alert, path, hint });
             }
         }

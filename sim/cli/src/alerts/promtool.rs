@@ -79,14 +79,15 @@ impl Promtool {
 
     /// Evaluates the rules of a test, and returns the results or the rule that failed.
     pub fn evaluate(&self, test: &Test<'_>) -> Result<Result<Results, FailedRule>, AlertError> {
-        let (rules, unit_test) = (json!({ "groups": test.groups }).to_string(), test.to_json().to_string());
+        let rules = json!({ "groups": test.groups }).to_string();
+        let unit_test = test.to_json().to_string();
         let output =
             self.run(&["test", "rules", "test.yml"], &[("rules.yml", &rules), ("test.yml", &unit_test)])?;
         // The exit code is 1 both for the expected failure and for an error.
         let report = String::from_utf8_lossy(&output.stderr);
         match parse_report(&report) {
             Ok(results) if !results.alerts.keys().copied().eq(test.schedule.evaluations()) => {
-                let start = String::from_iter(report.trim().chars().take(500));
+                let start: String = report.trim().chars().take(500).collect();
                 Err(AlertError::Output(format!("{}: {start}", output.status)))
             }
             result => Ok(result),
@@ -122,15 +123,14 @@ impl Test<'_> {
         let schedule = self.schedule;
         let mut input = Vec::new();
         for series in self.series {
-            let labels = Vec::from_iter(
-                series.labels.iter().map(|(label, value)| format!("{label}={}", json!(value))),
-            );
+            let labels: Vec<_> =
+                series.labels.iter().map(|(label, value)| format!("{label}={}", json!(value))).collect();
             let name = format!("{}{{{}}}", series.name, labels.join(","));
             input.push(json!({ "series": name, "values": schedule.values(series) }));
         }
         let query =
             |expression: &str, time_s: u64| json!({ "expr": expression, "eval_time": format!("{time_s}s") });
-        let mut queries = Vec::from_iter(schedule.evaluations().map(|time_s| query(ALERTS_QUERY, time_s)));
+        let mut queries: Vec<_> = schedule.evaluations().map(|time_s| query(ALERTS_QUERY, time_s)).collect();
         for name in self.recorded {
             queries.push(query(
                 &format!("last_over_time({name}[{}s])", schedule.length_s + 1),
@@ -163,7 +163,7 @@ pub fn parse_report(report: &str) -> Result<Results, FailedRule> {
         let Some(samples) = line.strip_prefix("got: ") else { continue };
         let mut scanner = Scanner::new(samples);
         while scanner.peek() == Some('{') {
-            let labels = Labels::from_iter(scanner.matchers().into_iter().map(|own| (own.label, own.value)));
+            let labels: Labels = scanner.matchers().into_iter().map(|own| (own.label, own.value)).collect();
             let value = scanner.take_while(|c| c != ',').trim().parse::<f64>();
             scanner.skip_past(',');
             if labels.contains_key(NAME) {
@@ -196,9 +196,12 @@ mod tests {
         exp: nil
         got: {__name__="a:b", pod="b1"} 2E+22, {__name__="a:b", pod="b2"} 2E+00"#;
         let results = parse_report(report).unwrap();
-        assert_eq!(Vec::from_iter(results.alerts.iter().map(|(t, all)| (*t, all.len()))), [(0, 0), (90, 2)]);
+        assert_eq!(
+            results.alerts.iter().map(|(t, all)| (*t, all.len())).collect::<Vec<_>>(),
+            [(0, 0), (90, 2)]
+        );
         assert_eq!(results.alerts[&90][0]["s"], "q\"é, x} 1");
-        assert_eq!(Vec::from_iter(results.recorded.iter().map(|labels| &labels["pod"])), ["b1", "b2"]);
+        assert_eq!(results.recorded.iter().map(|labels| &labels["pod"]).collect::<Vec<_>>(), ["b1", "b2"]);
     }
 
     #[test]

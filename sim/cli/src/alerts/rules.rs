@@ -52,19 +52,21 @@ impl RuleFile {
             // `kubectl get` prints several resources as one list.
             for resource in items(document.get("items").unwrap_or(document)) {
                 if resource["kind"] == "PrometheusRule" {
-                    let groups = Vec::from_iter(items(&resource["spec"]["groups"]).iter().map(for_promtool));
+                    let groups: Vec<_> =
+                        items(&resource["spec"]["groups"]).iter().map(for_promtool).collect();
                     file.resources.push(json!({ "groups": groups }));
                     file.add_groups(&resource["spec"]);
                 }
             }
         }
-        match &documents[..] {
-            _ if !file.resources.is_empty() => {}
-            [only] if only.get("groups").is_some() => file.add_groups(only),
-            _ => {
-                return Err(
-                    "expected one YAML document with `groups`, or PrometheusRule resources".to_owned()
-                );
+        if file.resources.is_empty() {
+            match &documents[..] {
+                [only] if only.get("groups").is_some() => file.add_groups(only),
+                _ => {
+                    return Err(
+                        "expected one YAML document with `groups`, or PrometheusRule resources".to_owned()
+                    );
+                }
             }
         }
         Ok(file)
@@ -104,8 +106,7 @@ impl RuleFile {
         for own in rules.chunk_by(|previous, next| previous.group == next.group) {
             let mut group = self.groups[own[0].group].clone();
             group["name"] = json!(own[0].group.to_string());
-            group["rules"] =
-                Value::from_iter(own.iter().map(|rule| without(&rule.definition, "annotations")));
+            group["rules"] = own.iter().map(|rule| without(&rule.definition, "annotations")).collect();
             groups.push(group);
         }
         groups
@@ -131,7 +132,8 @@ fn without(mapping: &Value, key: &str) -> Value {
 
 /// Parses a duration of Prometheus, such as `1m30s`, and rounds it up to whole seconds.
 pub fn seconds(text: &str) -> Option<u64> {
-    let (mut rest, mut milliseconds) = (text, 0_u64);
+    let mut rest = text;
+    let mut milliseconds = 0_u64;
     loop {
         let (number, tail) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit())?);
         let (unit, tail) = tail.split_at(tail.find(|c: char| c.is_ascii_digit()).unwrap_or(tail.len()));
@@ -175,7 +177,7 @@ items:
     fn resources_are_unwrapped_and_their_groups_renamed() {
         let file = RuleFile::parse(RESOURCES).unwrap();
         assert_eq!((file.resources.len(), file.alert_names()), (2, vec!["A"]));
-        assert_eq!(Vec::from_iter(file.rules.iter().map(|rule| rule.interval_s)), [Some(90), None, None]);
+        assert_eq!(file.rules.iter().map(|rule| rule.interval_s).collect::<Vec<_>>(), [Some(90), None, None]);
         let expected = json!([
             { "name": "0", "interval": "1m30s", "limit": 5, "rules": [{ "alert": "A", "expr": "up == 0" }] },
             { "name": "1", "rules": [{ "record": "a:b", "expr": "sum(up)" }] },

@@ -54,7 +54,8 @@ impl Schedule {
 
     /// Returns the longest step of which the time of every scrape is a multiple.
     pub fn step_s(&self) -> u64 {
-        let (mut step, mut rest) = (self.scrape_s, self.offset_s);
+        let mut step = self.scrape_s;
+        let mut rest = self.offset_s;
         while rest > 0 {
             (step, rest) = (rest, step % rest);
         }
@@ -64,7 +65,8 @@ impl Schedule {
     /// Returns a series in promtool's notation, with one entry for each step. A series that disappears gets a staleness
     /// marker, without which its last value would live for five minutes.
     pub fn values(&self, series: &Series) -> String {
-        let (mut text, mut was_present) = (String::new(), false);
+        let mut text = String::new();
+        let mut was_present = false;
         for time_s in (0..=self.length_s).step_by(self.step_s() as usize) {
             if time_s > 0 && time_s % self.scrape_s != self.offset_s {
                 text += "_ ";
@@ -99,8 +101,8 @@ mod tests {
 
     #[test]
     fn the_phases_differ_in_their_scrapes_their_evaluations_and_the_time_between() {
-        let all = Vec::from_iter((0..PHASES).map(|phase| Schedule::new(phase, [0, 100], 15, 15)));
-        let spread = |time: fn(&Schedule) -> u64| BTreeSet::from_iter(all.iter().map(time));
+        let all: Vec<_> = (0..PHASES).map(|phase| Schedule::new(phase, [0, 100], 15, 15)).collect();
+        let spread = |time: fn(&Schedule) -> u64| all.iter().map(time).collect::<BTreeSet<_>>();
         let expected = BTreeSet::from([0, 3, 6, 9, 12]);
         assert_eq!(spread(|own| own.origin_s), expected);
         assert_eq!(spread(|own| own.offset_s), expected);

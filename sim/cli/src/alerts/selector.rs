@@ -95,7 +95,7 @@ impl Selector {
 
 impl fmt::Display for Selector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let matchers = Vec::from_iter(self.label_matchers().map(Matcher::to_string));
+        let matchers: Vec<_> = self.label_matchers().map(Matcher::to_string).collect();
         f.write_str(self.name())?;
         if matchers.is_empty() { Ok(()) } else { write!(f, "{{{}}}", matchers.join(",")) }
     }
@@ -109,7 +109,8 @@ pub fn uses_calendar(expression: &str) -> bool {
 
 /// Returns the selectors of a valid expression.
 pub fn selectors(expression: &str) -> Vec<Selector> {
-    let (mut scanner, mut found) = (Scanner::new(expression), Vec::new());
+    let mut scanner = Scanner::new(expression);
+    let mut found = Vec::new();
     while let Some(next) = scanner.peek() {
         match next {
             '"' | '\'' | '`' => _ = scanner.string(),
@@ -117,8 +118,13 @@ pub fn selectors(expression: &str) -> Vec<Selector> {
             '{' => found.push(Selector { matchers: scanner.matchers() }),
             // A number or a duration, such as `1e3` or `5m`.
             '0'..='9' | '.' => _ = scanner.take_while(|c| c.is_ascii_alphanumeric() || c == '.'),
-            _ if is_name_character(next) => found.extend(scanner.named_selector()),
-            _ => _ = scanner.next_character(),
+            _ => {
+                if is_name_character(next) {
+                    found.extend(scanner.named_selector())
+                } else {
+                    _ = scanner.next_character();
+                }
+            }
         }
     }
     found
@@ -205,9 +211,15 @@ impl<'a> Scanner<'a> {
         while let Some(next) = self.peek() {
             let label = match next {
                 '"' | '\'' | '`' => self.string(),
-                _ if is_name_character(next) => self.word().to_owned(),
-                _ if self.next_character() == Some('}') => break,
-                _ => continue,
+                _ => {
+                    if is_name_character(next) {
+                        self.word().to_owned()
+                    } else if self.next_character() == Some('}') {
+                        break;
+                    } else {
+                        continue;
+                    }
+                }
             };
             self.peek();
             let written = self.take_while(|c| "=!~".contains(c));
@@ -223,7 +235,8 @@ impl<'a> Scanner<'a> {
     /// Consumes a quoted string, and returns its content.
     fn string(&mut self) -> String {
         self.peek();
-        let (quote, mut content) = (self.next_character(), String::new());
+        let quote = self.next_character();
+        let mut content = String::new();
         while let Some(next) = self.next_character().filter(|next| Some(*next) != quote) {
             if next != '\\' || quote == Some('`') {
                 content.push(next);

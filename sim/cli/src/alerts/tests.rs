@@ -19,7 +19,9 @@ fn outage() -> Report {
         accepts_unfired: false,
     };
     let mut report = Report::without_results(Tool::default(), Default::default(), Seed(1), expected);
-    (report.verdict, report.outcome, report.exit_code) = (Verdict::Pass, Outcome::AsExpected, 0);
+    report.verdict = Verdict::Pass;
+    report.outcome = Outcome::AsExpected;
+    report.exit_code = 0;
     report.run.time.end_us = 600 * SECOND;
     report.faults.push(Fault { fired_at_us: 60 * SECOND, ..Fault::default() });
     let window = Window { from_us: 180 * SECOND, to_us: 420 * SECOND, ..Window::default() };
@@ -41,7 +43,8 @@ fn fired(name: &str, [active_s, from_s, to_s]: [u64; 3], phases: u64) -> Evaluat
             latency_us: 30 * SECOND,
             period: Period { from_us, to_us },
         });
-        (history.was_active, history.is_firing_at_end) = (true, to_s == 600);
+        history.was_active = true;
+        history.is_firing_at_end = to_s == 600;
     }
     alert
 }

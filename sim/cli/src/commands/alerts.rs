@@ -67,7 +67,8 @@ pub fn add(
 
 /// Returns the options that select these rules and differ from their defaults, each after a space.
 pub fn arguments(rules: &AlertRules) -> String {
-    let (options, mut text) = (&rules.options, format!(" --alerts {}", quoted(&rules.path)));
+    let options = &rules.options;
+    let mut text = format!(" --alerts {}", quoted(&rules.path));
     for (name, value) in
         [("scrape", options.scrape_interval_s), ("evaluation", options.evaluation_interval_s)]
     {

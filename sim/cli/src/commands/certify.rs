@@ -216,7 +216,8 @@ impl<'a> Certification<'a> {
             .into_iter()
             .map(|builder| builder.finish(out, &self.search_space, self.seed))
             .collect::<Result<_, _>>()?;
-        let (parsed, outage_us) = (&self.origin.parsed, self.outage.as_micros() as u64);
+        let parsed = &self.origin.parsed;
+        let outage_us = self.outage.as_micros() as u64;
         Ok(Certificate {
             is_migration: parsed.scenario.has_migration(),
             unmodelled: parsed.unmodelled_configs.clone(),
@@ -282,7 +283,8 @@ fn run_tasks(
     }
     let work = |index: usize| certification.run_task(resumed + index);
     let pool = WorkerPool::new(tasks.len() - resumed, jobs, work).map_err(Failure::explore)?;
-    let (interrupted, mut failure) = (interrupt::listen(), None);
+    let interrupted = interrupt::listen();
+    let mut failure = None;
     let is_over = || interrupted.load(Ordering::Relaxed);
     pool.receive(is_over, |result: Result<TaskResult, String>| {
         match result {
@@ -310,9 +312,10 @@ fn expected_certificate(path: &Path, coverage: &Coverage, out: &Path) -> Result<
         return Err(failed(Exit::Usage, "this run would overwrite the certificate; copy it elsewhere first"));
     }
     expected.results.retain(|line| is_wanted(coverage, &line.fault_type));
-    match expected.results.is_empty() {
-        true => Err(failed(Exit::NothingSelected, "none of its lines matches --only")),
-        false => Ok(expected),
+    if expected.results.is_empty() {
+        Err(failed(Exit::NothingSelected, "none of its lines matches --only"))
+    } else {
+        Ok(expected)
     }
 }
 
@@ -357,8 +360,8 @@ fn kinds(
     }
     kinds.retain(|kind| is_wanted(coverage, &kind.name));
     let pair = |first: &LineSpec, second: &LineSpec| {
-        let (name, with) =
-            (format!("{}{PAIR_SEPARATOR}{}", first.name, second.name), vec![With::Another(second.kind?)]);
+        let name = format!("{}{PAIR_SEPARATOR}{}", first.name, second.name);
+        let with = vec![With::Another(second.kind?)];
         Some(LineSpec { name, with, ..*first })
     };
     let parts = || kinds.iter().filter(|spec| coverage.twice && spec.kind.is_some() && spec.count > 0);

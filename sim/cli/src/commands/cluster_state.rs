@@ -50,7 +50,7 @@ fn render(recordings: &[Recording], plan: &Plan, at: Until, screen: &Screen) -> 
         name.unwrap_or_default()
             + &reports::render::cluster_state(recording, find(recording, at), &screen.style)
     });
-    Vec::from_iter(states).join("\n")
+    states.into_iter().collect::<Vec<_>>().join("\n")
 }
 
 /// Returns the numbers of the events that have a trace line.

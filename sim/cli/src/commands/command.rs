@@ -140,7 +140,8 @@ impl Command {
 /// clap has no headings for subcommands, so the list is part of the help template.
 pub fn definition() -> clap::Command {
     let root = Cli::command();
-    let (header, literal) = (root.get_styles().get_header(), root.get_styles().get_literal());
+    let header = root.get_styles().get_header();
+    let literal = root.get_styles().get_literal();
     let mut template = StyledStr::from("{about-with-newline}\n{usage-heading} {usage}\n");
     // Writing to a string cannot fail.
     for (title, names) in GROUPS {
@@ -172,7 +173,7 @@ mod tests {
     fn every_command_is_in_one_group() {
         let root = definition();
         assert_eq!(
-            Vec::from_iter(root.get_subcommands().map(clap::Command::get_name)),
+            root.get_subcommands().map(clap::Command::get_name).collect::<Vec<_>>(),
             GROUPS.map(|(_, names)| names).concat()
         );
     }

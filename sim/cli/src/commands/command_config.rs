@@ -31,7 +31,11 @@ impl CommandConfig {
         }
         // Java reads a properties file as ISO 8859-1, and accepts any line end.
         let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
-        let text = String::from_iter(bytes.iter().copied().map(char::from))
+        let text = bytes
+            .iter()
+            .copied()
+            .map(char::from)
+            .collect::<String>()
             .replace("\r\n", "\n")
             .replace('\r', "\n");
         ClientSecurity::new(parse_properties(&text))

@@ -85,7 +85,7 @@ pub fn confirm(args: &ConfirmArgs, screen: &Screen) -> Result<Exit, Failure> {
     })?;
     let runs =
         parallel_map(args.runs.into(), args.jobs.count(), interrupted, |number| simulations.run(number));
-    let runs = Option::<Vec<_>>::from_iter(runs).ok_or(ConfirmError::Interrupted)?;
+    let runs = runs.into_iter().collect::<Option<Vec<_>>>().ok_or(ConfirmError::Interrupted)?;
     let result = compare(&plan, &real, &runs, limits(args, &source, seed, &real, interrupted)?);
     let printed = match args.format {
         Format::Json => screen.print_document(&result)?,
@@ -93,10 +93,13 @@ pub fn confirm(args: &ConfirmArgs, screen: &Screen) -> Result<Exit, Failure> {
             screen.print(&reports::render::confirmation(&result, &screen.style(args.verbose)))?
         }
     };
-    Ok(printed.and(match result.differences() {
-        _ if !real.inconclusive.is_empty() => Exit::Inconclusive,
-        0 => Exit::AsExpected,
-        _ => Exit::Unexpected,
+    Ok(printed.and(if !real.inconclusive.is_empty() {
+        Exit::Inconclusive
+    } else {
+        match result.differences() {
+            0 => Exit::AsExpected,
+            _ => Exit::Unexpected,
+        }
     }))
 }
 
@@ -168,7 +171,8 @@ fn run_real(
         kafka.version,
         out.display()
     );
-    let (status, work) = (Status::start(), select::directory()?.join(&out));
+    let status = Status::start();
+    let work = select::directory()?.join(&out);
     let options = RealOptions {
         kafka: &kafka,
         scenario_digest,

@@ -134,10 +134,10 @@ pub fn ctl(args: &CtlArgs, screen: &Screen) -> Result<Exit, Failure> {
             post("/processed", json!({ "group": group, "records": records })).map(|_| String::new())?
         }
         Operation::Sent { producer, topic, values, key, sequence, error } => {
-            let records = Vec::from_iter((0..).zip(values).map(|(index, value)| {
+            let records: Vec<_> = (0..).zip(values).map(|(index, value)| {
                 let sequence = sequence.map(|first| first.saturating_add(index));
                 json!({ "topic": topic, "key": key, "value": value, "sequence": sequence, "error": error })
-            }));
+            }).collect();
             post("/sent", json!({ "producer": producer, "records": records })).map(|_| String::new())?
         }
         Operation::Reset => post("/reset", json!({})).map(|_| String::new())?,

@@ -108,7 +108,8 @@ fn plan(args: &DriveArgs) -> Result<Plan, Failure> {
     }
     match plan.faults.iter().find(|fault| args.on_fault.is_none() && needs_hook(&fault.action)) {
         Some(fault) => {
-            let (id, action) = (&fault.id, fault.action.fault_type().key());
+            let id = &fault.id;
+            let action = fault.action.fault_type().key();
             Err(Failure::new(
                 Exit::Usage,
                 format!("fault {id} ({action}) needs --on-fault COMMAND; or skip faults with --no-faults"),

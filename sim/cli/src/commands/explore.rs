@@ -125,11 +125,13 @@ pub fn explore(args: &ExploreArgs, screen: &Screen) -> Result<Exit, Failure> {
     let shard =
         args.sharding.begin(out, args.jobs, &[args.time.is_some().then_some(Conflict::Time("--runs"))])?;
     let Some(name) = &args.scenario else {
-        let (first, limits) = (args.modifiers.seed.unwrap_or(FIRST_SEED), args.limits(explore_random::RUNS)?);
+        let first = args.modifiers.seed.unwrap_or(FIRST_SEED);
+        let limits = args.limits(explore_random::RUNS)?;
         return explore_random::run(args.kind.unwrap_or(Kind::Mixed), first, limits, shard, out, screen);
     };
     let choice = RunSelector::parse(name, &args.modifiers)?;
-    let (first, limits) = (choice.seed.unwrap_or(FIRST_SEED), args.limits(RUNS)?);
+    let first = choice.seed.unwrap_or(FIRST_SEED);
+    let limits = args.limits(RUNS)?;
     let (origin, _) = choice.load()?;
     screen.warn_unmodelled(&origin.parsed.unmodelled_configs);
     let search_space = SearchSpace::of(&origin.parsed).map_err(Failure::explore)?;
@@ -216,11 +218,14 @@ impl Search {
         out: &Path,
         screen: &Screen,
     ) -> Result<bool, Failure> {
-        let (next, before_us, clock) = (first.wrapping_add(self.starts), self.spent_us, Stopwatch::start());
+        let next = first.wrapping_add(self.starts);
+        let before_us = self.spent_us;
+        let clock = Stopwatch::start();
         let work = |offset| walk(search_space, next, offset);
         let pool = WorkerPool::new(usize::MAX, jobs.count(), work).map_err(Failure::explore)?;
         let interrupted = interrupt::listen();
-        let (is_done, mut recorded) = (Cell::new(self.found.runs >= runs), Ok(()));
+        let is_done = Cell::new(self.found.runs >= runs);
+        let mut recorded = Ok(());
         let is_late = || time_us.is_some_and(|limit| before_us + clock.wall_us() >= limit);
         let is_over = || is_done.get() || is_late() || interrupted.load(Ordering::Relaxed);
         let mut reported = (before_us, self.states.len());
@@ -249,7 +254,9 @@ impl Search {
 
     /// Returns a progress line. The argument is the time and the number of states at the previous line.
     fn progress(&self, (then_us, known): (u64, usize)) -> String {
-        let (runs, states, failures) = (self.found.runs, self.states.len(), self.found.failures());
+        let runs = self.found.runs;
+        let states = self.states.len();
+        let failures = self.found.failures();
         let rate = (states - known) as u64 * 1_000_000 / (self.spent_us - then_us).max(1);
         let nearest = self
             .nearest

@@ -55,8 +55,10 @@ pub fn run(
     if let Some(shard) = shard {
         return shard.run(ShardedCommand::Soak, &parameters, runs, |n| parameters.run(n), screen);
     }
-    let (mut summary, mut begun) = (Summary::new(out, screen)?, 0);
-    let (clock, interrupted) = (Stopwatch::start(), interrupt::listen());
+    let mut summary = Summary::new(out, screen)?;
+    let mut begun = 0;
+    let clock = Stopwatch::start();
+    let interrupted = interrupt::listen();
     let is_over = || {
         interrupted.load(Ordering::Relaxed) || limits.time_us.is_some_and(|limit| clock.wall_us() >= limit)
     };

@@ -85,7 +85,7 @@ pub fn init(args: &InitArgs, screen: &Screen) -> Result<Exit, Failure> {
     }
     let description = description(args)?;
     let text = scenario(&description, &args.out.file_stem().unwrap_or_default().to_string_lossy());
-    let remarks = String::from_iter(description.remarks().iter().map(|remark| format!("  - {remark}\n")));
+    let remarks: String = description.remarks().iter().map(|remark| format!("  - {remark}\n")).collect();
     let (source, plan) = load(&file, &text).inspect_err(|_| {
         eprint!("{file} is not written, because the imported settings cannot run together\n{remarks}\n");
     })?;

@@ -214,7 +214,7 @@ fn starting_scenarios(format: Format, screen: &Screen) -> Result<Exit, Failure> 
     if format == Format::Json {
         return show(
             "scenarios",
-            &Vec::from_iter(groups.into_iter().flat_map(|(_, rows)| rows)),
+            &groups.into_iter().flat_map(|(_, rows)| rows).collect::<Vec<_>>(),
             format,
             screen,
         );

@@ -96,11 +96,13 @@ pub struct ActiveRun<'a> {
 impl Progress {
     /// Starts displaying progress, unless there is only one run.
     pub fn start(total: usize) -> Progress {
-        let (clock, state) = (Stopwatch::start(), Arc::new(Mutex::new(State { total, ..State::default() })));
+        let clock = Stopwatch::start();
+        let state = Arc::new(Mutex::new(State { total, ..State::default() }));
         if total <= 1 {
             return Progress { clock, state, display_thread: None };
         }
-        let ((stop, stopped), shared) = (mpsc::channel(), state.clone());
+        let (stop, stopped) = mpsc::channel();
+        let shared = state.clone();
         let bar = progress_bar(Some(total as u64));
         if bar.is_hidden() {
             eprintln!("kafkasim: 0/{total} runs");
@@ -192,7 +194,8 @@ mod tests {
     #[test]
     fn a_worker_keeps_its_line_and_slow_runs_are_marked() {
         let progress = Progress::start(1);
-        let (first, _second) = (progress.begin("a".to_owned()), progress.begin("b".to_owned()));
+        let first = progress.begin("a".to_owned());
+        let _second = progress.begin("b".to_owned());
         drop(first);
         let _third = progress.begin("c".to_owned());
         let mut state = lock(&progress.state);

@@ -152,8 +152,9 @@ fn client_libraries(dir: &Path) -> String {
         let values = rows.map(|row| parameters(row.behaviour)[index].1);
         page += &format!("| {name} | {java} | {} |\n", values.join(" | "));
     }
-    let list =
-        |entries: Vec<String>| Vec::from_iter(entries.iter().map(|entry| format!("`{entry}`"))).join(", ");
+    let list = |entries: Vec<String>| {
+        entries.iter().map(|entry| format!("`{entry}`")).collect::<Vec<_>>().join(", ")
+    };
     let mut cells = Vec::new();
     for row in rows {
         for (client, defaults, configs) in [
@@ -205,8 +206,8 @@ If no signature fits, a number is widened (`INT`, `BIGINT`, `DECIMAL`, `DOUBLE`)
 fn sql_functions() -> String {
     let section = |(title, functions): (&str, Vec<&streams::functions::Header>)| {
         let rows = functions.iter().map(|function| {
-            let signatures =
-                Vec::from_iter(function.signatures.split('|').map(|text| format!("`{}`", text.trim())));
+            let signatures: Vec<_> =
+                function.signatures.split('|').map(|text| format!("`{}`", text.trim())).collect();
             [format!("`{}`", function.name), signatures.join(", "), function.description.to_owned()]
         });
         format!("\n## {title}\n\n{}", table(["function", "signatures", "result"], rows))
@@ -278,7 +279,7 @@ fn scenario_keys() -> String {
                     random choices, targets and\nconditions, and [Configs](configs.md) lists Kafka's configs.\n"
         .to_owned();
     for keys in scenarios::keys::tables() {
-        let paths = Vec::from_iter(keys.paths.iter().map(|path| code(path)));
+        let paths: Vec<_> = keys.paths.iter().map(|path| code(path)).collect();
         let title = if paths.is_empty() { "Top level".to_owned() } else { paths.join(", ") };
         page += &format!("\n## {title}\n\n{}\n\n", escape(keys.about));
         let rows = keys.keys.into_iter().map(|key| {
@@ -423,7 +424,8 @@ fn limits() -> String {
         page += &format!("\n## {title}\n\n");
         for &(path, subject, text) in LIMIT_COMMENTS {
             if subject == section {
-                let (mut text, file) = (escape(text), path.rsplit('/').next().unwrap());
+                let mut text = escape(text);
+                let file = path.rsplit('/').next().unwrap();
                 text[..1].make_ascii_uppercase();
                 page += &format!("- {text} ([{file}](../../{path}))\n");
             }
@@ -443,7 +445,7 @@ The last rows are the known bugs of each release. To simulate one, add its id to
 
 fn releases() -> String {
     let row = |title: &str, cell: &dyn Fn(Release) -> String| {
-        format!("| {title} | {} |\n", Vec::from_iter(Release::all().map(cell)).join(" | "))
+        format!("| {title} | {} |\n", Release::all().map(cell).collect::<Vec<_>>().join(" | "))
     };
     let mut page = format!("{RELEASES}\n{}", row("release", &|release| release.to_string()));
     page += &row("---", &|_| "---".to_owned());
@@ -478,13 +480,15 @@ fn releases() -> String {
 fn client_errors() -> String {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../engine/src/client/reactions");
     let read = |name| std::fs::read_to_string(directory.join(name)).unwrap();
-    let (differences, measured) = (tsv::<6>(&read("differences.tsv")), tsv::<5>(&read("measured.tsv")));
+    let differences = tsv::<6>(&read("differences.tsv"));
+    let measured = tsv::<5>(&read("measured.tsv"));
     format!("{}\n## Differences\n\n{differences}\n## Measured reactions\n\n{measured}", read("README.md"))
 }
 
 /// Renders tab-separated values as a Markdown table.
 fn tsv<const N: usize>(text: &str) -> String {
-    let mut rows = text.lines().map(|line| <[&str; N]>::try_from(Vec::from_iter(line.split('\t'))).unwrap());
+    let mut rows =
+        text.lines().map(|line| <[&str; N]>::try_from(line.split('\t').collect::<Vec<_>>()).unwrap());
     table(rows.next().unwrap(), rows.map(|row| row.map(str::to_owned)))
 }
 

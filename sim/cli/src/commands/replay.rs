@@ -77,7 +77,7 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
         compare(old, &mut new);
     }
     let about = &origin.parsed.scenario.about;
-    let recordings = Vec::from_iter(outcome.clusters().filter_map(page::recording));
+    let recordings: Vec<_> = outcome.clusters().filter_map(page::recording).collect();
     page::write_run(&args.page, &new, recordings.first(), about)?;
     if let Some(file) = &args.perfetto {
         page::write(file, &reports::page::perfetto(&new, &recordings))?;
@@ -91,11 +91,14 @@ pub fn replay(args: &ReplayArgs, screen: &Screen) -> Result<Exit, Failure> {
     } else {
         // The last step may have produced later events; end the trace at the requested one.
         let last = if let Some(Until::Event(event)) = stop { event } else { u64::MAX };
-        let mut lines = Vec::from_iter(outcome.clusters().flat_map(|cluster| {
-            let mut printer = TracePrinter::new(&cluster.plan, args.trace);
-            let shown = cluster.trace.iter().flatten().take_while(|event| event.event <= last);
-            shown.filter_map(move |event| Some((event.event, printer.line(event)?)))
-        }));
+        let mut lines: Vec<_> = outcome
+            .clusters()
+            .flat_map(|cluster| {
+                let mut printer = TracePrinter::new(&cluster.plan, args.trace);
+                let shown = cluster.trace.iter().flatten().take_while(|event| event.event <= last);
+                shown.filter_map(move |event| Some((event.event, printer.line(event)?)))
+            })
+            .collect();
         lines.sort_by_key(|(event, _)| *event);
         let mut text: String = lines.into_iter().map(|(_, line)| line).collect();
         if !text.is_empty() {

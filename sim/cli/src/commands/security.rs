@@ -40,7 +40,8 @@ impl SecurityArgs {
 /// Removes the backslashes that escape characters in a property's value. Returns `None` for an escape of a
 /// letter, such as `\n`.
 fn unescape(value: &str) -> Option<String> {
-    let (mut chars, mut plain) = (value.chars(), String::new());
+    let mut chars = value.chars();
+    let mut plain = String::new();
     while let Some(c) = chars.next() {
         plain.push(if c == '\\' { chars.next().filter(|next| !next.is_alphanumeric())? } else { c });
     }

@@ -162,7 +162,8 @@ pub fn files(dir: &Path) -> Result<Vec<ScenarioFile>, Failure> {
     if dir.exists() {
         return Ok(shipped::files(dir)?);
     }
-    let (embedded, dir) = (built_in::files(dir), dir.display());
+    let embedded = built_in::files(dir);
+    let dir = dir.display();
     if embedded.is_empty() {
         let remedy = format!("name a directory of scenario files, or `{SHIPPED}` for the built-in ones");
         return Err(Failure::new(Exit::Io, format!("there is no directory {dir}: {remedy}")));
@@ -190,7 +191,8 @@ pub fn load(path: &Path, overrides: &Overrides) -> Result<ScenarioSource, Failur
 
 /// Fails if the scenario has an `[[application]]` whose code is not in this program.
 pub fn require_code(parsed: &Parsed) -> Result<(), Failure> {
-    let (factory, file) = (RunSetup::kafka().factory, &parsed.file_name);
+    let factory = RunSetup::kafka().factory;
+    let file = &parsed.file_name;
     let Some(table) =
         parsed.scenario.applications.iter().find(|application| !factory.has_application(&application.name))
     else {

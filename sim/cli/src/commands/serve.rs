@@ -111,21 +111,23 @@ pub fn serve(args: &ServeArgs, screen: &Screen) -> Result<Exit, Failure> {
         ServedCluster::open(plan(args, &origin, seed)?, serve_options(args, security.as_ref()))?;
     let mut addresses = format!("bootstrap.servers={}\n", cluster.servers().join(","));
     if let Some(address) = args.control {
-        let (options, source) = (ControlOptions { address, token: args.token.clone() }, origin.clone());
+        let options = ControlOptions { address, token: args.token.clone() };
+        let source = origin.clone();
         let reporter = Box::new(move |outcome: &RunOutcome| served_report(outcome, &source));
         let address = cluster.open_control(options, origin.parsed.clone(), reporter)?;
         addresses.push_str(&format!("control.url=http://{address}\n"));
     }
     if let Some(port) = args.metrics {
         let targets = cluster.open_metrics(&args.bind, port, &args.naming.naming())?;
-        let targets = Vec::from_iter(targets.iter().map(SocketAddr::to_string));
+        let targets: Vec<_> = targets.iter().map(SocketAddr::to_string).collect();
         addresses.push_str(&format!("metrics.targets={}\n", targets.join(",")));
     }
     if let Some(bound) = cluster.bound() {
         print_exposure(bound, security.as_ref());
     }
     install_stoppers(args, &cluster);
-    let (brokers, mut printed) = (reports::render::counted(cluster.servers().len() as u64, "broker"), Ok(()));
+    let brokers = reports::render::counted(cluster.servers().len() as u64, "broker");
+    let mut printed = Ok(());
     let outcome = cluster.run(args.page.html.is_some(), || {
         printed = screen.print(&addresses).map(drop);
         eprintln!("kafkasim: serving {brokers}; press Ctrl-C to stop and print the report");

@@ -105,7 +105,8 @@ impl ShardRunner<'_> {
         }
         let parameters = serde_json::to_value(parameters).expect("parameters have string keys");
         let assignment = TaskAssignment::new(command, parameters, suite::build()?, count, self.shard);
-        let (done, total) = (self.run_remaining(&assignment, work)?, assignment.indexes.len());
+        let done = self.run_remaining(&assignment, work)?;
+        let total = assignment.indexes.len();
         if done < total {
             eprintln!("kafkasim: {done} of {total} tasks are done; repeat the command to resume");
             return Ok(Exit::Interrupted);
@@ -129,15 +130,18 @@ impl ShardRunner<'_> {
         // rest of their task if this process is killed.
         let recorded: BTreeSet<usize> = open()?.1.into_values().map(|entry| entry.index).collect();
         let rest: Vec<usize> = indexes.iter().copied().filter(|index| !recorded.contains(index)).collect();
-        let (mut done, total) = (indexes.len() - rest.len(), indexes.len());
+        let mut done = indexes.len() - rest.len();
+        let total = indexes.len();
         if done > 0 {
             eprintln!("kafkasim: resuming: {done} of {total} tasks are done");
         }
         let task = |n: usize| work(rest[n]).map(|result| TaskEntry { index: rest[n], result });
         let pool = WorkerPool::new(rest.len(), self.jobs.count(), task).map_err(Failure::explore)?;
         let (journal, _) = open()?;
-        let (interrupted, status) = (interrupt::listen(), Status::start());
-        let (has_failed, mut written) = (Cell::new(false), Ok(()));
+        let interrupted = interrupt::listen();
+        let status = Status::start();
+        let has_failed = Cell::new(false);
+        let mut written = Ok(());
         let is_over = || has_failed.get() || interrupted.load(Ordering::Relaxed);
         let received = pool.receive(is_over, |entry: Result<TaskEntry<T>, String>| {
             let entry = entry.map_err(|error| Failure::new(Exit::Internal, error));

@@ -80,7 +80,9 @@ pub fn minimize(
     screen: &Screen,
 ) -> Result<(Shrinker, PathBuf, Exit), Failure> {
     let limit_us = budget.time.as_deref().map(|text| findings::duration_us("--time", text)).transpose()?;
-    let (clock, interrupted, status) = (Stopwatch::start(), interrupt::listen(), Status::start());
+    let clock = Stopwatch::start();
+    let interrupted = interrupt::listen();
+    let status = Status::start();
     let name = &failing.origin.parsed.scenario.name;
     let file = unused_path(&budget.out, name);
     let mut shrinker = Shrinker::new(&failing.origin.parsed, &failing.outcome, &failing.symptom);

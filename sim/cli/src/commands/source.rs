@@ -126,7 +126,8 @@ fn warn_about_other_build(report: &str) {
     if let Ok(Header { run: Run { tool: writer } }) = serde_json::from_str(report)
         && writer != tool()
     {
-        let (writer, this) = (writer.build(), tool().build());
+        let writer = writer.build();
+        let this = tool().build();
         eprintln!(
             "kafkasim: the report was written by another build ({writer}; this is {this}): the run may differ"
         );

@@ -87,12 +87,13 @@ pub fn sql(args: &SqlArgs, screen: &Screen) -> Result<Exit, Failure> {
         );
         return Err(Failure::new(Exit::ScenarioInvalid, why));
     }
-    let (mut driver, mut written) = (Driver::new(&topology), Vec::new());
+    let mut driver = Driver::new(&topology);
+    let mut written = Vec::new();
     for (n, line) in (1..).zip(lines).take(args.until.unwrap_or(usize::MAX)) {
         let Some(topic) = topology.find(&line.topic) else { continue };
         let next = driver.next_position(topic);
-        (next.partition, next.offset) =
-            (line.position.0.unwrap_or(0), line.position.1.unwrap_or(next.offset));
+        next.partition = line.position.0.unwrap_or(0);
+        next.offset = line.position.1.unwrap_or(next.offset);
         let results = driver.pipe(topic, line.raw);
         if results.is_empty() {
             eprintln!(
@@ -111,7 +112,8 @@ pub fn sql(args: &SqlArgs, screen: &Screen) -> Result<Exit, Failure> {
 fn read(path: &Path) -> Result<Vec<Line>, Failure> {
     let text = std::fs::read_to_string(path)
         .map_err(|error| Failure::new(Exit::Io, format!("failed to read {}: {error}", path.display())))?;
-    let (name, mut time) = (path.file_stem().unwrap_or_default().to_string_lossy(), 0);
+    let name = path.file_stem().unwrap_or_default().to_string_lossy();
+    let mut time = 0;
     let line = |(n, text): (usize, &str)| {
         let place = format!("{}:{n}", path.display());
         let line = parse_line(text, &name, &place)
@@ -169,9 +171,15 @@ fn infer_streams(lines: &[Line]) -> Vec<Relation> {
             let kind = match field {
                 "null" => continue,
                 "true" | "false" => Type::Boolean,
-                _ if field.parse::<i64>().is_ok() => Type::Bigint,
-                _ if field.parse::<f64>().is_ok() => Type::Double,
-                _ => Type::String,
+                _ => {
+                    if field.parse::<i64>().is_ok() {
+                        Type::Bigint
+                    } else if field.parse::<f64>().is_ok() {
+                        Type::Double
+                    } else {
+                        Type::String
+                    }
+                }
             };
             let is_number = |kind: &Type| matches!(kind, Type::Bigint | Type::Double);
             match columns.iter_mut().find(|column| column.name == name.to_uppercase()) {
@@ -186,11 +194,13 @@ fn infer_streams(lines: &[Line]) -> Vec<Relation> {
     }
     let relation = |(name, fields): (&String, Vec<Column>)| {
         let text = |name: &str| vec![Column::new(name, Type::String)];
-        let schema = match fields.is_empty() {
-            true => Schema { value_encoding: Encoding::Kafka, ..Schema::new(text("ROWKEY"), text("ROWVAL")) },
-            false => Schema::new(text("ROWKEY"), fields),
+        let schema = if fields.is_empty() {
+            Schema { value_encoding: Encoding::Kafka, ..Schema::new(text("ROWKEY"), text("ROWVAL")) }
+        } else {
+            Schema::new(text("ROWKEY"), fields)
         };
-        let (identifier, topic) = (name.to_uppercase(), name.clone());
+        let identifier = name.to_uppercase();
+        let topic = name.clone();
         Relation {
             name: name.clone(),
             identifier,

@@ -192,7 +192,9 @@ fn reuse_results(
     mut done: PreviousResults,
     mut unchanged: PreviousResults,
 ) -> Result<(Vec<Entry>, Vec<Item>), Failure> {
-    let (mut entries, mut items, mut resumed) = (Vec::new(), Vec::new(), 0);
+    let mut entries = Vec::new();
+    let mut items = Vec::new();
+    let mut resumed = 0;
     for run in &assignment.runs {
         if let Some(entry) = done.take(run, &args.publish.out)? {
             resumed += 1;
@@ -212,7 +214,8 @@ fn reuse_results(
         eprintln!("kafkasim: resuming: {resumed} of {total} runs are done");
     }
     if let Some(report) = &args.changed_since {
-        let (same, rest) = (entries.len() - resumed, total - resumed);
+        let same = entries.len() - resumed;
+        let rest = total - resumed;
         eprintln!(
             "kafkasim: {same} of {rest} runs have the same file, options and binary as in {}",
             report.display()
@@ -244,7 +247,8 @@ fn origins(
         return Err(Failure::new(Exit::NothingSelected, message));
     }
     let directory = select::directory()?;
-    let (mut origins, mut errors) = (Vec::new(), Vec::new());
+    let mut origins = Vec::new();
+    let mut errors = Vec::new();
     let mut names: BTreeMap<String, String> = BTreeMap::new();
     for file in files {
         match select::parse(&file.path, &Overrides::default()) {
@@ -278,7 +282,9 @@ fn origins(
     });
     args.publish.annotate_errors(&errors, screen)?;
     let unmodelled = origins.iter().flat_map(|origin| origin.parsed.unmodelled_configs.clone());
-    screen.warn_unmodelled(&Vec::from_iter(std::collections::BTreeSet::from_iter(unmodelled)));
+    screen.warn_unmodelled(
+        &unmodelled.into_iter().collect::<std::collections::BTreeSet<_>>().into_iter().collect::<Vec<_>>(),
+    );
     let invalid: Vec<_> = errors.iter().map(invalid_file).collect();
     for file in &invalid {
         eprint!("{}", file.text);

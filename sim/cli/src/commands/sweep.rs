@@ -162,7 +162,8 @@ fn publish(
     screen: &Screen,
 ) -> Result<Exit, Failure> {
     let scenario = &base.parsed.scenario;
-    let (dir, report) = (out.join(&scenario.name), grid.report(samples));
+    let dir = out.join(&scenario.name);
+    let report = grid.report(samples);
     let csv = render::csv(&report);
     let places = [
         write::write_document(&dir, &report)?.0,
@@ -188,7 +189,8 @@ fn publish(
 /// Executes the runs of the grid in order until the time limit. At least one runs, unless Ctrl-C is
 /// pressed, in which case the exit code is that of an interruption.
 fn run(grid: &Grid, workers: usize, budget_us: Option<u64>) -> (Vec<Sample>, Exit) {
-    let (clock, interrupted) = (Stopwatch::start(), interrupt::listen());
+    let clock = Stopwatch::start();
+    let interrupted = interrupt::listen();
     let progress = Progress::start(grid.runs());
     let results = parallel_map(grid.runs(), workers, interrupted, |index| {
         if index > 0 && budget_us.is_some_and(|budget| clock.wall_us() >= budget) {

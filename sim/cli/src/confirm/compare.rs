@@ -24,7 +24,7 @@ pub fn compare(
     simulated: &[SimulatedRun],
     limits: Vec<ComparedLimit>,
 ) -> Confirmation {
-    let runs = Vec::from_iter(simulated.iter().map(|run| &run.observed));
+    let runs: Vec<_> = simulated.iter().map(|run| &run.observed).collect();
     let records =
         plan.producers.iter().map(|producer| TOLERANCE_MS * 1000 / producer.interval_us.max(1)).sum();
     let verdict =
@@ -61,7 +61,8 @@ fn measures(real: &Observed, runs: &[&Observed], record_tolerance: u64) -> Vec<C
     let mut measures = Vec::new();
     for (quantity, subject) in keys {
         let values = runs.iter().map(|run| run.value(subject, quantity));
-        let (min, max) = (values.clone().min().unwrap_or(0), values.max().unwrap_or(0));
+        let min = values.clone().min().unwrap_or(0);
+        let max = values.max().unwrap_or(0);
         let real = real.value(subject, quantity);
         // A wait that is within the tolerance of no wait is not an outage.
         if !quantity.is_outage() || real.max(max) > TOLERANCE_MS {
@@ -78,15 +79,20 @@ fn agrees(quantity: Quantity, real: u64, simulated: u64, record_tolerance: u64) 
         Quantity::NoWritesMs | Quantity::NoReadsMs => TOLERANCE_MS,
         Quantity::Redelivered => record_tolerance,
         Quantity::Offline | Quantity::Exited => return real == simulated,
-        // One lost record is not close to none.
-        _ if real == 0 || simulated == 0 => return real == simulated,
-        _ => record_tolerance,
+        _ => {
+            if real == 0 || simulated == 0 {
+                // One lost record is not close to none.
+                return real == simulated;
+            } else {
+                record_tolerance
+            }
+        }
     };
     real.abs_diff(simulated) <= tolerance.max(simulated * TOLERANCE_PERCENT / 100)
 }
 
 fn partitions(real: &Observed, runs: &[&Observed]) -> Vec<ComparedPartition> {
-    let names = BTreeSet::from_iter(runs.iter().chain([&real]).flat_map(|run| run.partitions.keys()));
+    let names: BTreeSet<_> = runs.iter().chain([&real]).flat_map(|run| run.partitions.keys()).collect();
     let mut partitions = Vec::new();
     for name in names {
         let states = |run: &Observed| run.partitions.get(name).cloned().unwrap_or_default();
@@ -121,7 +127,7 @@ fn final_isr(states: &[LeaderAndIsr]) -> Option<&Vec<i32>> {
 }
 
 fn leaders(states: &[LeaderAndIsr]) -> Vec<Option<i32>> {
-    let mut leaders = Vec::from_iter(states.iter().map(|LeaderAndIsr(leader, _)| *leader));
+    let mut leaders: Vec<_> = states.iter().map(|LeaderAndIsr(leader, _)| *leader).collect();
     leaders.dedup();
     leaders
 }

@@ -90,7 +90,7 @@ impl LogReader {
         for (host, broker) in &mut self.brokers {
             let led =
                 state.partitions.keys().filter(|partition| running_leader(state, partition) == Some(*host));
-            for (partition, end) in list_offsets(broker, &Vec::from_iter(led.cloned()), LATEST) {
+            for (partition, end) in list_offsets(broker, &led.cloned().collect::<Vec<_>>(), LATEST) {
                 let leads = state.partition(&partition).map(|partition| partition.leader_epoch);
                 let mut replicas = vec![ReplicaOffsets::default(); self.hosts];
                 replicas[host.0 as usize] =

@@ -49,8 +49,8 @@ impl MetadataReader {
         let state = LogState { config: plan.first_controller_config().clone(), ..LogState::default() };
         let state = Arc::new(Mutex::new(state));
         for host in plan.controllers() {
-            let (state, controller) =
-                (Arc::downgrade(&state), client(network.address(host, Listener::Controller)));
+            let state = Arc::downgrade(&state);
+            let controller = client(network.address(host, Listener::Controller));
             std::thread::spawn(move || follow(host, controller, &state));
         }
         MetadataReader(state)
@@ -74,7 +74,8 @@ fn lock(state: &Mutex<LogState>) -> MutexGuard<'_, LogState> {
 
 #[expect(clippy::disallowed_methods, reason = "a real cluster runs in real time")]
 fn follow(host: HostId, mut controller: ClusterClient, state: &Weak<Mutex<LogState>>) {
-    let (mut epoch, mut was_active) = (0, false);
+    let mut epoch = 0;
+    let mut was_active = false;
     while let Some(state) = state.upgrade() {
         let position = lock(&state).position(epoch);
         if let Some(response) = fetch(&mut controller, &LogId::metadata(), position, 500) {
@@ -108,13 +109,15 @@ impl LogState {
             if end <= self.next || end > response.high_watermark {
                 continue;
             }
-            (self.next, self.epoch) = (end, batch.header.leader_epoch);
+            self.next = end;
+            self.epoch = batch.header.leader_epoch;
             if batch.header.is_control() {
                 continue;
             }
             for entry in batch.records().map_while(Result::ok) {
                 let Some(record) = decode(entry.value.unwrap_or_default())? else { continue };
-                let (offset, delta) = (entry.offset, &mut Default::default());
+                let offset = entry.offset;
+                let delta = &mut Default::default();
                 let event = apply_committed(
                     &mut self.image,
                     offset,

@@ -231,7 +231,7 @@ impl Network {
         let Some(router) = &self.router else { return Ok(()) };
         ip(
             router.0.id(),
-            &String::from_iter(rules.iter().map(|rule| format!("rule {verb} {rule} blackhole\n"))),
+            &rules.iter().map(|rule| format!("rule {verb} {rule} blackhole\n")).collect::<String>(),
         )
     }
 }

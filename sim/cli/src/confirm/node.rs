@@ -99,7 +99,7 @@ impl Node {
         };
         let escaped = |value: &str| value.replace('\\', "\\\\").replace('\n', "\\n").replace('\r', "\\r");
         let lines = node.config.iter().map(|(name, value)| format!("{name}={}\n", escaped(value)));
-        write(&node.folder.join(PROPERTIES), &String::from_iter(lines))?;
+        write(&node.folder.join(PROPERTIES), &lines.into_iter().collect::<String>())?;
         node.format(&format_options(plan, plan.voters().contains(&host)))?;
         Ok(node)
     }
@@ -126,7 +126,8 @@ impl Node {
     }
 
     fn remove_disk(&mut self) -> Result<(), ConfirmError> {
-        (self.formatter, self.server) = (None, None);
+        self.formatter = None;
+        self.server = None;
         let disk = self.folder.join(DISK);
         if disk.exists() {
             fs::remove_dir_all(&disk).map_err(failed_to(format!("delete {}", disk.display())))?;
@@ -177,7 +178,9 @@ impl Node {
         }
         let listens = |address| TcpStream::connect_timeout(&address, Duration::from_millis(20)).is_ok();
         if self.state.is_running() && !self.has_started && self.controller.is_none_or(listens) {
-            (self.state, self.has_started, self.boots) = (HostState::Up, true, self.boots + 1);
+            self.state = HostState::Up;
+            self.has_started = true;
+            self.boots += 1;
             return Ok(Some(WorldEvent::Started { incarnation: self.boots - 1 }));
         }
         Ok(None)
@@ -185,7 +188,10 @@ impl Node {
 
     /// Kills the server if it runs, and returns the event.
     pub fn stop(&mut self, kind: StopKind) -> WorldEvent {
-        (self.server, self.state, self.has_started, self.is_stopping) = (None, HostState::Down, false, false);
+        self.server = None;
+        self.state = HostState::Down;
+        self.has_started = false;
+        self.is_stopping = false;
         WorldEvent::Stopped { kind }
     }
 
@@ -238,12 +244,12 @@ fn list_voters(plan: &Plan, entry: impl Fn(i32, String) -> String) -> String {
     let endpoint = |host| format!("{}:{}", plan.host_name(host), Listener::Controller.port());
     let entries =
         plan.voters().into_iter().filter_map(|host| Some(entry(plan.node_id(host)?.0, endpoint(host))));
-    Vec::from_iter(entries).join(",")
+    entries.into_iter().collect::<Vec<_>>().join(",")
 }
 
 fn format_options(plan: &Plan, is_initial_voter: bool) -> Vec<String> {
     let features = plan.features.iter().filter(|(name, _)| *name != KRAFT_VERSION);
-    let mut options = Vec::from_iter(features.map(|(name, level)| format!("--feature={name}={level}")));
+    let mut options: Vec<_> = features.map(|(name, level)| format!("--feature={name}={level}")).collect();
     if is_quorum_dynamic(plan) && is_initial_voter {
         let directory = |id| BASE64_URL_SAFE_NO_PAD.encode(format!("voter-{id:010}"));
         let voters = list_voters(plan, |id, endpoint| format!("{id}@{endpoint}:{}", directory(id)));
@@ -259,7 +265,8 @@ fn config(plan: &Plan, host: HostId) -> ConfigMap {
     let planned = &plan.hosts[host.0 as usize];
     let mut config = ConfigMap::clone(&planned.config);
     let directories = config.get("log.dirs").map_or(1, |list| list.split(',').count());
-    let (mut roles, mut listeners) = (Vec::new(), Vec::new());
+    let mut roles = Vec::new();
+    let mut listeners = Vec::new();
     for (role, hosts, own) in
         [("broker", plan.brokers(), &LISTENERS[..2]), ("controller", plan.controllers(), &LISTENERS[2..])]
     {
@@ -270,9 +277,10 @@ fn config(plan: &Plan, host: HostId) -> ConfigMap {
             );
         }
     }
-    let quorum = match is_quorum_dynamic(plan) {
-        true => ("controller.quorum.bootstrap.servers", list_voters(plan, |_, endpoint| endpoint)),
-        false => ("controller.quorum.voters", list_voters(plan, |id, endpoint| format!("{id}@{endpoint}"))),
+    let quorum = if is_quorum_dynamic(plan) {
+        ("controller.quorum.bootstrap.servers", list_voters(plan, |_, endpoint| endpoint))
+    } else {
+        ("controller.quorum.voters", list_voters(plan, |id, endpoint| format!("{id}@{endpoint}")))
     };
     let own = [
         quorum,
@@ -283,7 +291,7 @@ fn config(plan: &Plan, host: HostId) -> ConfigMap {
         ("listener.security.protocol.map", LISTENERS.map(|(_, name)| format!("{name}:PLAINTEXT")).join(",")),
         ("inter.broker.listener.name", "REPLICATION".to_owned()),
         ("controller.listener.names", "CONTROLLER".to_owned()),
-        ("log.dirs", Vec::from_iter((0..directories).map(|number| format!("{DISK}/{number}"))).join(",")),
+        ("log.dirs", (0..directories).map(|number| format!("{DISK}/{number}")).collect::<Vec<_>>().join(",")),
         ("metadata.log.dir", format!("{DISK}/0")),
         // The default takes 128 MB of each heap.
         ("log.cleaner.dedupe.buffer.size", (8 << 20).to_string()),

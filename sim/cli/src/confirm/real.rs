@@ -65,7 +65,8 @@ pub fn run_on_kafka(
     options: &RealOptions<'_>,
 ) -> Result<RealRun, ConfirmError> {
     let plan = &Plan { defects: Vec::new(), ..plan.clone() };
-    let (topics, (start, end)) = (InitialTopics::of(plan), schedule(plan));
+    let topics = InitialTopics::of(plan);
+    let (start, end) = schedule(plan);
     let mut run = Run {
         metadata: MetadataReader::start(plan, &network),
         logs: LogReader::new(plan, &network),
@@ -126,8 +127,8 @@ impl Run<'_> {
     /// Starts the nodes and creates the topics. The scenario's time does not advance meanwhile.
     fn start_cluster(&mut self, topics: &InitialTopics) -> Result<(), ConfirmError> {
         let plan = self.plan;
-        let nodes =
-            Vec::from_iter(self.world.nodes.keys().copied().filter(|host| !plan.standby.contains(host)));
+        let nodes: Vec<_> =
+            self.world.nodes.keys().copied().filter(|host| !plan.standby.contains(host)).collect();
         // A broker exits if it finds no controller for a minute, which a busy machine can need to start them.
         let (controllers, brokers): (Vec<HostId>, Vec<HostId>) =
             nodes.iter().partition(|host| plan.controllers().contains(host));
@@ -173,7 +174,8 @@ impl Run<'_> {
         timeout: Duration,
         is_done: impl Fn(&ClusterView) -> bool,
     ) -> Result<(), ConfirmError> {
-        let (began, mut polled) = (Wall::now(), Wall::now());
+        let began = Wall::now();
+        let mut polled = Wall::now();
         while !is_done(&self.view) {
             self.world.wait(self.client_time());
             self.step_hosts()?;
@@ -188,7 +190,8 @@ impl Run<'_> {
                 }
             }
             if began.elapsed() > timeout {
-                let (seconds, work) = (timeout.as_secs(), self.options.work.display());
+                let seconds = timeout.as_secs();
+                let work = self.options.work.display();
                 return Err(ConfirmError::Environment(format!(
                     "Kafka did not {step} within {seconds}s; see the logs in {work}"
                 )));
@@ -199,7 +202,8 @@ impl Run<'_> {
 
     /// Runs the scenario from the time `start`. A simulation has ended at `end`.
     fn run_phases(&mut self, start: Instant, end: Instant) -> Result<(), ConfirmError> {
-        let (began, mut next_poll) = (Wall::now(), start);
+        let began = Wall::now();
+        let mut next_poll = start;
         while !self.world.is_ended {
             self.world.wait(self.client_time());
             self.world.now = start + began.elapsed();

@@ -17,7 +17,8 @@ const OBSERVABLE: &str =
 
 /// Describes each part of a plan that cannot run on Kafka, with or without network namespaces.
 pub fn unsupported(plan: &Plan, has_namespaces: bool) -> Vec<String> {
-    let (network, disk) = (&plan.infrastructure.network, Disk::default());
+    let network = &plan.infrastructure.network;
+    let disk = Disk::default();
     let parts = [
         (plan.is_zookeeper_mode(), "ZooKeeper mode"),
         (plan.has_other_clusters(), "a second [[cluster]]"),

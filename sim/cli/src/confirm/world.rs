@@ -55,14 +55,19 @@ impl RealWorld {
         network: Network,
         work: &Path,
     ) -> Result<RealWorld, ConfirmError> {
-        let servers = Vec::from_iter(plan.hosts().filter(|(host, _)| plan.is_server(*host)));
+        let servers: Vec<_> = plan.hosts().filter(|(host, _)| plan.is_server(*host)).collect();
         let names = servers.iter().map(|(host, planned)| format!("{} {}\n", network.ip(*host), planned.name));
         let own_name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-        write(&work.join("hosts"), &format!("{}127.0.0.1 localhost {own_name}", String::from_iter(names)))?;
+        write(
+            &work.join("hosts"),
+            &format!("{}127.0.0.1 localhost {own_name}", names.into_iter().collect::<String>()),
+        )?;
         let (arrivals, inbox) = channel();
         let (aliases, sources, security, converter) = Default::default();
         let mut context = ConnectionContext { aliases, sources, security, converter, arrivals };
-        let (mut nodes, mut clients, seen) = (BTreeMap::new(), BTreeMap::new(), SlowRecordsSeen::default());
+        let mut nodes = BTreeMap::new();
+        let mut clients = BTreeMap::new();
+        let seen = SlowRecordsSeen::default();
         for (host, planned) in plan.hosts() {
             if plan.is_server(host) {
                 let advertised = Address::new(planned.name.as_str(), Listener::Client.port());
@@ -132,7 +137,7 @@ impl RealWorld {
     /// Silences a host until its next start, so that its connections are not reset.
     fn power_off(&mut self, host: HostId) {
         if !self.powered_off.contains_key(&host) {
-            let all = Vec::from_iter(self.nodes.keys().chain(self.clients.keys()).copied());
+            let all: Vec<_> = self.nodes.keys().chain(self.clients.keys()).copied().collect();
             let directions = [(vec![host], all.clone()), (all, vec![host])];
             let ids = directions
                 .map(|(from, to)| self.partition(NetworkPartition { from, to, classes: Vec::new() }));
@@ -217,7 +222,8 @@ impl Control for RealWorld {
         } else if let Some(client) = self.clients.get_mut(&host) {
             client.start();
         } else if let Some(node) = self.nodes.get_mut(&host) {
-            (node.state, node.is_restart_requested) = (HostState::Starting, true);
+            node.state = HostState::Starting;
+            node.is_restart_requested = true;
         }
         true
     }

@@ -119,7 +119,8 @@ fn adapt_plan(cluster: &TargetCluster) -> Plan {
         plan.hosts[host.0 as usize].name = format!("{BOOTSTRAP}{}", number % cluster.brokers.len());
     }
     for topic in &cluster.plan.topics {
-        let (host, name) = (HostId(plan.hosts.len() as u32), format!("last-reader:{}", topic.name));
+        let host = HostId(plan.hosts.len() as u32);
+        let name = format!("last-reader:{}", topic.name);
         plan.hosts.push(PlannedHost {
             name: name.clone(),
             kind: HostKind::Client { name },
@@ -201,7 +202,8 @@ impl Client {
 
     /// Requests a clean shutdown of the client.
     pub fn stop(&mut self) {
-        (self.should_boot, self.is_stopping) = (false, true);
+        self.should_boot = false;
+        self.is_stopping = true;
         self.deliver(Input::ShutdownRequested);
     }
 
@@ -252,10 +254,11 @@ impl Client {
         now: Instant,
         context: &ConnectionContext,
     ) -> Result<Vec<EventData>, StartError> {
-        let (mut out, mut disk) = (Outputs::default(), MemoryDisk::new());
+        let mut out = Outputs::default();
+        let mut disk = MemoryDisk::new();
         if !self.is_running() && std::mem::take(&mut self.should_boot) {
-            let (incarnation, seed) =
-                (self.boots, self.seed.derive(&format!("node/{}/{}", self.host.0, self.boots)));
+            let incarnation = self.boots;
+            let seed = self.seed.derive(&format!("node/{}/{}", self.host.0, self.boots));
             self.machine = Some(self.program.boot(Boot {
                 timing: Default::default(),
                 wall_clock_lag: Default::default(),
@@ -265,7 +268,8 @@ impl Client {
                 incarnation,
                 out: &mut out,
             })?);
-            (self.boots, self.is_stopping) = (incarnation + 1, false);
+            self.boots = incarnation + 1;
+            self.is_stopping = false;
             self.events.push(EventData::World(WorldEvent::Started { incarnation }));
             self.apply_effects(number, &mut out, context);
         }
@@ -298,7 +302,8 @@ impl Client {
                 Effect::Connect { connection: id, to } => {
                     let to = context.aliases.get(&to).cloned().unwrap_or(to);
                     let source = context.sources.get(&self.host).copied();
-                    let (converter, arrivals) = (context.converter.clone(), context.arrivals.clone());
+                    let converter = context.converter.clone();
+                    let arrivals = context.arrivals.clone();
                     let connection =
                         Connection { client: number, incarnation: self.boots, id, converter, arrivals };
                     self.connections.insert(id, connection.open(source, to, context.security.clone()));

@@ -97,7 +97,8 @@ impl Connection {
         for mut frame in frames {
             let (head, mut request) =
                 decode_request(frame.clone()).expect("requests encoded by our clients can be decoded");
-            let (version, mut subject) = (link.version(head.api_key, head.api_version)?, StrBytes::default());
+            let version = link.version(head.api_key, head.api_version)?;
+            let mut subject = StrBytes::default();
             if version < head.api_version {
                 subject = self.converter.down_convert(&mut request, version);
                 frame = encode_request(

@@ -79,13 +79,16 @@ impl<'a> FaultScheduler<'a> {
     }
 
     pub fn done(&mut self, action: FaultStep, now_us: u64) {
-        (self.is_busy, self.last_done) = (false, now_us);
+        self.is_busy = false;
+        self.last_done = now_us;
         let fault = &self.plan.faults[action.fault];
         if action.is_undo || fault.hold_us.is_none() {
             self.states[action.fault].completed.get_or_insert(now_us);
         }
+        if action.is_undo {
+            return;
+        }
         match &fault.action {
-            _ if action.is_undo => {}
             FaultAction::Heal { heal } => self.heal(heal),
             FaultAction::Restart { .. } => {
                 let is_down = |active: &FaultStep| {

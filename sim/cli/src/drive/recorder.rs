@@ -67,8 +67,9 @@ impl<'a> Recorder<'a> {
     }
 
     pub fn line(&mut self, kind: &str, mut line: Json) {
-        (line["kind"], line["i"], line["t"]) =
-            (kind.into(), self.count.into(), (self.now.as_nanos() as u64).into());
+        line["kind"] = kind.into();
+        line["i"] = self.count.into();
+        line["t"] = (self.now.as_nanos() as u64).into();
         self.count += 1;
         self.pending += &format!("{line}\n");
     }
@@ -81,7 +82,7 @@ impl<'a> Recorder<'a> {
 
     /// Records the transactions that are still open as having an unknown outcome.
     pub fn close_open_transactions(&mut self) {
-        for process in Vec::from_iter(self.processes.keys().cloned()) {
+        for process in self.processes.keys().cloned().collect::<Vec<_>>() {
             self.end_transaction(&process, None);
         }
     }
@@ -184,7 +185,9 @@ impl<'a> Recorder<'a> {
         } else if process.in_flight > 0 {
             process.in_flight -= 1;
             self.progress.on_written(partition, offset);
-            (line["p"], line["f"], line["call"]) = (process_name.into(), "send".into(), value.n().into());
+            line["p"] = process_name.into();
+            line["f"] = "send".into();
+            line["call"] = value.n().into();
             line["mops"] = json!([send(partition, offset, value)]);
             self.line("op", line);
         }
@@ -211,9 +214,11 @@ impl<'a> Recorder<'a> {
     fn record_consumer_op(&mut self, client: &Client, mut line: Json) {
         let process_name = client.process();
         if let Role::Member { group } = &client.role {
-            (line["group"], line["gen"]) = (json!(group), json!(self.processes[&process_name].generation));
+            line["group"] = json!(group);
+            line["gen"] = json!(self.processes[&process_name].generation);
         }
-        (line["p"], line["ty"]) = (process_name.into(), "ok".into());
+        line["p"] = process_name.into();
+        line["ty"] = "ok".into();
         self.line("op", line);
     }
 }

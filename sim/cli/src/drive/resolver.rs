@@ -102,7 +102,8 @@ impl Resolver<'_> {
             Condition::AllIsrFull => self.snapshot.is_fully_replicated(&self.cluster.plan),
             Condition::Event(_) | Condition::Drained => false,
             Condition::Compare { left, op, right } => {
-                let (left, right) = (self.read(left, memory), self.read(right, memory));
+                let left = self.read(left, memory);
+                let right = self.read(right, memory);
                 let mut pairs =
                     left.iter().cycle().zip(right.iter().cycle()).take(left.len().max(right.len()));
                 !left.is_empty() && !right.is_empty() && pairs.all(|(left, right)| op.holds(left, right))

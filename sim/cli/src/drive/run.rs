@@ -334,8 +334,8 @@ impl<'a> Run<'a> {
     }
 
     fn inject(&mut self, action: FaultStep) {
-        let (planned, variables) =
-            (&self.cluster.plan.faults[action.fault].action, hook::variables(&action, self.cluster));
+        let planned = &self.cluster.plan.faults[action.fault].action;
+        let variables = hook::variables(&action, self.cluster);
         let targets = [("node", &variables["nodes"]), ("client", &variables["clients"])]
             .into_iter()
             .filter(|(_, names)| !names.is_empty());
@@ -365,7 +365,8 @@ impl<'a> Run<'a> {
         let hook = if own.is_none() || !variables["nodes"].is_empty() { self.hook } else { None };
         match hook {
             Some(command) => {
-                let (command, arrivals) = (command.to_owned(), self.context.arrivals.clone());
+                let command = command.to_owned();
+                let arrivals = self.context.arrivals.clone();
                 let security = self.cluster.security.clone();
                 let silenced = hook::expected_down(&action, self.cluster);
                 std::thread::spawn(move || {

@@ -79,8 +79,9 @@ pub fn watch(cluster: &TargetCluster, arrivals: Sender<LoopMessage>) -> Sender<(
         });
     }
     let topics: Vec<String> = cluster.plan.topics.iter().map(|topic| cluster.prefixed(&topic.name)).collect();
-    let (mut remote, prefix, (handle, dropped)) =
-        (cluster.remote(TIMEOUT), cluster.prefix.clone(), channel());
+    let mut remote = cluster.remote(TIMEOUT);
+    let prefix = cluster.prefix.clone();
+    let (handle, dropped) = channel();
     std::thread::spawn(move || {
         while dropped.recv_timeout(PERIOD) == Err(RecvTimeoutError::Timeout) {
             snapshot.refresh(&mut remote, &topics, &prefix);

@@ -199,7 +199,8 @@ impl TargetCluster {
             .map(|k| k + 1)
             .fold(topic.replication_factor, u32::max);
         if needed as usize > self.brokers.len() {
-            let (name, running) = (&topic.name, self.brokers.len());
+            let name = &topic.name;
+            let running = self.brokers.len();
             return Err(DriveError::Incompatible(format!(
                 "topic {name} needs {needed} brokers, and the cluster has {running}; change its replication_factor or assignment with --set"
             )));
@@ -252,7 +253,8 @@ impl TargetCluster {
     pub(super) fn header(&self) -> Value {
         let mut keys = BTreeMap::new();
         for topic in &self.plan.topics {
-            let (name, permits) = (&topic.name, self.permits(topic));
+            let name = &topic.name;
+            let permits = self.permits(topic);
             let is_compacted = self.setting(name, "cleanup.policy").contains("compact");
             keys.extend((0..topic.partitions).map(|partition| {
                 let about = json!({"topic": self.prefixed(name), "partition": partition, "compacted": is_compacted, "permits": permits});

@@ -78,10 +78,10 @@ fn targets_only_clients(target: &Target) -> bool {
 
 fn unsupported_reason(fault: &PlannedFault) -> Option<&'static str> {
     use Operation::{AddPartitions, DeleteRecords, DeleteTopic, RecreateTopic};
+    if fault.is_permanent {
+        return Some("every fault on a real cluster is undone at the end: give `for` a duration");
+    }
     match (&fault.trigger, &fault.action) {
-        _ if fault.is_permanent => {
-            Some("every fault on a real cluster is undone at the end: give `for` a duration")
-        }
         (_, FaultAction::Migrate(_) | FaultAction::Znode(_)) => {
             Some("a migration to KRaft and edits of znodes need a simulated cluster: leave it out")
         }

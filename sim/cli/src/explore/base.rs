@@ -39,7 +39,8 @@ pub(super) const OPERATOR_ID: &str = "operator";
 /// Returns a fault that never fires and exists only to give the run an admin client. A run has one only if
 /// its file contains an admin request, and a random walk does not know at the start whether it will make one.
 pub(super) fn operator_fault() -> Fault {
-    let (left, right) = (Operand::Measure(Measure::Time), Operand::Duration(Micros(0)));
+    let left = Operand::Measure(Measure::Time);
+    let right = Operand::Duration(Micros(0));
     let never = Trigger::when(Condition::Compare { left, op: Compare::Less, right });
     let action = faults::admin(Operation::UpdateFeature { name: "group.version".to_owned(), level: 1 });
     Fault { id: OPERATOR_ID.to_owned(), ..Fault::new(never, action, None) }

@@ -57,7 +57,7 @@ impl FaultType {
             let planned = original_plan.faults.iter().find(|planned| planned.id == fault.id);
             let length = planned.and_then(|planned| planned.hold_us);
             let step = Step { action: fault.action.clone(), duration: length.map(Micros) };
-            let steps = Vec::from_iter(base.is_valid_alone(&fault.action).then_some(step));
+            let steps: Vec<_> = base.is_valid_alone(&fault.action).then_some(step).into_iter().collect();
             if steps.is_empty() || all.iter().all(|known| known.steps != steps) {
                 all.push(FaultType {
                     name: format!("the file's {} ({})", fault.action.fault_type().key(), fault.id),
@@ -82,7 +82,8 @@ impl FaultType {
         use Leaders::*;
         let has = |action| original_types.contains(&action);
         let some = |hosts: Vec<HostId>| hosts.into_iter().take(MAX_TARGETS).collect::<Vec<_>>();
-        let (servers, clients) = (some(brokers(plan)), some(applications(plan)));
+        let servers = some(brokers(plan));
+        let clients = some(applications(plan));
         let mut machines =
             [servers.clone(), some(plan.quorum_members()), some(plan.migration_controllers())].concat();
         sort(&mut machines);
@@ -171,10 +172,14 @@ fn racks(plan: &Plan, loses_disks: bool) -> impl Iterator<Item = Target> {
     let is_affected =
         move |host: &HostId| !plan.standby.contains(host) && (!loses_disks || may_lose_disk(plan, *host));
     let racks = plan.racks.iter().filter(move |(_, hosts)| hosts.iter().any(is_affected));
-    racks.map(move |(name, _)| match loses_disks {
-        true if plan.migrates() => Target::Rack(name.clone()) - Target::Controllers - Target::Zookeepers,
-        true => Target::Rack(name.clone()) - Target::Controllers,
-        false => Target::Rack(name.clone()),
+    racks.map(move |(name, _)| {
+        if !loses_disks {
+            Target::Rack(name.clone())
+        } else if plan.migrates() {
+            Target::Rack(name.clone()) - Target::Controllers - Target::Zookeepers
+        } else {
+            Target::Rack(name.clone()) - Target::Controllers
+        }
     })
 }
 
@@ -183,11 +188,10 @@ fn of_sites(plan: &Plan, duration: Option<Micros>, action: fn(&str, &str) -> Sit
     let Some((first, others)) = plan.sites.as_ref().and_then(|sites| sites.all.split_first()) else {
         return Vec::new();
     };
-    let mut steps = Vec::from_iter(
-        others
-            .iter()
-            .map(|other| Step { action: FaultAction::Site(action(&first.name, &other.name)), duration }),
-    );
+    let mut steps: Vec<_> = others
+        .iter()
+        .map(|other| Step { action: FaultAction::Site(action(&first.name, &other.name)), duration })
+        .collect();
     steps.dedup();
     steps
 }

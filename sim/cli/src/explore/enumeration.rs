@@ -126,7 +126,8 @@ impl Enumeration {
 
     /// Returns whether the time window for the next step has passed.
     fn is_past(&self, now: Instant) -> bool {
-        let (since, last_new_state) = (self.state.since, self.state.last_new_state);
+        let since = self.state.since;
+        let last_new_state = self.state.last_new_state;
         match self.script.len() {
             0 => now >= last_new_state.max(since) + QUIET_PERIOD || now >= since + self.window,
             _ => now >= since + self.between,
@@ -139,7 +140,8 @@ impl Enumeration {
     }
 
     fn prune(&mut self) -> Option<PlanUpdate> {
-        (self.state.is_over, self.state.is_pruned) = (true, true);
+        self.state.is_over = true;
+        self.state.is_pruned = true;
         self.script.prune();
         None
     }
@@ -197,7 +199,8 @@ impl Enumeration {
             return None;
         };
         let compare_at = Instant((now + DELIVERY_TIME).as_micros().next_multiple_of(COMPARISON_INTERVAL_US));
-        (self.state.since, self.state.choice) = (now, choice);
+        self.state.since = now;
+        self.state.choice = choice;
         self.state.compare_at = (self.merging == Merging::Runs).then_some(compare_at);
         self.script.inject(Trigger::on(point), step, now, None)
     }
@@ -206,7 +209,8 @@ impl Enumeration {
 impl SearchStrategy for Enumeration {
     fn observe(&mut self, run_state: &RunState<'_>, host: Option<HostId>, data: &EventData) {
         if self.script.begins(run_state, data) {
-            (self.state.since, self.state.last_new_state) = (run_state.now, run_state.now);
+            self.state.since = run_state.now;
+            self.state.last_new_state = run_state.now;
         }
         let is_copy = matches!(data, EventData::Client(HistoryEvent::Mirror(MirrorEvent::Copied { .. })));
         self.state.copied_batches += u64::from(is_copy);
@@ -232,7 +236,9 @@ impl SearchStrategy for Enumeration {
         if self.steps().is_empty() {
             return self.run_to_outcome(run_state, world);
         }
-        let (point, now, migrates) = (self.state.reached.take(), run_state.now, run_state.plan.migrates());
+        let point = self.state.reached.take();
+        let now = run_state.now;
+        let migrates = run_state.plan.migrates();
         // After its last stage, a migration reaches no further injection point.
         if point.is_none() && !(migrates && self.script.has_begun()) {
             return None;

@@ -21,7 +21,7 @@ pub(super) fn procedure(faults: &[Fault]) -> Vec<Fault> {
         _ => None,
     });
     let is_rollback = |to: MigrationPhase| to == MigrationPhase::Zookeeper;
-    let actions = Vec::from_iter(actions.skip_while(|(_, action)| is_rollback(action.to)));
+    let actions: Vec<_> = actions.skip_while(|(_, action)| is_rollback(action.to)).collect();
     let last_rollback = actions.iter().rposition(|(_, action)| is_rollback(action.to));
     let mut trigger = Trigger::at(Micros(0));
     let in_turn = actions.into_iter().enumerate().map(|(index, (id, mut action))| {
@@ -41,7 +41,8 @@ pub(super) fn is_stage(point: &str) -> bool {
 
 /// Estimates how long the `migrate` actions of a plan take without faults. Zero if it has none.
 pub(super) fn usual_length(plan: &Plan) -> Duration {
-    let (brokers, controllers) = (plan.brokers().len() as u32, plan.controllers().len() as u32);
+    let brokers = plan.brokers().len() as u32;
+    let controllers = plan.controllers().len() as u32;
     let length = |action: &FaultAction| {
         let FaultAction::Migrate(action) = action else { return Duration::ZERO };
         let restarts = match action.to {

@@ -190,9 +190,10 @@ impl SearchSpace {
 
     /// Returns the scenario file that reproduces a branch with these steps.
     pub fn file(&self, name: &str, seed: Seed, steps: &Steps) -> String {
-        let rest = match steps.is_own {
-            true => self.base.original_file(name),
-            false => self.base.file(name, &steps.faults, Micros(steps.length_us)),
+        let rest = if steps.is_own {
+            self.base.original_file(name)
+        } else {
+            self.base.file(name, &steps.faults, Micros(steps.length_us))
         };
         format!("seed = \"{seed}\"\n{rest}")
     }
@@ -255,18 +256,18 @@ impl SearchSpace {
     ) -> Result<(Branches<Leaf>, InjectionPoints), ExploreError> {
         let EnumerationQuery { kind, number, with, window, merging, budget_us } = *query;
         let certified_faults = FaultType::all(&self.base, seed, self.outage(seed)?)?;
-        let (left, right) = (
-            &certified_faults[kind],
-            &certified_faults[if let With::Another(other) = with { other } else { kind }],
-        );
-        let base = match left.is_request() || right.is_request() {
-            true => Arc::new(self.base.with_operator()),
-            false => self.base.clone(),
+        let left = &certified_faults[kind];
+        let right = &certified_faults[if let With::Another(other) = with { other } else { kind }];
+        let base = if left.is_request() || right.is_request() {
+            Arc::new(self.base.with_operator())
+        } else {
+            self.base.clone()
         };
         let plan = base.plan(seed, &[], None).map_err(BaseScenarioError::Plan)?;
         // Stages that differ only in the migration's state would count as the same run.
         let merging = if plan.migrates() { merging.min(Merging::InjectionPoints) } else { merging };
-        let (fault_type, detection_time) = (left.steps[number].clone(), left.length.max(right.length));
+        let fault_type = left.steps[number].clone();
+        let detection_time = left.length.max(right.length);
         let (first, second, between) = match with {
             With::Alone => (fault_type, Vec::new(), left.length),
             With::ReplicationDelay if left.leaders == Leaders::MoveLater => {
@@ -318,7 +319,8 @@ pub fn search_for_defect(
     budget_us: u64,
     mode: BranchMode,
 ) -> Result<SearchResult, ExploreError> {
-    let (mut result, mut spent) = (SearchResult::default(), vec![(0, 0); search_spaces.len()]);
+    let mut result = SearchResult::default();
+    let mut spent = vec![(0, 0); search_spaces.len()];
     for seed in first.0.. {
         let next = search_spaces.iter().zip(&mut spent).min_by_key(|(_, (events, _))| *events);
         let Some((search_space, (events, starts))) = next else { break };
@@ -401,12 +403,14 @@ impl Leaf {
 /// Counts affected records as the run's report does: application records by anomaly, and records of internal
 /// topics.
 fn harm(outcome: &RunOutcome) -> (BTreeMap<Anomaly, u64>, u64) {
-    let (mut harm, mut internal) = (BTreeMap::new(), 0);
+    let mut harm = BTreeMap::new();
+    let mut internal = 0;
     for (_, loss) in outcome.losses() {
-        match is_about_records(&loss.partition_label()) && !loss.is_written_by_mirror {
-            true => *harm.entry(loss.anomaly).or_default() += loss.records,
+        if is_about_records(&loss.partition_label()) && !loss.is_written_by_mirror {
+            *harm.entry(loss.anomaly).or_default() += loss.records
+        } else {
             // A lost quorum has no record count.
-            false => internal += loss.records.max(1),
+            internal += loss.records.max(1)
         }
     }
     (harm, internal)

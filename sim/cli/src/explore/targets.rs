@@ -50,8 +50,8 @@ impl TargetPicker<'_> {
     /// Chooses a flow from the first cluster, and returns the names of its source and target.
     pub fn flow(&mut self) -> Option<[String; 2]> {
         let sites = self.run_state.plan.sites.as_ref()?;
-        let targets =
-            Vec::from_iter(sites.mirrors.iter().filter(|mirror| mirror.from == 0).map(|mirror| mirror.to));
+        let targets: Vec<_> =
+            sites.mirrors.iter().filter(|mirror| mirror.from == 0).map(|mirror| mirror.to).collect();
         if targets.is_empty() {
             return None;
         }
@@ -60,9 +60,10 @@ impl TargetPicker<'_> {
 
     /// Chooses a failover that can be simulated.
     pub fn failover(&mut self) -> Option<Failover> {
-        let (plan, [_, to]) = (self.run_state.plan, self.flow()?);
-        let (target, failover) =
-            (plan.clusters().nth(plan.sites.as_ref()?.index_of(&to))?, Failover::to(&to));
+        let plan = self.run_state.plan;
+        let [_, to] = self.flow()?;
+        let target = plan.clusters().nth(plan.sites.as_ref()?.index_of(&to))?;
+        let failover = Failover::to(&to);
         if !plan.can_fail_over_to(target) {
             return None;
         }
@@ -72,7 +73,7 @@ impl TargetPicker<'_> {
     /// Chooses a node of MirrorMaker.
     pub fn mirror_node(&mut self) -> Option<Target> {
         let plan = self.run_state.plan;
-        let nodes = Vec::from_iter(plan.sites.as_ref()?.mirrors.iter().flat_map(|mirror| &mirror.nodes));
+        let nodes: Vec<_> = plan.sites.as_ref()?.mirrors.iter().flat_map(|mirror| &mirror.nodes).collect();
         if nodes.is_empty() {
             return None;
         }
@@ -176,16 +177,19 @@ impl TargetPicker<'_> {
     pub fn in_flight_message(&mut self) -> Option<MessageFilter> {
         let InFlightMessage { from, to, api_key, is_response, .. } = any(&self.in_flight, self.rng)?;
         let message = Message { is_response, ..request(ApiKey::from_code(api_key)?) };
-        let (from, to) = (host_target(self.run_state.plan, from)?, host_target(self.run_state.plan, to)?);
+        let from = host_target(self.run_state.plan, from)?;
+        let to = host_target(self.run_state.plan, to)?;
         Some(MessageFilter { message, from: Some(from), to: Some(to), nth: None })
     }
 
     /// Returns a filter for a request that a member of the group sends, or for its response.
     pub fn member_message(&mut self) -> Option<MessageFilter> {
-        let (plan, host) = (self.run_state.plan, self.choose_host(&self.hosts(Role::Member))?);
+        let plan = self.run_state.plan;
+        let host = self.choose_host(&self.hosts(Role::Member))?;
         let member = plan.members.iter().find(|member| member.host == host);
         let api = self.rng.pick(&member.map_or(SHARE_REQUESTS.to_vec(), requests));
-        let (message, member) = (self.message_of(api), Some(host_target(plan, host)?));
+        let message = self.message_of(api);
+        let member = Some(host_target(plan, host)?);
         let (from, to) = if message.is_response { (None, member) } else { (member, None) };
         Some(MessageFilter { message, from, to, nth: None })
     }
@@ -267,9 +271,10 @@ pub(super) const SHARE_REQUESTS: [ApiKey; 3] =
 
 /// Returns the APIs by which a group member gets its assignment and commits its progress.
 pub(super) fn requests(member: &PlannedMember) -> Vec<ApiKey> {
-    let joins: &[ApiKey] = match member.config.get("group.protocol").is_none_or(|name| name == "classic") {
-        true => &[ApiKey::JoinGroup, ApiKey::SyncGroup],
-        false => &[ApiKey::ConsumerGroupHeartbeat],
+    let joins: &[ApiKey] = if member.config.get("group.protocol").is_none_or(|name| name == "classic") {
+        &[ApiKey::JoinGroup, ApiKey::SyncGroup]
+    } else {
+        &[ApiKey::ConsumerGroupHeartbeat]
     };
     let commits: &[ApiKey] = match (member.transactional_id(), member.number()) {
         (Some(_), _) => &[ApiKey::Produce, ApiKey::TxnOffsetCommit, ApiKey::EndTxn],

@@ -102,10 +102,15 @@ impl Chooser {
     /// Splits the run into `branches`, one after the other. Returns the index of the branch that the
     /// caller is in.
     pub fn choose(&self, branches: u32) -> u32 {
-        self.with(|choices| match choices.mode {
-            _ if branches <= 1 => 0,
-            BranchMode::Fork => choices.fork(branches),
-            BranchMode::Replay => choices.replay(branches),
+        self.with(|choices| {
+            if branches <= 1 {
+                0
+            } else {
+                match choices.mode {
+                    BranchMode::Fork => choices.fork(branches),
+                    BranchMode::Replay => choices.replay(branches),
+                }
+            }
         })
     }
 
@@ -276,7 +281,8 @@ pub(super) fn run_branches<T>(
 where
     T: Serialize + DeserializeOwned + Send,
 {
-    let (chooser, before) = (Chooser::new(mode), cpu_us());
+    let chooser = Chooser::new(mode);
+    let before = cpu_us();
     let own_us = || cpu_us() - before;
     // A simulation needs a fresh thread, and a forked process contains only the thread that forked.
     let on_new_thread = |work: &(dyn Fn() -> Result<Branches<T>, TreeError> + Sync)| {

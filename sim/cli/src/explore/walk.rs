@@ -103,7 +103,9 @@ pub(super) struct Walk {
 
 impl Walk {
     pub fn new(plan: &Plan, branching: Branching, chooser: Chooser, script: Script) -> Walk {
-        let (tick, awaited, targeted) = (tick(plan), (Vec::new(), Instant::ZERO..Instant::ZERO), Vec::new());
+        let tick = tick(plan);
+        let awaited = (Vec::new(), Instant::ZERO..Instant::ZERO);
+        let targeted = Vec::new();
         Walk {
             branching,
             tick,
@@ -135,16 +137,22 @@ impl Walk {
         self.chooser.choose(match self.script.len() {
             0 => self.branching.first_steps,
             1 => self.branching.sequences,
-            _ if is_near => self.branching.near_loss,
-            _ => 1,
+            _ => {
+                if is_near {
+                    self.branching.near_loss
+                } else {
+                    1
+                }
+            }
         });
         SimRng::new(run_state.plan.seed, &format!("explore/{:?}/{}", self.chooser.path(), self.script.len()))
     }
 
     /// Samples the next step.
     fn sample(&mut self, run_state: &RunState<'_>, world: &dyn Control, rng: &mut SimRng) -> Step {
-        let (partition, group, targeted) =
-            (self.partition.as_ref(), self.group.as_deref(), &mut self.targeted);
+        let partition = self.partition.as_ref();
+        let group = self.group.as_deref();
+        let targeted = &mut self.targeted;
         let mut picker = TargetPicker {
             run_state,
             in_flight: world.in_flight_messages(),
@@ -181,13 +189,15 @@ impl Walk {
         let (role_changes, ticks) = match self.script.len() {
             // The first step's target has been detected as down, is about to return, or is back.
             0 => (Vec::new(), rng.pick(&[FIRST_DURATION - 8, FIRST_DURATION - 1, FIRST_DURATION + 10])),
-            _ if rng.one_in(3) => {
-                (ROLE_CHANGES.iter().copied().filter(|_| rng.one_in(2)).collect(), ROLE_CHANGE_WAIT)
+            _ => {
+                if rng.one_in(3) {
+                    (ROLE_CHANGES.iter().copied().filter(|_| rng.one_in(2)).collect(), ROLE_CHANGE_WAIT)
+                } else if matches!(trigger, Trigger::On { .. }) {
+                    (Vec::new(), rng.pick(&GAPS).max(MIN_GAP_AFTER_ROLE_CHANGE))
+                } else {
+                    (Vec::new(), rng.pick(&GAPS))
+                }
             }
-            _ if matches!(trigger, Trigger::On { .. }) => {
-                (Vec::new(), rng.pick(&GAPS).max(MIN_GAP_AFTER_ROLE_CHANGE))
-            }
-            _ => (Vec::new(), rng.pick(&GAPS)),
         };
         self.awaited =
             (role_changes, now + MIN_DELAY..now + self.tick * (ROLE_CHANGE_WAIT - MIN_GAP_AFTER_ROLE_CHANGE));
@@ -211,7 +221,7 @@ impl SearchStrategy for Walk {
             self.partition = any(&partitions.collect::<Vec<_>>(), &mut rng);
             let groups = run_state.plan.members.iter().map(|member| &member.group);
             self.group =
-                any(&Vec::from_iter(groups.chain(run_state.plan.share_groups.keys())), &mut rng).cloned();
+                any(&groups.chain(run_state.plan.share_groups.keys()).collect::<Vec<_>>(), &mut rng).cloned();
         }
         if self.next.is_none() {
             return;

@@ -28,7 +28,8 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> WorkerPool<T, W> {
     pub fn new(count: usize, workers: usize, work: W) -> Result<WorkerPool<T, W>, TreeError> {
         use std::io::{BufRead, BufReader, Write};
 
-        let (number, mut all) = (workers.clamp(1, count.max(1)), Vec::new());
+        let number = workers.clamp(1, count.max(1));
+        let mut all = Vec::new();
         for worker in 0..number {
             let (reader, mut writer) = std::io::pipe().map_err(failed)?;
             match fork::fork_process().map_err(failed)? {
@@ -78,7 +79,8 @@ impl<T: Serialize + DeserializeOwned, W: Fn(usize) -> T> WorkerPool<T, W> {
         };
         let readers = self.workers.iter_mut().filter_map(|(reader, _)| reader.take());
         let (lines, listeners): (Vec<_>, Vec<_>) = readers.map(listen).unzip();
-        let (mut index, mut result) = (0, Ok(()));
+        let mut index = 0;
+        let mut result = Ok(());
         while index < self.count && result.is_ok() && !is_over() {
             match lines[index % lines.len()].recv_timeout(POLL_INTERVAL) {
                 Ok(line) => result = serde_json::from_str(&line).map(&mut on_result).map_err(|_| no_result()),

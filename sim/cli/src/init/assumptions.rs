@@ -59,7 +59,7 @@ impl ClusterDescription {
                 && self.brokers.values().all(|broker| !broker.config.contains_key(name))
         });
         if !configs.is_empty() {
-            let list = Vec::from_iter(configs.iter().map(|(name, value)| format!("{name}={value}")));
+            let list: Vec<_> = configs.iter().map(|(name, value)| format!("{name}={value}")).collect();
             self.note(format!("the brokers are assumed to set {}, unlike Kafka's defaults", list.join(", ")));
         }
         if configs.contains_key(MIN_ISR) {

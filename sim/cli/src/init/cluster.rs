@@ -115,7 +115,7 @@ fn topic(
         .filter(|entry| entry.config_source == DYNAMIC_TOPIC_CONFIG);
     let own = own.map(|entry| (entry.name.to_string(), entry.value.unwrap_or_default().to_string()));
     let config = description.import_configs(Section::Topic, own.collect());
-    let mut partitions = Vec::from_iter(&topic.partitions);
+    let mut partitions: Vec<_> = topic.partitions.iter().collect();
     sort_by_key(&mut partitions, |partition| partition.partition_index);
     let replication_factor =
         partitions.iter().map(|partition| partition.replica_nodes.len()).min().unwrap_or(0);
@@ -155,7 +155,8 @@ fn broker_config(
 ) -> Result<ConfigMap, RemoteError> {
     let mut settings = ConfigMap::new();
     for entry in broker_client.configs(Resource::Broker, &id.to_string())? {
-        let (name, is_set) = (entry.name.to_string(), entry.config_source != DEFAULT_CONFIG);
+        let name = entry.name.to_string();
+        let is_set = entry.config_source != DEFAULT_CONFIG;
         let is_layout = ["node.id", "broker.id", "broker.rack", "process.roles", "controller.quorum.voters"]
             .contains(&&*name);
         // A config that is set through a synonym with another unit has a source but no value.
@@ -164,7 +165,8 @@ fn broker_config(
         }
         let value = entry.value.unwrap_or_default().to_string();
         if name == "zookeeper.connect" && description.voters.is_empty() && !value.is_empty() {
-            (description.uses_zookeeper, description.hints.controllers) = (true, split_list(&value).count());
+            description.uses_zookeeper = true;
+            description.hints.controllers = split_list(&value).count();
             continue;
         }
         let imported = import_value(Section::Broker, &name, &value).ok();
@@ -248,9 +250,10 @@ fn members(
     is_assigned_by_broker: bool,
 ) -> Result<Group, RemoteError> {
     let mut group = Group { id: id.to_string(), ..Group::default() };
-    let response = match is_assigned_by_broker {
-        true => coordinator.send(ConsumerGroupDescribeRequest::default().with_group_ids(vec![id.clone()]))?,
-        false => coordinator.send(DescribeGroupsRequest::default().with_groups(vec![id.clone()]))?,
+    let response = if is_assigned_by_broker {
+        coordinator.send(ConsumerGroupDescribeRequest::default().with_group_ids(vec![id.clone()]))?
+    } else {
+        coordinator.send(DescribeGroupsRequest::default().with_groups(vec![id.clone()]))?
     };
     let (setting, assignor) = match response {
         Response::ConsumerGroupDescribe(mut response) => {

@@ -109,7 +109,10 @@ impl ClusterDescription {
     /// Returns one message for each assumption and for each reason why something was not imported.
     pub fn remarks(&self) -> Vec<String> {
         let skipped = self.skipped.iter().map(|(why, names)| {
-            format!("not imported, {why}: {}", Vec::from_iter(names.iter().map(String::as_str)).join(", "))
+            format!(
+                "not imported, {why}: {}",
+                names.iter().map(String::as_str).collect::<Vec<_>>().join(", ")
+            )
         });
         self.notes.iter().cloned().chain(skipped).map(|line| line.replace(char::is_control, " ")).collect()
     }
@@ -178,14 +181,15 @@ impl ClusterDescription {
     }
 
     fn drop_configs_of_other_mode(&mut self) {
-        let (coordination, why) = match self.uses_zookeeper {
-            true => (Coordination::ZooKeeper, "without effect in ZooKeeper mode"),
-            false => (Coordination::KRaft, "without effect with KRaft"),
+        let (coordination, why) = if self.uses_zookeeper {
+            (Coordination::ZooKeeper, "without effect in ZooKeeper mode")
+        } else {
+            (Coordination::KRaft, "without effect with KRaft")
         };
         let configs =
             self.brokers.values_mut().map(|broker| &mut broker.config).chain([&mut self.controller]);
         let lacking = |name: &String, _: &mut String| coordination.lacks_config(name).is_some();
-        for (name, _) in Vec::from_iter(configs.flat_map(|config| config.extract_if(.., lacking))) {
+        for (name, _) in configs.flat_map(|config| config.extract_if(.., lacking)).collect::<Vec<_>>() {
             self.skip(why, &name);
         }
     }
@@ -225,7 +229,7 @@ impl ClusterDescription {
         settings: &ConfigMap,
     ) -> ConfigMap {
         let used = defaults.iter().filter(|(name, _)| !settings.contains_key(*name));
-        let list = Vec::from_iter(used.clone().map(|(name, value)| format!("{name}={value}")));
+        let list: Vec<_> = used.clone().map(|(name, value)| format!("{name}={value}")).collect();
         if !list.is_empty() {
             self.note(format!("{owner} is assumed to set {}", list.join(", ")));
         }
@@ -266,7 +270,8 @@ impl ClusterDescription {
 
     /// Adds a group of `members` consumers, or one consumer if there is no `group.id`.
     pub(super) fn add_consumer(&mut self, members: usize, mut settings: ConfigMap, is_librdkafka: bool) {
-        let (id, is_static) = (settings.remove("group.id"), settings.remove("group.instance.id").is_some());
+        let id = settings.remove("group.id");
+        let is_static = settings.remove("group.instance.id").is_some();
         let config = self.import_configs(Section::Consumer, settings);
         match id.map(|id| id.replace('$', "group")) {
             Some(id) => {

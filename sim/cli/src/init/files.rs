@@ -79,7 +79,8 @@ pub fn from_files(
     files: &[(String, String)],
     FileSelection { profiles, resources }: FileSelection<'_>,
 ) -> Result<ClusterDescription, ImportError> {
-    let (mut description, mut side) = (ClusterDescription::default(), SideFiles::default());
+    let mut description = ClusterDescription::default();
+    let mut side = SideFiles::default();
     let mut deployments: BTreeMap<Deployment, Files<Value>> = BTreeMap::new();
     let mut applications: BTreeMap<&Path, Files<ConfigMap>> = BTreeMap::new();
     for (name, text) in files {
@@ -126,7 +127,7 @@ pub fn from_files(
 }
 
 fn names<T>(files: &Files<T>) -> String {
-    Vec::from_iter(files.iter().map(|(name, _)| *name)).join(", ")
+    files.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
 }
 
 /// Runs a reader, and fails with the file's name if it fails or has met an invalid value.
@@ -164,7 +165,7 @@ fn detect(text: &str, values: Option<&Value>) -> Result<Content, FileError> {
     }
     let documents =
         yaml::documents(text).or_else(|error| if is_flat { Ok(Vec::new()) } else { Err(error) })?;
-    let flattened = Vec::from_iter(documents.iter().map(yaml::flatten));
+    let flattened: Vec<_> = documents.iter().map(yaml::flatten).collect();
     let overrides = |document: &Value| {
         values.is_some_and(|values| yaml::entries(document).any(|(key, _)| !values[key].is_null()))
     };
@@ -194,7 +195,7 @@ fn deployment(
     if description.has_brokers() {
         return Err(FileError::SeveralClusters);
     }
-    let documents = Vec::from_iter(files.into_iter().flat_map(|(_, documents)| documents));
+    let documents: Vec<_> = files.into_iter().flat_map(|(_, documents)| documents).collect();
     match kind {
         Deployment::Terraform => terraform::read(description, &documents, resources)?,
         Deployment::Compose => compose::read(description, &documents, side)?,
@@ -222,7 +223,7 @@ fn application(
     variables: &ConfigMap,
 ) -> Result<(), FileError> {
     let profile = |name: &str| application_of(name).1.map(str::to_owned);
-    let given = Vec::from_iter(files.iter().filter_map(|(name, _)| profile(name)));
+    let given: Vec<_> = files.iter().filter_map(|(name, _)| profile(name)).collect();
     let profiles = if profiles.is_empty() && given.len() == 1 { &given } else { profiles };
     sort_by_key(&mut files, |(name, _)| {
         profile(name).map(|own| profiles.iter().position(|active| *active == own))

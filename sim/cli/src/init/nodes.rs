@@ -223,7 +223,8 @@ pub fn assume_nodes(
 
 /// Returns the highest replication factor that the files name.
 fn most_replicas(description: &ClusterDescription) -> usize {
-    let mut factors = Vec::from_iter(description.topics.iter().filter_map(|topic| topic.replication_factor));
+    let mut factors: Vec<_> =
+        description.topics.iter().filter_map(|topic| topic.replication_factor).collect();
     for family in ["default", "offsets.topic", "transaction.state.log"] {
         let name = format!("{family}.replication.factor");
         factors.extend(description.highest(&name));

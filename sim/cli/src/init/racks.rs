@@ -26,8 +26,8 @@ pub fn assume_racks(description: &mut ClusterDescription, zones: usize) {
 
 /// Returns, for each broker, the nodes with which it shares a partition or the quorum.
 fn peers(description: &ClusterDescription) -> BTreeMap<i32, BTreeSet<i32>> {
-    let mut all = BTreeMap::from_iter(description.brokers.keys().map(|id| (*id, BTreeSet::new())));
-    let voters = Vec::from_iter(description.voters.iter().copied());
+    let mut all: BTreeMap<_, _> = description.brokers.keys().map(|id| (*id, BTreeSet::new())).collect();
+    let voters: Vec<_> = description.voters.iter().copied().collect();
     for replicas in description.topics.iter().flat_map(|topic| &topic.assignment).chain([&voters]) {
         for id in replicas {
             if let Some(peers) = all.get_mut(id) {
@@ -51,9 +51,8 @@ fn take_most_constrained(
 impl ClusterDescription {
     /// Drops the racks unless every broker has one. Otherwise places the separate controllers or ZooKeeper servers.
     pub(super) fn complete_racks(&mut self) {
-        let racks = BTreeSet::from_iter(
-            self.brokers.values().filter_map(|broker| broker.rack.as_deref()).map(sanitize),
-        );
+        let racks: BTreeSet<_> =
+            self.brokers.values().filter_map(|broker| broker.rack.as_deref()).map(sanitize).collect();
         if racks.is_empty() {
             return;
         }
@@ -74,7 +73,7 @@ impl ClusterDescription {
     /// Puts each member of the quorum into its `known` rack, or else into the emptiest of at least 3 racks.
     fn place_quorum(&mut self, racks: BTreeSet<String>, noun: &str, known: Vec<Option<String>>) {
         let further = (racks.len()..3).map(|index| format!("site-{}", index + 1));
-        let racks = Vec::from_iter(racks.into_iter().chain(further));
+        let racks: Vec<_> = racks.into_iter().chain(further).collect();
         let mut unknown = Vec::new();
         for (number, rack) in known.into_iter().enumerate() {
             match rack {
@@ -88,7 +87,7 @@ impl ClusterDescription {
             self.controller_racks.entry(rack).or_default().push(*number);
         }
         if !unknown.is_empty() {
-            let names = Vec::from_iter(self.controller_racks.keys().cloned()).join(", ");
+            let names = self.controller_racks.keys().cloned().collect::<Vec<_>>().join(", ");
             self.note(format!("the {noun} are assumed to be in {names}: check controller_racks"));
         }
     }

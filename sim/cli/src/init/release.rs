@@ -94,11 +94,10 @@ impl ClusterDescription {
         let of_controllers = self.controller.get(MIN_ISR).and_then(|value| value.parse().ok()).unwrap_or(1);
         let lowers_min_isr = self.hints.has_controller_file && self.highest(MIN_ISR) > Some(of_controllers);
         self.features.insert(ELIGIBLE_LEADER_REPLICAS.into(), i16::from(lowers_min_isr));
-        let assumed = match lowers_min_isr {
-            true => "on, as in a cluster that was created on 4.1 or later",
-            false => {
-                "off, as they can be after an upgrade; a cluster that was created on 4.1 or later has them"
-            }
+        let assumed = if lowers_min_isr {
+            "on, as in a cluster that was created on 4.1 or later"
+        } else {
+            "off, as they can be after an upgrade; a cluster that was created on 4.1 or later has them"
         };
         self.note(format!(
             "CHECK with `{DESCRIBE_FEATURES}`: eligible leader replicas are assumed to be {assumed}"

@@ -120,7 +120,8 @@ impl ClusterDescription {
         if topic.partitions.is_some() && topic.replication_factor.is_some() {
             return;
         }
-        let (mut partitions, mut replicas) = (self.highest("num.partitions").unwrap_or(1), 1);
+        let mut partitions = self.highest("num.partitions").unwrap_or(1);
+        let mut replicas = 1;
         if !topic.is_defined {
             partitions = self.groups.iter().map(|group| group.members).fold(partitions, usize::max);
             replicas = self.highest(MIN_ISR).unwrap_or(0).max(2) + 1;

@@ -95,7 +95,8 @@ fn rolling_restart(description: &ClusterDescription) -> Vec<String> {
     if !description.brokers.values().any(|broker| broker.is_ephemeral) {
         return vec![r#"at = "10s", rolling_restart = { target = "brokers" }"#.to_owned()];
     }
-    let (mut faults, mut trigger) = (Vec::new(), r#"at = "10s""#.to_owned());
+    let mut faults = Vec::new();
+    let mut trigger = r#"at = "10s""#.to_owned();
     for (n, id) in
         in_scenario_order(description.brokers.keys().copied(), &description.voters).iter().enumerate()
     {

@@ -67,9 +67,10 @@ fn cluster(header: &str, description: &ClusterDescription, ids: &[i32]) -> Strin
     let brokers = || ids.iter().map(|id| &description.brokers[id]).enumerate();
     let mode = if description.is_combined() && !description.uses_zookeeper { "combined" } else { "isolated" };
     let mut out = format!("\n{header}\nbrokers = {}  # counted from 0; their node.id: {ids:?}\n", ids.len());
-    out += &match description.uses_zookeeper {
-        true => format!("coordination = \"zookeeper\"\nzookeepers = {}\n", description.hints.controllers),
-        false => format!("controllers = {}\n", description.voters.len()),
+    out += &if description.uses_zookeeper {
+        format!("coordination = \"zookeeper\"\nzookeepers = {}\n", description.hints.controllers)
+    } else {
+        format!("controllers = {}\n", description.voters.len())
     };
     out += &format!("release = \"{}\"\n", description.release);
     out += &format!("mode = \"{mode}\"\n");
@@ -107,7 +108,7 @@ fn node_configs(description: &ClusterDescription, ids: &[i32]) -> String {
 
 fn topics(description: &ClusterDescription, ids: &[i32]) -> String {
     let numbers = |replicas: &Vec<i32>| {
-        Vec::from_iter(replicas.iter().filter_map(|id| ids.iter().position(|known| known == id)))
+        replicas.iter().filter_map(|id| ids.iter().position(|known| known == id)).collect::<Vec<_>>()
     };
     let mut out = String::new();
     for topic in &description.topics {
@@ -116,7 +117,7 @@ fn topics(description: &ClusterDescription, ids: &[i32]) -> String {
             out.extend(topic.partitions.map(|count| format!("partitions = {count}\n")));
             out.extend(topic.replication_factor.map(|count| format!("replication_factor = {count}\n")));
         } else {
-            out += &format!("assignment = {:?}\n", Vec::from_iter(topic.assignment.iter().map(numbers)));
+            out += &format!("assignment = {:?}\n", topic.assignment.iter().map(numbers).collect::<Vec<_>>());
         }
         out += table("topic.config", &topic.config).trim_start();
     }
@@ -134,7 +135,8 @@ fn stream(Application { name, sql, .. }: &Application) -> String {
 }
 
 fn clients(description: &ClusterDescription) -> String {
-    let (mut out, topic) = (String::new(), json!(description.topics[0].name));
+    let mut out = String::new();
+    let topic = json!(description.topics[0].name);
     let of_reader = |title, config: &ConfigMap| {
         let settings = config
             .iter()

@@ -78,9 +78,10 @@ type Changes = [(Instant, Option<i64>)];
 /// Returns the series of a metric, apart from those of the consumers that the simulator has added.
 fn sampled(outcome: &RunOutcome, metric: Metric) -> Vec<(ScrapeTarget, &Subject, &Changes)> {
     let consumers = outcome.clusters().flat_map(|cluster| &cluster.plan.consumers);
-    let verifiers = Vec::from_iter(
-        consumers.filter(|consumer| consumer.is_verifier).map(|consumer| ScrapeTarget::Client(consumer.host)),
-    );
+    let verifiers: Vec<_> = consumers
+        .filter(|consumer| consumer.is_verifier)
+        .map(|consumer| ScrapeTarget::Client(consumer.host))
+        .collect();
     let mut all = Vec::new();
     for ((target, own, subject), changes) in &outcome.metrics {
         if *own == metric && !verifiers.contains(target) {

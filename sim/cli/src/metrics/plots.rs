@@ -47,7 +47,8 @@ pub fn plots(outcome: &RunOutcome) -> Vec<Plot> {
 }
 
 fn aggregate(outcome: &RunOutcome, aggregation: Aggregation, metric: Metric) -> Vec<(u64, Option<i64>)> {
-    let (mut all, mut values) = (Vec::new(), Vec::new());
+    let mut all = Vec::new();
+    let mut values = Vec::new();
     for (_, _, changes) in sampled(outcome, metric) {
         all.extend(changes.iter().map(|(at, value)| (at.0, values.len(), *value)));
         values.push(None);

@@ -70,7 +70,7 @@ fn header(family: &str, metric: Metric, naming: &Naming) -> String {
 
 fn label_set(labels: &BTreeMap<String, String>) -> String {
     let escaped = |value: &str| value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-    let pairs = Vec::from_iter(labels.iter().map(|(name, value)| format!("{name}=\"{}\"", escaped(value))));
+    let pairs: Vec<_> = labels.iter().map(|(name, value)| format!("{name}=\"{}\"", escaped(value))).collect();
     if pairs.is_empty() { String::new() } else { format!("{{{}}}", pairs.join(",")) }
 }
 
@@ -88,14 +88,15 @@ mod tests {
         let series = vec![Series::new(Naming::default().name(Metric::IsrShrinks), labels, changes)];
         let metrics = Metrics { series, step_us: 1_000_000, end_us: 7_000_000 };
         let text = open_metrics(&metrics, &Naming::default(), 2_000_000);
-        let (name, start) = (Metric::IsrShrinks.name(), Instant::ZERO.as_unix_ms() / 1_000);
+        let name = Metric::IsrShrinks.name();
+        let start = Instant::ZERO.as_unix_ms() / 1_000;
         let expected = [
             format!("# TYPE {name} counter"),
             format!("{name}_total{{pod=\"a\\\"b\"}} 2 {}.000", start + 2),
             format!("{name}_total{{pod=\"a\\\"b\"}} NaN {}.000", start + 6),
             "# EOF".to_owned(),
         ];
-        assert_eq!(Vec::from_iter(text.lines().skip(1)), expected);
+        assert_eq!(text.lines().skip(1).collect::<Vec<_>>(), expected);
     }
 
     #[test]

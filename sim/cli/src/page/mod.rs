@@ -121,7 +121,8 @@ impl Recorder {
             (EventData::World(data), host) => {
                 if let (WorldEvent::Stopped { .. }, Some(host)) = (data, host) {
                     self.in_flight[host.0 as usize] = InFlightRecords::default();
-                    let (timeline, machine) = (&mut self.timeline, &mut self.machines[host.0 as usize]);
+                    let timeline = &mut self.timeline;
+                    let machine = &mut self.machines[host.0 as usize];
                     machine.in_flight.set(0, || timeline.record(event.event, event.at.0));
                 }
                 if let (WorldEvent::Stopped { kind: StopKind::Crash(CrashMode::Wipe) }, Some(host)) =
@@ -240,8 +241,8 @@ impl Recorder {
         // The deleted log may already have been replaced by the log of a re-created topic.
         let (end, high_watermark) = if is_deleted && end == 0 { (-1, -1) } else { (end, high_watermark) };
         self.partition(partition);
-        let (timeline, tracked) =
-            (&mut self.timeline, self.partitions.get_mut(partition).expect("made above"));
+        let timeline = &mut self.timeline;
+        let tracked = self.partitions.get_mut(partition).expect("made above");
         let place =
             tracked.replicas.iter().position(|replica| replica.machine == host.0).unwrap_or_else(|| {
                 tracked.replicas.push(Replica { machine: host.0, ..Replica::default() });
@@ -261,7 +262,8 @@ impl Recorder {
             HistoryEvent::Failed { values, .. } => self.on_completed(event, host, values),
             HistoryEvent::Acked { partition, base_offset, values, .. } => {
                 self.on_completed(event, host, values);
-                let (at, count) = (self.timeline.record(event.event, event.at.0), values.len() as i64);
+                let at = self.timeline.record(event.event, event.at.0);
+                let count = values.len() as i64;
                 self.machines[host.0 as usize].acked.add(count, || at);
                 if let Some(base) = base_offset {
                     let acked = &mut self.partition(partition).acked;
@@ -291,7 +293,8 @@ impl Recorder {
     }
 
     fn add_in_flight(&mut self, event: &TraceEvent, host: HostId, more: i64) {
-        let (timeline, machine) = (&mut self.timeline, &mut self.machines[host.0 as usize]);
+        let timeline = &mut self.timeline;
+        let machine = &mut self.machines[host.0 as usize];
         machine.in_flight.add(more, || timeline.record(event.event, event.at.0));
     }
 

@@ -65,7 +65,7 @@ impl FaultGenerator<'_> {
     /// Generates a response with one of `ERRORS` or, in a deployment, with any error that the table of reactions lists
     /// for one of the clients.
     pub fn respond_with_error(&mut self) -> FaultAction {
-        let measured = Vec::from_iter(self.base.client_kinds.iter().flat_map(|kind| measured_errors(kind)));
+        let measured: Vec<_> = self.base.client_kinds.iter().flat_map(|kind| measured_errors(kind)).collect();
         let (api, error) = self.rng.pick(if self.base.has.deployment { &measured } else { &ERRORS[..] });
         FaultAction::Error(ErrorFault {
             request: request(api),
@@ -102,9 +102,10 @@ impl FaultGenerator<'_> {
             return self.survivable_lossy_crash();
         }
         // The metadata quorum gives no guarantees if a voter forgets its vote.
-        match self.rng.one_in(3) {
-            true => faults::disk_loss((Target::Brokers - Target::Controllers).random(1)),
-            false => faults::power_loss(self.nodes()),
+        if self.rng.one_in(3) {
+            faults::disk_loss((Target::Brokers - Target::Controllers).random(1))
+        } else {
+            faults::power_loss(self.nodes())
         }
     }
 
@@ -126,10 +127,13 @@ impl FaultGenerator<'_> {
         let mut targets = vec![Target::Brokers, Target::Controllers, Target::nodes()];
         targets.extend(base.groups.iter().map(|group| Target::Members((*group).to_owned())));
         let target = self.rng.pick(&targets);
-        let modes: &[_] = match target {
-            _ if base.has.safety => &[Shutdown, Process],
-            Target::Brokers if base.has.deployment && base.is_isolated => &[Shutdown, Wipe],
-            _ => &[Shutdown, Process, Power],
+        let modes: &[_] = if base.has.safety {
+            &[Shutdown, Process]
+        } else {
+            match target {
+                Target::Brokers if base.has.deployment && base.is_isolated => &[Shutdown, Wipe],
+                _ => &[Shutdown, Process, Power],
+            }
         };
         let mode = self.rng.pick(modes);
         self.roll(target, mode, None)
@@ -176,18 +180,20 @@ impl FaultGenerator<'_> {
             (None, Ppm(100_000), None),
             (None, Ppm(0), Some(1_000_000)),
         ]);
-        let scope = match self.rng.one_in(2) {
-            true => LinkScope::Node { target: self.any_host() },
-            false => LinkScope::Between { one: self.nodes(), other: self.any_host() },
+        let scope = if self.rng.one_in(2) {
+            LinkScope::Node { target: self.any_host() }
+        } else {
+            LinkScope::Between { one: self.nodes(), other: self.any_host() }
         };
         FaultAction::Link { scope, delay, loss, bandwidth }
     }
 
     pub fn break_connections(&mut self) -> FaultAction {
         let is_reset = self.rng.one_in(2);
-        let scope = match self.rng.one_in(2) {
-            true => LinkScope::Node { target: self.any_host() },
-            false => LinkScope::Between { one: self.any_host(), other: self.nodes() },
+        let scope = if self.rng.one_in(2) {
+            LinkScope::Node { target: self.any_host() }
+        } else {
+            LinkScope::Between { one: self.any_host(), other: self.nodes() }
         };
         if is_reset { FaultAction::Reset { scope } } else { FaultAction::HalfOpen { scope } }
     }
@@ -196,9 +202,10 @@ impl FaultGenerator<'_> {
     pub fn intercept_messages(&mut self) -> FaultAction {
         let holds = self.rng.pick(&[true, true, false]);
         let what = MessageFilter {
-            message: match self.base.has.zookeeper && self.rng.one_in(2) {
-                true => self.rng.pick(&super::zookeeper::control_messages()),
-                false => self.rng.pick(&messages()),
+            message: if self.base.has.zookeeper && self.rng.one_in(2) {
+                self.rng.pick(&super::zookeeper::control_messages())
+            } else {
+                self.rng.pick(&messages())
             },
             from: self.rng.one_in(4).then(|| self.nodes()),
             to: self.rng.one_in(4).then(|| self.nodes()),
@@ -210,19 +217,22 @@ impl FaultGenerator<'_> {
     /// Generates a fault that degrades brokers: metadata lag, fencing, a slow or failed disk, or a skewed
     /// clock.
     pub fn degrade_brokers(&mut self) -> FaultAction {
-        let disk: HostFault = match self.base.has_log_dirs {
-            true => |target| faults::disk_failure(target, DiskMode::Error, Some("/b".to_owned())),
-            false if self.base.has.declared_data => |target| {
+        let disk: HostFault = if self.base.has_log_dirs {
+            |target| faults::disk_failure(target, DiskMode::Error, Some("/b".to_owned()))
+        } else if self.base.has.declared_data {
+            |target| {
                 let mut action = faults::slow_syncs(target, Micros::from_millis(20));
                 if let FaultAction::Disk(disk) = &mut action {
                     disk.mode = DiskMode::Slow;
                 }
                 action
-            },
-            false => |target| faults::slow_syncs(target, Micros::from_millis(20)),
+            }
+        } else {
+            |target| faults::slow_syncs(target, Micros::from_millis(20))
         };
         let clock: HostFault = |target| {
-            let (back, drift) = (Some(Micros::from_secs(2)), Some(Milli(1_010)));
+            let back = Some(Micros::from_secs(2));
+            let drift = Some(Milli(1_010));
             FaultAction::Clock(ClockFault { target, jump: None, back, drift, freeze: false, bind: None })
         };
         let generate = self.rng.pick(&[faults::metadata_lag, faults::fence, disk, clock]);
@@ -230,7 +240,7 @@ impl FaultGenerator<'_> {
     }
 
     pub fn heal(&mut self) -> FaultAction {
-        let healable = Vec::from_iter(self.faults.iter().filter(|fault| !fault.is_permanent));
+        let healable: Vec<_> = self.faults.iter().filter(|fault| !fault.is_permanent).collect();
         if healable.is_empty() || self.rng.one_in(3) {
             return FaultAction::Heal { heal: Heal::All };
         }

@@ -32,7 +32,8 @@ impl FaultGenerator<'_> {
 
     /// Stops a group for 9 s, and generates a reset of its offsets or its deletion for when it is about to return.
     pub fn change_offsets(&mut self) -> Operation {
-        let (group, count) = (self.rng.pick(&self.base.groups).to_owned(), self.rng.between(0, 40));
+        let group = self.rng.pick(&self.base.groups).to_owned();
+        let count = self.rng.between(0, 40);
         let stop = if self.rng.one_in(3) { faults::crash } else { faults::shutdown };
         self.add_now(stop(Target::Members(group.clone())), Some(Micros::from_secs(9)));
         self.clock_ms += u64::from(self.rng.between(5_000, 8_500));
@@ -61,15 +62,18 @@ impl FaultGenerator<'_> {
 
     /// Generates a reassignment or a move between log directories. A safe plan keeps the replication factor.
     pub fn reassign(&mut self) -> Operation {
-        let (base, partition) = (self.base, self.partitions());
+        let base = self.base;
+        let partition = self.partitions();
         if base.has_log_dirs && self.rng.one_in(2) {
-            let (target, dir) = (self.brokers(), self.rng.pick(&["/a", "/b"]).to_owned());
+            let target = self.brokers();
+            let dir = self.rng.pick(&["/a", "/b"]).to_owned();
             return Operation::MoveLog { partition, target, dir };
         }
         let count = if base.has.safety { 3 } else { self.rng.between(1, base.brokers) };
-        let replicas = match self.rng.one_in(3) && !base.has.safety {
-            true => Replicas::Target(Target::Brokers.random(count)),
-            false => Replicas::Listed(self.rng.distinct(count, base.brokers + base.standby)),
+        let replicas = if self.rng.one_in(3) && !base.has.safety {
+            Replicas::Target(Target::Brokers.random(count))
+        } else {
+            Replicas::Listed(self.rng.distinct(count, base.brokers + base.standby))
         };
         let throttle = if base.has.declared_data && !base.has.safety {
             Some(self.rng.pick(&[100, 10_000]))
@@ -85,7 +89,8 @@ impl FaultGenerator<'_> {
             1 => AlterTarget::Broker(self.rng.between(0, self.base.brokers - 1)),
             _ => AlterTarget::Topic(self.topic()),
         };
-        let (is_topic, is_safe) = (matches!(whose, AlterTarget::Topic(_)), self.base.has.safety);
+        let is_topic = matches!(whose, AlterTarget::Topic(_));
+        let is_safe = self.base.has.safety;
         let (name, value) = match self.rng.between(0, 3) {
             0 if is_topic => ("flush.messages", "1"),
             0 => ("log.flush.interval.messages", "1"),
@@ -93,15 +98,22 @@ impl FaultGenerator<'_> {
             // if the value stays the same.
             1 if !is_safe => ("min.insync.replicas", self.rng.pick(&["1", "2"])),
             2 if !is_safe => ("unclean.leader.election.enable", self.rng.pick(&["true", "false"])),
-            _ if is_topic => ("max.message.bytes", "500000"),
-            _ => ("message.max.bytes", "500000"),
+            _ => {
+                if is_topic {
+                    ("max.message.bytes", "500000")
+                } else {
+                    ("message.max.bytes", "500000")
+                }
+            }
         };
         Operation::Alter { whose, config: [(name.to_owned(), value.to_owned())].into() }
     }
 
     /// Generates an operation that deletes records: DeleteRecords, or re-creating the topic.
     pub fn delete(&mut self) -> Operation {
-        let (topic, partition, before) = (self.topic(), self.partitions(), self.rng.pick(&[1, 20, 100]));
+        let topic = self.topic();
+        let partition = self.partitions();
+        let before = self.rng.pick(&[1, 20, 100]);
         // A re-created topic is not safe: stream applications exit, and groups can wait for its old leader epoch for good.
         match self.rng.between(u32::from(self.base.has.safety), 3) {
             0 => Operation::RecreateTopic { topic },

@@ -91,12 +91,14 @@ impl BaseScenario {
         if has.everyday {
             return BaseScenario::everyday(has, rng);
         }
-        let (brokers, is_isolated) =
-            (rng.between(if has.safety || has.mirror { 3 } else { 1 }, 5), rng.one_in(2));
-        let controllers: &[u32] = match has.zookeeper {
-            true => &[1, 3, 3, 3, 5],
-            false if is_isolated || brokers >= 3 => &[1, 3],
-            false => &[1],
+        let brokers = rng.between(if has.safety || has.mirror { 3 } else { 1 }, 5);
+        let is_isolated = rng.one_in(2);
+        let controllers: &[u32] = if has.zookeeper {
+            &[1, 3, 3, 3, 5]
+        } else if is_isolated || brokers >= 3 {
+            &[1, 3]
+        } else {
+            &[1]
         };
         let mut base = BaseScenario {
             has,
@@ -166,7 +168,8 @@ impl BaseScenario {
 
     fn cluster(&mut self, rng: &mut SimRng) {
         let BaseScenario { has, brokers, controllers, standby, observers, .. } = *self;
-        let (mode, elr) = (if self.is_isolated { "isolated" } else { "combined" }, u32::from(self.has_elr));
+        let mode = if self.is_isolated { "isolated" } else { "combined" };
+        let elr = u32::from(self.has_elr);
         self.add(if has.mirror { "[[cluster]] \n name = 'a'" } else { "[cluster]" }, rng);
         let keys = format!(
             "brokers = {brokers}
@@ -209,7 +212,8 @@ impl BaseScenario {
 
     fn node_configs(&mut self, rng: &mut SimRng) {
         let [session, heartbeat, lag, fetch_wait, fetch_backoff] = rng.pick(&TIMEOUTS);
-        let ((replicas, min_isr), common) = (self.internal_replication(), rng.expand(&self.common_configs()));
+        let (replicas, min_isr) = self.internal_replication();
+        let common = rng.expand(&self.common_configs());
         let configs = format!(
             "[controller.config]
             broker.session.timeout.ms = {session}
@@ -301,8 +305,13 @@ impl BaseScenario {
         let partitions = match self.topics.first() {
             // Joined topics must have the same number.
             Some(first) if has.stream => first.partitions,
-            _ if has.stream || has.mirror => rng.between(1, 2),
-            _ => rng.pick(&[1, 1, 2, 5]),
+            _ => {
+                if has.stream || has.mirror {
+                    rng.between(1, 2)
+                } else {
+                    rng.pick(&[1, 1, 2, 5])
+                }
+            }
         };
         // Kafka requires segments of 1 MB (KIP-1030). Here one only has to hold a batch of the usual size.
         let table = format!(

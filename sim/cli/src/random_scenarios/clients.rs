@@ -177,9 +177,10 @@ impl BaseScenario {
         let is_static = rng.one_in(5) && self.allows_exits();
         let commits_automatically = rng.one_in(2);
         let topics = if self.topics.len() > 1 { "'orders'<, 'copies'||>" } else { "'orders'" };
-        let (reset, isolation) = match self.has.safety {
-            true => ("earliest", "config.isolation.level = 'read_committed'"),
-            false => ("<earliest|earliest|latest>", ISOLATION),
+        let (reset, isolation) = if self.has.safety {
+            ("earliest", "config.isolation.level = 'read_committed'")
+        } else {
+            ("<earliest|earliest|latest>", ISOLATION)
         };
         let table = rng.expand(&format!(
             "[[group]]
@@ -270,8 +271,9 @@ impl BaseScenario {
 
     /// Adds a share group that reads all topics, and sometimes its dead-letter topic.
     fn share_group(&mut self, rng: &mut SimRng) {
-        let (members, is_explicit) = (rng.between(1, 4), !rng.one_in(3));
-        let topics = Vec::from_iter(self.topics.iter().map(|topic| topic.name));
+        let members = rng.between(1, 4);
+        let is_explicit = !rng.one_in(3);
+        let topics: Vec<_> = self.topics.iter().map(|topic| topic.name).collect();
         let or_default = if self.has.safety { "" } else { "|" };
         let table = format!(
             "[[share_group]]
@@ -322,9 +324,10 @@ impl BaseScenario {
     fn stream_sources(&mut self, sources: &[&'static str], rng: &mut SimRng) -> String {
         let mut sql = String::new();
         for &name in sources {
-            let (kind, key, tombstones) = match queries::TABLES.contains(&name) {
-                true => ("TABLE", "PRIMARY KEY", "tombstones = 0.15"),
-                false => ("STREAM", "KEY", ""),
+            let (kind, key, tombstones) = if queries::TABLES.contains(&name) {
+                ("TABLE", "PRIMARY KEY", "tombstones = 0.15")
+            } else {
+                ("STREAM", "KEY", "")
             };
             let mut topic = if self.has.transform { "copies" } else { "orders" };
             if name != sources[0] {

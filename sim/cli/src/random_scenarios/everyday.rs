@@ -34,7 +34,8 @@ const ACKS: &str = "<config.enable.idempotence = true|config.enable.idempotence 
 
 impl BaseScenario {
     pub fn everyday(has: Features, rng: &mut SimRng) -> BaseScenario {
-        let (brokers, is_isolated) = (rng.between(3, 6), rng.one_in(2));
+        let brokers = rng.between(3, 6);
+        let is_isolated = rng.one_in(2);
         let controllers = if is_isolated { rng.pick(&[1, 1, 3]) } else { 3 };
         let has_racks = rng.one_in(2);
         let mut base =
@@ -66,7 +67,8 @@ impl BaseScenario {
     }
 
     fn everyday_cluster(&mut self, rng: &mut SimRng) {
-        let (brokers, controllers) = (self.brokers, self.controllers);
+        let brokers = self.brokers;
+        let controllers = self.controllers;
         let mode = if self.is_isolated { "isolated" } else { "combined" };
         self.add(
             &format!("[cluster] \n brokers = {brokers} \n controllers = {controllers} \n mode = '{mode}'"),
@@ -74,7 +76,10 @@ impl BaseScenario {
         );
         if self.has_racks {
             for (first, rack) in (0..).zip(["a", "b", "c"]) {
-                self.add(&format!("racks.{rack} = {:?}", Vec::from_iter((first..brokers).step_by(3))), rng);
+                self.add(
+                    &format!("racks.{rack} = {:?}", (first..brokers).step_by(3).collect::<Vec<_>>()),
+                    rng,
+                );
             }
         }
         let configs = "[controller.config]
@@ -87,8 +92,8 @@ impl BaseScenario {
     }
 
     fn everyday_topic(&mut self, name: &'static str, rng: &mut SimRng) {
-        let (partitions, (replicas, min_isr)) =
-            (rng.pick(&[1, 3, 6]), rng.pick(&[(3, 2), (3, 2), (3, 2), (3, 1), (2, 1), (2, 2)]));
+        let partitions = rng.pick(&[1, 3, 6]);
+        let (replicas, min_isr) = rng.pick(&[(3, 2), (3, 2), (3, 2), (3, 1), (2, 1), (2, 2)]);
         self.add(&format!("[[topic]] \n name = '{name}' \n partitions = {partitions}"), rng);
         self.add(&format!("replication_factor = {replicas} \n config.min.insync.replicas = {min_isr}"), rng);
         self.topics.push(Topic { name, partitions, replicas });
@@ -121,8 +126,13 @@ impl FaultGenerator<'_> {
             let duration = action.lasts().then(|| Micros::from_millis(length_ms));
             let takes_ms = match action {
                 FaultAction::RollingRestart { .. } => 10_000 * u64::from(self.base.brokers),
-                _ if action.lasts() => length_ms,
-                _ => 0,
+                _ => {
+                    if action.lasts() {
+                        length_ms
+                    } else {
+                        0
+                    }
+                }
             };
             end_ms = end_ms.max(self.clock_ms + takes_ms);
             self.add_now(action, duration);

@@ -79,13 +79,14 @@ impl Features {
     /// Samples the features. Those that cost the most to simulate are the rarest.
     pub fn sample(kind: Kind, rng: &mut SimRng) -> Features {
         if kind == Kind::Everyday {
-            let (transform, transactional_producer) = (rng.one_in(4), rng.one_in(4));
+            let transform = rng.one_in(4);
+            let transactional_producer = rng.one_in(4);
             return Features { everyday: true, transform, transactional_producer, ..Features::default() };
         }
-        let all = Vec::from_iter(Release::all());
+        let all: Vec<_> = Release::all().collect();
         let is_older = matches!(kind, Kind::Releases | Kind::Upgrade);
         let release = if is_older { rng.pick(&all[..all.len() - 1]) } else { Release::LATEST };
-        let newer = Vec::from_iter(Release::all().filter(|other| *other > release));
+        let newer: Vec<_> = Release::all().filter(|other| *other > release).collect();
         let upgrade_to = (kind == Kind::Upgrade).then(|| rng.pick(&newer));
         let mut has = |forced_by: Kind, one_in: u32| rng.one_in(one_in) || kind == forced_by;
         // Kafka 3.9, the last release with ZooKeeper, has no share groups.

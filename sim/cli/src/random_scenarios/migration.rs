@@ -68,7 +68,8 @@ impl FaultGenerator<'_> {
 
     /// Adds an action of the operator.
     pub fn add(&mut self, id: &str, trigger: Trigger, action: FaultAction) {
-        let (id, phase) = (id.to_owned(), Some("chaos".to_owned()));
+        let id = id.to_owned();
+        let phase = Some("chaos".to_owned());
         self.faults.push(Fault { id, phase, ..Fault::new(trigger, action, None) });
     }
 
@@ -80,9 +81,10 @@ impl FaultGenerator<'_> {
     pub fn migration_trigger(&mut self, length_ms: u64) -> Trigger {
         let points =
             POINTS.iter().map(|(name, _)| *name).filter(|name| name.starts_with(MIGRATION_POINT_PREFIX));
-        match self.rng.one_in(2) {
-            true => on(self.rng.pick(&Vec::from_iter(points))),
-            false => self.trigger_within(length_ms),
+        if self.rng.one_in(2) {
+            on(self.rng.pick(&points.into_iter().collect::<Vec<_>>()))
+        } else {
+            self.trigger_within(length_ms)
         }
     }
 }

@@ -72,7 +72,8 @@ impl FaultGenerator<'_> {
     pub fn add_disaster(&mut self) {
         let mut failover = |to: &str| {
             use MovedClients::{All, Groups, Producers};
-            let (planned, clients) = (self.rng.one_in(3), self.rng.pick(&[All, All, Producers, Groups]));
+            let planned = self.rng.one_in(3);
+            let clients = self.rng.pick(&[All, All, Producers, Groups]);
             SiteAction::Failover(Failover {
                 planned,
                 clients,
@@ -80,8 +81,9 @@ impl FaultGenerator<'_> {
                 ..Failover::to(to)
             })
         };
-        let (there, back, lose) =
-            (failover("b"), failover("a"), |site: &str| SiteAction::Lose(site.to_owned()));
+        let there = failover("b");
+        let back = failover("a");
+        let lose = |site: &str| SiteAction::Lose(site.to_owned());
 
         let actions = match self.rng.index(9) {
             0 => vec![],
@@ -107,7 +109,8 @@ impl FaultGenerator<'_> {
             _ => self.stop(Target::Brokers.random(1)),
         };
         let trigger = Trigger::at(Micros::from_millis(self.rng.between(0, self.clock_ms as u32).into()));
-        let (id, phase) = ("on-b".to_owned(), Some("chaos".to_owned()));
+        let id = "on-b".to_owned();
+        let phase = Some("chaos".to_owned());
         format!(
             "{}cluster = \"b\"\n",
             Fault { id, phase, ..Fault::new(trigger, action, Some(Micros::from_secs(5))) }

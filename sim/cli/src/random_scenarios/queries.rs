@@ -98,7 +98,8 @@ struct Input {
 impl Generator<'_> {
     /// Returns a persistent query. Later ones can read its result, unless it has a window or several key columns.
     fn statement(&mut self, number: u32) -> String {
-        let (name, input) = (format!("q{number}"), self.input());
+        let name = format!("q{number}");
+        let input = self.input();
         let filter =
             if self.rng.one_in(3) { format!(" WHERE {}", self.condition(&input)) } else { String::new() };
         let is_grouped = self.rng.one_in(2);
@@ -124,7 +125,7 @@ impl Generator<'_> {
     /// Chooses a stream or a table that is not `taken`, preferably the latest result.
     fn relation(&mut self, is_table: bool, taken: &[String]) -> String {
         let all = if is_table { &self.tables } else { &self.streams };
-        let free = Vec::from_iter(all.iter().filter(|candidate| !taken.contains(candidate)).cloned());
+        let free: Vec<_> = all.iter().filter(|candidate| !taken.contains(candidate)).cloned().collect();
         let name = if self.rng.one_in(2) { free[0].clone() } else { self.rng.pick(&free) };
         self.read.push(name.clone());
         name
@@ -154,9 +155,10 @@ impl Generator<'_> {
         let is_foreign_key = input.is_table && !is_on_key;
         let allows_full = is_of_streams || input.is_table && is_on_key;
         let kind = self.rng.pick(&["INNER", "LEFT", if allows_full { "FULL" } else { "LEFT" }]);
-        let within = match is_of_streams {
-            true => format!(" WITHIN {} SECONDS GRACE PERIOD {}", self.rng.between(1, 3), self.grace()),
-            false => String::new(),
+        let within = if is_of_streams {
+            format!(" WITHIN {} SECONDS GRACE PERIOD {}", self.rng.between(1, 3), self.grace())
+        } else {
+            String::new()
         };
         self.may_differ |= is_foreign_key && kind == "INNER";
         input.text += &format!(" {kind} JOIN {right}{within} ON {left} = {right}.k");
@@ -177,8 +179,10 @@ impl Generator<'_> {
     }
 
     fn projection(&mut self, input: &Input, filter: &str) -> String {
-        let (text, mut number) = (self.text(input), self.number(input));
-        let (mut key, mut partition) = (input.key.clone(), String::new());
+        let text = self.text(input);
+        let mut number = self.number(input);
+        let mut key = input.key.clone();
+        let mut partition = String::new();
         if !input.is_table && self.rng.one_in(3) {
             key = format!("LCASE({})", self.column(input, "g"));
             partition = format!(" PARTITION BY {key}");
@@ -201,7 +205,7 @@ impl Generator<'_> {
         if self.rng.one_in(5) {
             keys.push(("k2", format!("{} % 2", self.column(input, "n"))));
         }
-        let mut items = Vec::from_iter(keys.iter().map(|(name, key)| format!("{key} AS {name}")));
+        let mut items: Vec<_> = keys.iter().map(|(name, key)| format!("{key} AS {name}")).collect();
         items.push("CONCAT('k', CAST(COUNT(*) % 3 AS STRING)) AS g".to_owned());
         items.push(format!("SUM({}) AS n", self.number(input)));
         items.extend((0..self.rng.between(0, 3)).map(|n| format!("{} AS x{n}", self.aggregate(input))));
@@ -211,7 +215,7 @@ impl Generator<'_> {
             self.window(items.iter().any(|item| item.contains("BY_OFFSET")))
         };
         let having = if self.rng.one_in(5) { " HAVING COUNT(*) % 3 > 0" } else { "" };
-        let by = Vec::from_iter(keys.iter().map(|(_, key)| key.as_str())).join(", ");
+        let by = keys.iter().map(|(_, key)| key.as_str()).collect::<Vec<_>>().join(", ");
         let select =
             format!("{} FROM {}{window}{filter} GROUP BY {by}{having}{emit}", items.join(", "), input.text);
         (select, window.is_empty() && keys.len() == 1)
@@ -271,7 +275,8 @@ impl Generator<'_> {
     }
 
     fn condition(&mut self, input: &Input) -> String {
-        let (number, text) = (self.number(input), self.text(input));
+        let number = self.number(input);
+        let text = self.text(input);
         self.rng.pick(&[
             format!("{number} > 1"),
             format!("{number} NOT BETWEEN 3 AND 4"),

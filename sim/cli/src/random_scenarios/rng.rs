@@ -34,7 +34,7 @@ impl SimRng {
             && let Some((alternatives, after)) = rest.split_once('>')
         {
             text += before;
-            text += self.pick(&Vec::from_iter(alternatives.split('|')));
+            text += self.pick(&alternatives.split('|').collect::<Vec<_>>());
             template = after;
         }
         text + template

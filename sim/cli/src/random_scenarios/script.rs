@@ -124,7 +124,7 @@ pub(super) fn generate(base: &BaseScenario, rng: &mut SimRng) -> String {
          [[phase]]\nname = \"settle\"\nheal = \"all\"\nuntil = \"drained && all_isr_full\"\nwithin = \"3m\"\n\n\
          [checks]\ndefault = \"error\"\nliveness = {{ level = \"error\", settle_within = \"3m\" }}\n\n\
          [expect]\nunfired = \"accepted\"\naccept = {:?}\n{limits}",
-        Vec::from_iter(script.faults.iter().map(Fault::to_string)).join("\n"),
+        script.faults.iter().map(Fault::to_string).collect::<Vec<_>>().join("\n"),
         accepted(base, &script.faults),
     )
 }
@@ -146,7 +146,8 @@ fn accepted(base: &BaseScenario, faults: &[Fault]) -> Vec<&'static str> {
 /// those that no configuration of Kafka rules out.
 fn safe_causes(base: &BaseScenario, faults: &[Fault]) -> BTreeSet<CauseKind> {
     use CauseKind::*;
-    let (has, mut causes) = (base.has, base.causes.clone());
+    let has = base.has;
+    let mut causes = base.causes.clone();
     // Every producer has a delivery timeout (KIP-91), and a node that has been replaced learns of it late.
     causes.extend([SendFailed, SequenceReset, StaleAuthority]);
     // No configuration avoids these defects of Kafka 3.9.
@@ -215,10 +216,13 @@ impl FaultGenerator<'_> {
         self.clock_ms += scale * self.rng.pick(&[0, 20, 50, 100, 200, 500, 1_000, 2_500]);
         // Kafka guarantees to survive the loss of a replica's data only while the others are in sync.
         let needs_full_isr = self.base.has.safety && loses_data(&action) && !self.base.has.zookeeper;
-        let trigger = match self.migration_ms {
-            _ if needs_full_isr => Trigger::when(Condition::AllIsrFull),
-            Some(length_ms) if !self.rng.one_in(3) => self.migration_trigger(length_ms),
-            _ => self.trigger(),
+        let trigger = if needs_full_isr {
+            Trigger::when(Condition::AllIsrFull)
+        } else {
+            match self.migration_ms {
+                Some(length_ms) if !self.rng.one_in(3) => self.migration_trigger(length_ms),
+                _ => self.trigger(),
+            }
         };
         // A fault without a duration holds up a migration until the settle phase.
         let endless_one_in = if self.base.has.migration { 32 } else { 8 };
@@ -254,7 +258,8 @@ impl FaultGenerator<'_> {
     }
 
     fn trigger(&mut self) -> Trigger {
-        let (has_earlier, within) = (!self.faults.is_empty(), None);
+        let has_earlier = !self.faults.is_empty();
+        let within = None;
         match self.rng.between(0, 9) {
             0 => Trigger::Every {
                 every: Value::Fixed(Micros::from_millis(self.rng.pick(&[500, 1_500, 4_000]))),

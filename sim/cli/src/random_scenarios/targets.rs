@@ -25,9 +25,10 @@ impl FaultGenerator<'_> {
 
     /// Samples one or all partitions of a topic: `orders/0` or `orders/*`.
     pub fn partitions(&mut self) -> PartitionRef {
-        match self.rng.one_in(4) {
-            true => PartitionRef { topic: self.topic(), partition: PartitionIndex::All },
-            false => self.partition(),
+        if self.rng.one_in(4) {
+            PartitionRef { topic: self.topic(), partition: PartitionIndex::All }
+        } else {
+            self.partition()
         }
     }
 
@@ -37,7 +38,8 @@ impl FaultGenerator<'_> {
 
     /// Samples a target for one broker, by id or by its role when the fault fires.
     pub fn broker(&mut self) -> Target {
-        let (base, partition) = (self.base, self.partition());
+        let base = self.base;
+        let partition = self.partition();
         match self.rng.between(0, 11) {
             0 | 1 => Target::Broker(self.rng.between(0, base.brokers + base.standby - 1)),
             2 | 3 => Target::Leader(partition),
@@ -109,9 +111,11 @@ impl FaultGenerator<'_> {
 
     fn comparison(&mut self) -> Condition {
         use Compare::{Equal, GreaterOrEqual, Less, NotEqual};
-        let (partition, records) = (self.partition(), self.int(1, 200));
+        let partition = self.partition();
+        let records = self.int(1, 200);
         let id = self.rng.between(0, self.base.brokers - 1);
-        let (broker, countable) = (Target::Broker(id), self.ids_for_caught());
+        let broker = Target::Broker(id);
+        let countable = self.ids_for_caught();
         let (measure, op, right) = match self.rng.between(0, 16) {
             0 => (Measure::IsrSize(partition), Less, self.int(2, 3)),
             1 => (Measure::Isr(partition), Equal, Operand::Set(vec![id])),
@@ -169,8 +173,8 @@ impl FaultGenerator<'_> {
             (false, false) => &["zookeeper.", "session.", MIGRATION_POINT_PREFIX],
         };
         let all = POINTS.iter().map(|(name, _)| *name);
-        let all =
-            Vec::from_iter(all.filter(|name| !of_other_mode.iter().any(|prefix| name.starts_with(prefix))));
+        let all: Vec<_> =
+            all.filter(|name| !of_other_mode.iter().any(|prefix| name.starts_with(prefix))).collect();
         let name = if self.rng.one_in(2) { self.rng.pick(TRANSITION_POINTS) } else { self.rng.pick(&all) };
         Point { point: name.to_owned(), node, partition: None, nth }
     }

@@ -76,10 +76,11 @@ impl Problem {
     pub fn cause(&self) -> String {
         let mut cause = format!("{}: ", self.check);
         for c in self.summary.chars() {
-            match c.is_ascii_digit() {
-                true if cause.ends_with('#') => {}
-                true => cause.push('#'),
-                false => cause.push(c),
+            if !c.is_ascii_digit() {
+                cause.push(c);
+            } else if cause.ends_with('#') {
+            } else {
+                cause.push('#');
             }
         }
         cause

@@ -14,7 +14,8 @@ impl FaultGenerator<'_> {
     /// Adds the operator's actions, and moves the clock to some time among them. Returns how long they take without
     /// faults, in milliseconds.
     pub fn add_upgrade(&mut self, to: Release) -> u64 {
-        let (base, gap) = (self.base, Micros::from_millis(self.rng.pick(&[0, 1_000])));
+        let base = self.base;
+        let gap = Micros::from_millis(self.rng.pick(&[0, 1_000]));
         let install = |release: Release| FaultAction::RollingRestart {
             target: Target::nodes(),
             mode: RollingMode::Shutdown,

@@ -30,7 +30,8 @@ impl Change {
 
     /// Adds edits with their description, if there are any.
     pub(super) fn add(&mut self, place: &str, text: &str, edits: impl IntoIterator<Item = Edit>) {
-        let (count, text) = (self.edits.len(), (place.to_owned(), text.to_owned()));
+        let count = self.edits.len();
+        let text = (place.to_owned(), text.to_owned());
         self.edits.extend(edits);
         if self.edits.len() > count && !self.texts.contains(&text) {
             self.texts.push(text);

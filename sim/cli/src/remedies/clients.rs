@@ -30,7 +30,11 @@ pub(crate) fn tables<'a>(clusters: &[ClusterTables<'a>]) -> Vec<ClientTable<'a>>
     for cluster in clusters {
         let own = cluster.scenario;
         for (list, section, names) in [
-            ("producer", Section::Producer, Vec::from_iter(own.producers.iter().map(|table| &*table.name))),
+            (
+                "producer",
+                Section::Producer,
+                own.producers.iter().map(|table| &*table.name).collect::<Vec<_>>(),
+            ),
             ("consumer", Section::Consumer, own.consumers.iter().map(|table| &*table.name).collect()),
             ("group", Section::Consumer, own.groups.iter().map(|table| table.name()).collect()),
             ("share_group", Section::ShareGroup, own.share_groups.iter().map(|table| table.name()).collect()),
@@ -38,7 +42,8 @@ pub(crate) fn tables<'a>(clusters: &[ClusterTables<'a>]) -> Vec<ClientTable<'a>>
             ("stream", Section::Stream, own.streams.iter().map(|table| &*table.name).collect()),
         ] {
             for (index, name) in cluster.indexes(list).zip(names) {
-                let (path, (group, reads, writes, config)) = (format!("{list}.{index}"), Default::default());
+                let path = format!("{list}.{index}");
+                let (group, reads, writes, config) = Default::default();
                 let table = ClientTable {
                     list,
                     path,
@@ -62,17 +67,22 @@ impl<'a> ClientTable<'a> {
         let host = *plan.clients_of_table(self.name).first()?;
         self.group = plan.group_of(host).map(String::as_str);
         if let Some(producer) = plan.producers.iter().find(|producer| producer.host == host) {
-            (self.writes, self.library, self.config) =
-                (vec![producer.topic.clone()], producer.client, ConfigMap::clone(&producer.config));
+            self.writes = vec![producer.topic.clone()];
+            self.library = producer.client;
+            self.config = ConfigMap::clone(&producer.config);
         } else if let Some(consumer) = plan.consumers.iter().find(|consumer| consumer.host == host) {
-            (self.reads, self.config) = (vec![consumer.topic.clone()], ConfigMap::clone(&consumer.config));
+            self.reads = vec![consumer.topic.clone()];
+            self.config = ConfigMap::clone(&consumer.config);
         } else if let Some(member) = plan.members.iter().find(|member| member.host == host) {
-            (self.reads, self.writes) = (member.topics.clone(), member.writes().cloned().collect());
-            (self.library, self.config) = (member.client, ConfigMap::clone(&member.config));
+            self.reads = member.topics.clone();
+            self.writes = member.writes().cloned().collect();
+            self.library = member.client;
+            self.config = ConfigMap::clone(&member.config);
         } else {
             let (id, member) = plan.share_members().find(|(_, member)| member.host == host)?;
-            (self.group, self.reads, self.config) =
-                (Some(id.as_str()), member.topics.clone(), ConfigMap::clone(&member.config));
+            self.group = Some(id.as_str());
+            self.reads = member.topics.clone();
+            self.config = ConfigMap::clone(&member.config);
             self.config.extend(plan.share_groups[id].config.clone());
         }
         Some(self)
@@ -125,15 +135,22 @@ const WORKER_CONFIGS: [&str; 6] =
 
 /// Returns the keys from which MirrorMaker reads a config of a flow. Later ones have precedence.
 pub(crate) fn mirror_keys(name: &str, from: &str, to: &str) -> Vec<String> {
-    let (flow, of_target) = (format!("{from}->{to}"), format!("{to}.{name}"));
+    let flow = format!("{from}->{to}");
+    let of_target = format!("{to}.{name}");
     match name.split_once('.') {
         Some(("consumer", _)) => {
             vec![format!("{flow}.{name}"), format!("{from}.{name}"), format!("{flow}.source.{name}")]
         }
         Some(("producer", own)) => vec![of_target, format!("{flow}.producer.override.{own}")],
         Some(("source" | "target", _)) => Vec::new(),
-        _ if name.starts_with("offset.storage.") => vec![of_target, name.to_owned()],
-        _ if WORKER_CONFIGS.iter().any(|start| name.starts_with(start)) => vec![of_target],
-        _ => vec![name.to_owned(), format!("{flow}.{name}")],
+        _ => {
+            if name.starts_with("offset.storage.") {
+                vec![of_target, name.to_owned()]
+            } else if WORKER_CONFIGS.iter().any(|start| name.starts_with(start)) {
+                vec![of_target]
+            } else {
+                vec![name.to_owned(), format!("{flow}.{name}")]
+            }
+        }
     }
 }

@@ -74,7 +74,8 @@ mod tests {
             topic = [{ name = 't', cluster = 'b' }, { name = 'u' }, { name = 'v', cluster = 'a' },
                      { name = 'w', cluster = 'b' }]";
         let parsed = LANGUAGE.parse("a.toml", text).unwrap_or_else(|report| panic!("{report}"));
-        let (draft, plan) = (Draft::of(&parsed), Plan::build(&parsed, Seed(1)).unwrap());
+        let draft = Draft::of(&parsed);
+        let plan = Plan::build(&parsed, Seed(1)).unwrap();
         for (path, expected) in [
             ("topic.0.partitions", ["topic.1.partitions", "topic.0.partitions"]),
             ("topic.1.partitions", ["topic.2.partitions", "topic.3.partitions"]),
@@ -83,7 +84,7 @@ mod tests {
             ("defects", ["defects", "defects"]),
         ] {
             let clusters = ClusterTables::all(&draft, &parsed.scenario, &plan);
-            assert_eq!(Vec::from_iter(clusters.map(|cluster| cluster.path(path.to_owned()))), expected);
+            assert_eq!(clusters.map(|cluster| cluster.path(path.to_owned())).collect::<Vec<_>>(), expected);
         }
     }
 }

@@ -130,7 +130,9 @@ fn value_of<'a>(config: &'a ConfigMap, section: Section, name: &str) -> &'a str 
 
 impl<'a> Editor<'a> {
     pub fn new(file: File<'a>, effect: &'a RunEffect) -> Editor<'a> {
-        let (mut cluster, mut topic, mut group) = (file.clusters[0], effect.topic.as_deref(), None);
+        let mut cluster = file.clusters[0];
+        let mut topic = effect.topic.as_deref();
+        let mut group = None;
         let mut local = |name: &'a str| {
             let Some((name, site)) = name.rsplit_once('@') else { return name };
             let is_own = |own: &&ClusterTables<'_>| own.scenario.cluster.name.as_deref() == Some(site);
@@ -141,13 +143,15 @@ impl<'a> Editor<'a> {
             EffectSubject::Topic(name) => topic = Some(local(name)),
             EffectSubject::Group(id) => {
                 let offsets_topic = if effect.cause.is_some() { Some(OFFSETS_TOPIC) } else { None };
-                (group, topic) = (Some(local(id)), topic.or(offsets_topic))
+                group = Some(local(id));
+                topic = topic.or(offsets_topic);
             }
             EffectSubject::Host(name) => {
                 if let Some((own, host)) =
                     file.clusters.iter().find_map(|own| Some((own, own.plan.client(name)?)))
                 {
-                    (cluster, group) = (*own, own.plan.group_of(host).map(String::as_str));
+                    cluster = *own;
+                    group = own.plan.group_of(host).map(String::as_str);
                 }
             }
             EffectSubject::Mirror(_) | EffectSubject::Deployment | EffectSubject::Several(_) => {}
@@ -255,8 +259,10 @@ impl<'a> Editor<'a> {
 
     fn affected(&self) -> Vec<&'a ClientTable<'a>> {
         let all = self.file.clients.iter();
+        if self.is_about_writes {
+            return self.writers();
+        }
         match self.group {
-            _ if self.is_about_writes => self.writers(),
             Some(id) => all.filter(|table| table.group == Some(id)).collect(),
             None => all.filter(|table| table.reads.iter().any(|topic| self.is_topic(topic))).collect(),
         }
@@ -351,14 +357,17 @@ impl<'a> Editor<'a> {
         let is_isolated = plan.controllers().iter().any(|host| !plan.brokers().contains(host));
         let is_for_controllers =
             LANGUAGE.configs.find(Section::Broker, name).is_some_and(|spec| spec.is_for_controllers);
-        let (table, hosts) = match is_for_controllers && is_isolated && !plan.is_zookeeper_mode() {
-            true => ("controller", plan.controllers()),
-            false => ("broker", plan.brokers()),
+        let (table, hosts) = if is_for_controllers && is_isolated && !plan.is_zookeeper_mode() {
+            ("controller", plan.controllers())
+        } else {
+            ("broker", plan.brokers())
         };
-        let (mut place, mut path) = (format!("{table}s"), format!("{table}.config.{name}"));
+        let mut place = format!("{table}s");
+        let mut path = format!("{table}.config.{name}");
         if let (Some(site), "broker", 2..) = (&cluster.scenario.cluster.name, table, self.file.clusters.len())
         {
-            (place, path) = (format!("brokers of {site}"), cluster.path(format!("cluster.config.{name}")));
+            place = format!("brokers of {site}");
+            path = cluster.path(format!("cluster.config.{name}"));
         } else {
             self.set_overrides(&place, &["fault", "broker", "controller", "cluster"], name, value);
         }
@@ -390,7 +399,8 @@ impl<'a> Editor<'a> {
     /// Gives the cluster at least this many brokers, and members of its quorum.
     fn grow(&mut self, mut brokers: usize, members: usize) {
         let plan = self.cluster.plan;
-        let (key, current) = (plan.quorum().size_key(), plan.quorum_members().len());
+        let key = plan.quorum().size_key();
+        let current = plan.quorum_members().len();
         if plan.voters().iter().any(|voter| plan.brokers().contains(voter)) {
             brokers = brokers.max(members);
         }
@@ -421,9 +431,12 @@ impl<'a> Editor<'a> {
                 let mut edits = vec![set(format!("{path}.replication_factor"), count)];
                 if let Some(mut assignment) = topic.assignment.clone() {
                     for replicas in &mut assignment {
-                        replicas.extend(Vec::from_iter(
-                            (plan.first_broker_id()..).take(count).filter(|id| !replicas.contains(id)),
-                        ));
+                        replicas.extend(
+                            (plan.first_broker_id()..)
+                                .take(count)
+                                .filter(|id| !replicas.contains(id))
+                                .collect::<Vec<_>>(),
+                        );
                         replicas.truncate(count);
                     }
                     edits = assign(&path, &assignment);
@@ -471,7 +484,7 @@ impl<'a> Editor<'a> {
                 self.change.add(
                     "topics",
                     &text,
-                    assign(&path, &Vec::from_iter((0..topic.partitions as usize).map(replicas))),
+                    assign(&path, &(0..topic.partitions as usize).map(replicas).collect::<Vec<_>>()),
                 );
             }
         }
@@ -486,7 +499,7 @@ impl<'a> Editor<'a> {
         features
             .retain(|other, level| other != METADATA_VERSION || *level >= required_metadata_version(name, 1));
         features.insert(name.to_owned(), 1);
-        let levels = Vec::from_iter(features.iter().map(|(name, level)| format!("{name:?} = {level}")));
+        let levels: Vec<_> = features.iter().map(|(name, level)| format!("{name:?} = {level}")).collect();
         let path = |key: &str| self.cluster.path(format!("cluster.{key}"));
         let mut edits = vec![Edit::Set(path("features"), format!("{{ {} }}", levels.join(", ")))];
         let mut description = format!("{name}=1");
@@ -500,8 +513,8 @@ impl<'a> Editor<'a> {
     fn commit_frequently(&mut self) {
         for (index, producer) in self.cluster.indexes("producer").zip(&self.cluster.scenario.producers) {
             if self.is_topic(&producer.topic) && producer.commit_interval.0 > 1_000_000 {
-                let (place, path) =
-                    (format!("producer {}", producer.name), format!("producer.{index}.commit_interval"));
+                let place = format!("producer {}", producer.name);
+                let path = format!("producer.{index}.commit_interval");
                 self.set(&place, "commit_interval", Some("1s".to_owned()), path);
             }
         }
@@ -512,10 +525,16 @@ impl<'a> Editor<'a> {
             let path = format!("{}.await_ready", part.path);
             let edit = match self.file.draft.get(&path) {
                 Some(current) if current.value == "true" => continue,
-                _ if part.is_leaf => {
-                    Edit::Set(part.path.clone(), format!("{{ target = {}, await_ready = true }}", part.value))
+                _ => {
+                    if part.is_leaf {
+                        Edit::Set(
+                            part.path.clone(),
+                            format!("{{ target = {}, await_ready = true }}", part.value),
+                        )
+                    } else {
+                        set(path, true)
+                    }
                 }
-                _ => set(path, true),
             };
             self.change.add("rolling_restart", "await_ready=true (full ISRs)", [edit]);
         }

@@ -131,8 +131,8 @@ fn changes_for(
     let exits = exits.filter(
         |exit| matches!(&effect.subject, EffectSubject::Host(name) if name == run.plan.host_name(exit.host)),
     );
-    let mut causes =
-        Vec::from_iter(losses.iter().map(|loss| &loss.cause).chain(exits.flat_map(|exit| &exit.cause)));
+    let mut causes: Vec<_> =
+        losses.iter().map(|loss| &loss.cause).chain(exits.flat_map(|exit| &exit.cause)).collect();
     causes.dedup();
     let table = Table { report, run, effect, topic: editor.topic, group: editor.group };
     table.options(&causes).iter().filter_map(|settings| editor.change(settings)).collect()

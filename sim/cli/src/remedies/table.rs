@@ -348,7 +348,8 @@ impl<'a> Table<'a> {
         let Some(topic) = self.run.diagnosis.logs.get(log).map(|log| On(&log.topic)) else {
             return Vec::new();
         };
-        let (min_isr, elr) = (MinIsr(AtLeast(copies as u64)), Feature(ELIGIBLE_LEADER_REPLICAS));
+        let min_isr = MinIsr(AtLeast(copies as u64));
+        let elr = Feature(ELIGIBLE_LEADER_REPLICAS);
         // One replica more than the minimum ISR keeps the topic writable during a restart.
         let mut all = vec![
             vec![topic.clone(), Replicas((copies + 1).max(3)), min_isr.clone()],
@@ -595,10 +596,13 @@ impl<'a> Table<'a> {
             all.extend(match &*exit.error {
                 ProcessExit::PROBE => any([PatientProbes]),
                 ProcessExit::GRACE_PERIOD => any([Existing(".grace_period", Some(Is("5m")))]),
-                _ if exit.follows_failed_commit() => {
-                    any([Existing(".on_commit_failure", Some(Is("continue")))])
+                _ => {
+                    if exit.follows_failed_commit() {
+                        any([Existing(".on_commit_failure", Some(Is("continue")))])
+                    } else {
+                        self.size_limit()
+                    }
                 }
-                _ => self.size_limit(),
             });
         }
         all
@@ -663,11 +667,11 @@ impl<'a> Table<'a> {
     }
 
     fn standby_replica(&self) -> Options<'a> {
-        let standby =
-            match self.members().any(|member| member.config.typed().consumer.is_assigned_by_broker()) {
-                true => Brokers("group.streams.num.standby.replicas", AtLeast(1)),
-                false => Affected("num.standby.replicas", AtLeast(1)),
-            };
+        let standby = if self.members().any(|member| member.config.typed().consumer.is_assigned_by_broker()) {
+            Brokers("group.streams.num.standby.replicas", AtLeast(1))
+        } else {
+            Affected("num.standby.replicas", AtLeast(1))
+        };
         together([standby, Key("stream", "instances", "1", AtLeast(2))])
     }
 
@@ -723,8 +727,8 @@ impl<'a> Table<'a> {
             return Vec::new();
         };
         let count = overload.needed_members;
-        let partitions =
-            Vec::from_iter(member.topics.iter().flat_map(|topic| [On(topic), Partitions(count)]));
+        let partitions: Vec<_> =
+            member.topics.iter().flat_map(|topic| [On(topic), Partitions(count)]).collect();
         let keys = [("group", "members"), ("transform", "members"), ("stream", "instances")];
         let mut all = Vec::from(
             keys.map(|(list, key)| [vec![Key(list, key, "1", AtLeast(count))], partitions.clone()].concat()),
@@ -751,7 +755,8 @@ impl<'a> Table<'a> {
     /// Leaves a quarter of the idle timeout, because the Java client closes connections only when it polls.
     fn shorter_idle_time(&self) -> Options<'a> {
         let Some(idle) = &self.run.plan.infrastructure.network.idle else { return Vec::new() };
-        let (name, value) = ("connections.max.idle.ms", AtMost(idle.timeout_us / 4_000 * 3));
+        let name = "connections.max.idle.ms";
+        let value = AtMost(idle.timeout_us / 4_000 * 3);
         any([if self.group.is_some() || self.effect.kind == EffectKind::NoReads {
             Affected(name, value)
         } else {
@@ -769,8 +774,8 @@ impl<'a> Table<'a> {
         let fastest = plan.producers.iter().max_by_key(|producer| write_rate(producer));
         let Some((producer, disk)) = fastest.zip(plan.smallest_disk()) else { return Vec::new() };
         let share = disk / 4 / plan.topic(&producer.topic).map_or(1, |topic| u64::from(topic.partitions));
-        let (bytes, ms) =
-            ((share - share % MIB).max(MIB), (disk / write_rate(producer) / 8).max(1).saturating_mul(1_000));
+        let bytes = (share - share % MIB).max(MIB);
+        let ms = (disk / write_rate(producer) / 8).max(1).saturating_mul(1_000);
         let mut all = missing([
             Topic("retention.bytes", AtMost(bytes)),
             Topic("segment.bytes", AtMost(bytes)),

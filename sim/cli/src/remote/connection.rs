@@ -138,7 +138,8 @@ impl BrokerConnection {
     pub fn version(&self, api: ApiKey, wanted: i16) -> Result<i16, RemoteError> {
         let theirs = self.api_versions.api_keys.iter().find(|versions| versions.api_key == api as i16);
         let both = theirs.map(|theirs| {
-            let (min, max) = (versions(api).0, sent_version(api));
+            let min = versions(api).0;
+            let max = sent_version(api);
             min.max(theirs.min_version)..=max.min(theirs.max_version).min(wanted)
         });
         both.and_then(Iterator::max).ok_or(RemoteError::Unsupported(api))
@@ -150,7 +151,8 @@ impl BrokerConnection {
     ///
     /// Fails if there is no response or no common version.
     pub fn send(&mut self, request: impl Into<Request>) -> Result<Response, RemoteError> {
-        let (mut request, converter) = (request.into(), VersionConverter::default());
+        let mut request = request.into();
+        let converter = VersionConverter::default();
         let version = self.version(request.api_key(), i16::MAX)?;
         let subject = converter.down_convert(&mut request, version);
         let mut response = self.exchange(&request, version)?;

@@ -143,7 +143,8 @@ mod tests {
         let converter = VersionConverter { topics: vec![(TopicName(text("t")), ID)] };
         let subject = converter.down_convert(&mut request, version);
         converter.up_convert(&mut response, version, subject);
-        let (api, sent) = (request.api_key(), encode_request(&request, version, 0, &text("c")).unwrap());
+        let api = request.api_key();
+        let sent = encode_request(&request, version, 0, &text("c")).unwrap();
         let newest = sent_version(api);
         (
             decode_request(sent).unwrap().1,

@@ -55,7 +55,7 @@ impl Login {
         if let Response::SaslHandshake(response) =
             connection.send(SaslHandshakeRequest::default().with_mechanism(text(name)))?
         {
-            let enabled = Vec::from_iter(response.mechanisms.iter().map(|name| name.as_str())).join(", ");
+            let enabled = response.mechanisms.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ");
             let hint = format!("the listener has {}", if enabled.is_empty() { "no SASL" } else { &enabled });
             check_error_code(&format!("{MECHANISM}={name}"), response.error_code, Some(text(&hint)))?;
         }
@@ -83,7 +83,7 @@ impl Login {
         let last = format!("c=biws,r={nonce}");
         let sign = |key: &[u8]| mechanism.hmac(key, format!("{first},{challenge},{last}").as_bytes());
         let client_key = mechanism.hmac(&salted, b"Client Key");
-        let proof = Vec::from_iter(client_key.iter().zip(sign(&keys.stored_key)).map(|(a, b)| a ^ b));
+        let proof: Vec<_> = client_key.iter().zip(sign(&keys.stored_key)).map(|(a, b)| a ^ b).collect();
         let response = send(format!("{last},p={}", BASE64.encode(proof)))?;
         let expected = format!("v={}", BASE64.encode(sign(&keys.server_key)));
         if response.split(',').next() == Some(&expected) { Ok(()) } else { Err(RemoteError::Unproven) }
@@ -116,12 +116,14 @@ fn exchange(connection: &mut BrokerConnection, message: String) -> Result<String
 
 /// Returns the options of a JAAS login module: `MODULE FLAG key="value" ...;`. Comments are refused.
 fn jaas_options(text: &str) -> Option<BTreeMap<String, String>> {
-    let (mut rest, mut options) = (text.trim().strip_suffix(';')?, BTreeMap::new());
+    let mut rest = text.trim().strip_suffix(';')?;
+    let mut options = BTreeMap::new();
     while let Some((before, after)) = rest.split_once('=') {
         if before.contains('/') {
             return None;
         }
-        let (mut chars, mut value) = (after.trim_start().chars(), String::new());
+        let mut chars = after.trim_start().chars();
+        let mut value = String::new();
         match chars.next()? {
             quote @ ('"' | '\'') => loop {
                 match chars.next()? {
@@ -147,7 +149,7 @@ mod tests {
     fn a_quoted_option_can_have_any_character() {
         let options =
             jaas_options(r#"a.Module required username = bob password="a=\"; \\b" x='y';"#).unwrap();
-        assert_eq!(Vec::from_iter(options.values()), [r#"a="; \b"#, "bob", "y"]);
+        assert_eq!(options.values().collect::<Vec<_>>(), [r#"a="; \b"#, "bob", "y"]);
         assert_eq!(jaas_options("a.Module required password=\"open;"), None);
     }
 

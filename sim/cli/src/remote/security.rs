@@ -107,7 +107,8 @@ fn refuse_any(configs: &ConfigMap, prefix: &str, why: &str) -> Result<(), Client
 
 /// Resolves the backslashes in a value. Source: `java.util.Properties.load`.
 fn unescape(value: &str) -> String {
-    let (mut units, mut chars) = (Vec::new(), value.chars());
+    let mut units = Vec::new();
+    let mut chars = value.chars();
     while let Some(mut next) = chars.next() {
         if next == '\\' {
             next = match chars.next() {

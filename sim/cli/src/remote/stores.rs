@@ -47,7 +47,7 @@ impl Store {
         let mut take =
             |name: &str| configs.remove(&format!("{prefix}.{name}")).filter(|value| !value.is_empty());
         let [_, location, password] = ["type", "location", "password"].map(&mut take);
-        let text = String::from_iter(inline.iter().filter_map(|name| take(name)));
+        let text: String = inline.iter().filter_map(|name| take(name)).collect();
         let name = format!("{prefix}.{}", if location.is_some() { "location" } else { inline[0] });
         let fail = |why: String| ClientConfigError::new(&name, why);
         let bytes = match location {
@@ -110,8 +110,9 @@ impl Store {
         let mut store = Store::default();
         for section in text.split("-----BEGIN ").skip(1) {
             let mut parts = section.split("-----");
-            let (label, body) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
-            let der = BASE64.decode(String::from_iter(body.split_whitespace()));
+            let label = parts.next().unwrap_or_default();
+            let body = parts.next().unwrap_or_default();
+            let der = BASE64.decode(body.split_whitespace().collect::<String>());
             let mut der = match der {
                 Ok(der) if parts.next().is_some() => der,
                 _ => {
@@ -155,7 +156,8 @@ fn decrypt_triple_des(der: &[u8], password: &str) -> Option<Vec<u8>> {
     let derive = |kind, length| {
         derive_key_utf8::<sha1::Sha1>(password, salt.as_bytes(), kind, iterations, length).ok()
     };
-    let (secret, iv) = (derive(Pkcs12KeyType::EncryptionKey, 24)?, derive(Pkcs12KeyType::Iv, 8)?);
+    let secret = derive(Pkcs12KeyType::EncryptionKey, 24)?;
+    let iv = derive(Pkcs12KeyType::Iv, 8)?;
     let cipher = cbc::Decryptor::<des::TdesEde3>::new_from_slices(&secret, &iv).ok()?;
     cipher.decrypt_padded_vec::<Pkcs7>(key.encrypted_data.as_bytes()).ok()
 }

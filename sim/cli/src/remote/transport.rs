@@ -75,7 +75,8 @@ impl Read for &Transport {
 impl Write for &Transport {
     fn write(&mut self, buffer: &[u8]) -> io::Result<usize> {
         let Some(tls) = &self.tls else { return (&self.socket).write(buffer) };
-        let (mut session, mut records) = (lock(tls), Vec::new());
+        let mut session = lock(tls);
+        let mut records = Vec::new();
         let count = session.writer().write(buffer)?;
         while session.wants_write() {
             session.write_tls(&mut records)?;

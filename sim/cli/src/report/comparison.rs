@@ -149,7 +149,7 @@ fn is_smaller(size: u64, other: u64) -> bool {
 /// Returns whether a rerun had the scripted faults of the original, and came to a sound end. Otherwise it proves nothing
 /// by lacking an effect.
 pub(super) fn is_comparable(rerun: &Report, original: &Report) -> bool {
-    let fired = BTreeSet::from_iter(rerun.faults.iter().map(|fault| &fault.id));
+    let fired: BTreeSet<_> = rerun.faults.iter().map(|fault| &fault.id).collect();
     let lacks = |id: &String| {
         id != ProcessExit::PROBE
             && !fired.contains(id)

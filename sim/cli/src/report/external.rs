@@ -93,5 +93,5 @@ fn records(batch: &SentBatch) -> String {
 }
 
 fn list<'a>(offsets: impl Iterator<Item = (&'a TopicPartition, Offset)>) -> String {
-    Vec::from_iter(offsets.map(|(partition, offset)| format!("{partition}@{offset}"))).join(", ")
+    offsets.map(|(partition, offset)| format!("{partition}@{offset}")).collect::<Vec<_>>().join(", ")
 }

@@ -13,7 +13,8 @@ pub(super) fn own_names(outcome: &RunOutcome) -> Option<String> {
     if !outcome.plan.uses_librdkafka() {
         return None;
     }
-    let (mut names, mut configs) = (VecMap::new(), Vec::new());
+    let mut names = VecMap::new();
+    let mut configs = Vec::new();
     for (_, loss) in outcome.losses() {
         let Cause::SendFailed(failure) = &loss.cause else { continue };
         configs.extend(loss.cause.exceeded_config());
@@ -27,7 +28,7 @@ pub(super) fn own_names(outcome: &RunOutcome) -> Option<String> {
     names.extend(
         configs.into_iter().filter_map(|java| Some((java.to_owned(), ClientNames::in_librdkafka(java)?))),
     );
-    let pairs = Vec::from_iter(names.iter().map(|(java, own)| format!("{java} is {own}")));
+    let pairs: Vec<_> = names.iter().map(|(java, own)| format!("{java} is {own}")).collect();
     if pairs.is_empty() {
         return None;
     }

@@ -184,7 +184,8 @@ fn add_measurements(report: &mut Report, measured: Measurements, suffix: &str) {
     report.clients.streams.extend(with_suffix(streams, suffix));
     report.cluster.availability.extend(with_suffix(availability, suffix));
     if suffix.is_empty() {
-        (report.clients.external, report.cluster.mirroring) = (external, mirroring);
+        report.clients.external = external;
+        report.cluster.mirroring = mirroring;
     } else {
         sort_by_key(&mut report.cluster.failovers, |failover| failover.elected_us.or(failover.fault_us));
         sort_by_key(&mut report.cluster.isr_changes, |change| change.t_us);

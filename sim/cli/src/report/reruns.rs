@@ -77,7 +77,7 @@ impl Reruns<'_> {
     /// It tries the next candidate of each effect in rounds, until every effect has a remedy.
     pub fn add_to(&self, report: &mut Report, mut open: Vec<Candidate>) -> Vec<Change> {
         let mut tried: Vec<AdvisedChange> = Vec::new();
-        let mut known = Vec::from_iter(open.iter().map(|candidate| candidate.change.clone()));
+        let mut known: Vec<_> = open.iter().map(|candidate| candidate.change.clone()).collect();
         loop {
             let round = next_round(&mut open, &tried, report, self.affordable_changes(&tried, report));
             if round.is_empty() {

@@ -128,8 +128,8 @@ fn world(plan: &Plan, data: &WorldEvent) -> (TraceLevel, String) {
             format!("fault {fault} drops: {message}, {} -> {}", plan.host_name(*from), plan.host_name(*to))
         }
         WorldEvent::ErrorInjected { fault, api, error, is_applied, broker, .. } => {
-            let (broker, applied) =
-                (plan.host_name(*broker), if *is_applied { "applied" } else { "not applied" });
+            let broker = plan.host_name(*broker);
+            let applied = if *is_applied { "applied" } else { "not applied" };
             format!("fault {fault} answers {api:?} with {error}; {applied} by {broker}")
         }
         WorldEvent::DroppedConnectionUsed { broker, idle_timeout, .. } => format!(
@@ -442,7 +442,8 @@ fn metadata_record(data: &MetadataEvent) -> (TraceLevel, String) {
 
 fn partition(state: &PartitionSnapshot) -> String {
     let leader = state.leader.map_or("none".to_owned(), |NodeId(id)| id.to_string());
-    let (epoch, version) = (state.leader_epoch, state.partition_epoch);
+    let epoch = state.leader_epoch;
+    let version = state.partition_epoch;
     let mut text = format!("leader {leader} epoch {epoch} ISR {} partition epoch {version}", ids(&state.isr));
     let lists = [
         ("replicas", &state.replicas),
@@ -487,7 +488,7 @@ fn share_level(change: &ShareChange) -> TraceLevel {
 fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
     match data {
         HistoryEvent::Sent { partition, values } => {
-            (Debug, format!("{partition} sends {}", records(plan, &Vec::from_iter(values.iter()))))
+            (Debug, format!("{partition} sends {}", records(plan, &values.iter().collect::<Vec<_>>())))
         }
         HistoryEvent::Acked { partition, acks, base_offset, values, .. } => {
             let offset = base_offset.map_or("?".to_owned(), |offset| offset.to_string());
@@ -568,7 +569,7 @@ fn client(plan: &Plan, data: &HistoryEvent) -> (TraceLevel, String) {
             (Info, "learns the brokers from bootstrap.servers".to_owned())
         }
         HistoryEvent::BrokersKnown { brokers } => {
-            let ids = Vec::from_iter(brokers.iter().map(|node| node.0.to_string()));
+            let ids: Vec<_> = brokers.iter().map(|node| node.0.to_string()).collect();
             (Info, format!("knows only brokers {}", ids.join(", ")))
         }
         HistoryEvent::Bootstrap { is_done: false } => (Info, "falls back to bootstrap.servers".to_owned()),
@@ -649,7 +650,8 @@ fn records(plan: &Plan, values: &[Value]) -> String {
         [] => "nothing".to_owned(),
         [value] => record_name(plan, *value),
         [first, .., last] => {
-            let (first, last) = (record_name(plan, *first), record_name(plan, *last));
+            let first = record_name(plan, *first);
+            let last = record_name(plan, *last);
             format!("{first} to {last} ({} records)", values.len())
         }
     }

@@ -103,7 +103,8 @@ fn dropped_connection_hint(outcome: &RunOutcome) -> Option<String> {
     let cause = WaitReason::IdleConnection;
     let is_named = has_outage(outcome, cause)
         || outcome.losses().iter().any(|(_, loss)| loss.reason.contains(cause.label()));
-    let (name, at) = (outcome.plan.host_name(host), reports::time::seconds(at.0));
+    let name = outcome.plan.host_name(host);
+    let at = reports::time::seconds(at.0);
     if is_named {
         return None;
     }

@@ -57,7 +57,8 @@ impl DataDir {
         match fs::read_to_string(root.join(CLUSTER)) {
             Ok(theirs) if theirs == ours => {}
             Ok(theirs) => {
-                let (theirs, ours) = (theirs.trim_end(), ours.trim_end());
+                let theirs = theirs.trim_end();
+                let ours = ours.trim_end();
                 return Err(fail(format!(
                     "it belongs to {theirs}, but the scenario describes {ours}; serve that cluster, or name \
                      another --data-dir"
@@ -115,7 +116,8 @@ fn describe(plan: &Plan) -> String {
         let ids = hosts.into_iter().filter_map(|host| plan.node_id(host));
         ids.map(|id| id.0.to_string()).collect::<Vec<_>>().join(",")
     };
-    let (brokers, controllers) = (ids(plan.brokers()), ids(plan.controllers()));
+    let brokers = ids(plan.brokers());
+    let controllers = ids(plan.controllers());
     let quorum = match plan.zookeepers().len() {
         0 => format!("controllers {controllers}"),
         count => reports::render::counted(count as u64, "ZooKeeper server"),

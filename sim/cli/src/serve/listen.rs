@@ -12,7 +12,8 @@ use crate::plan::Plan;
 /// Binds the listeners of all brokers on consecutive ports. Also returns the IP address that they are bound
 /// to.
 pub fn listen(plan: &Plan, options: ServeOptions<'_>) -> Result<(Vec<Endpoint>, Option<IpAddr>), ServeError> {
-    let (mut endpoints, mut first) = (Vec::new(), None);
+    let mut endpoints = Vec::new();
+    let mut first = None;
     for (host, offset) in plan.brokers().into_iter().zip(0_u16..) {
         let port = if options.port == 0 { 0 } else { nth_port("--port", options.port, offset)? };
         let listener = TcpListener::bind((options.bind, port)).map_err(|error| {

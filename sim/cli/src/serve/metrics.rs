@@ -37,7 +37,8 @@ impl ServedCluster {
             };
             let listener = TcpListener::bind((bind, port)).map_err(failed)?;
             addresses.push(listener.local_addr().map_err(failed)?);
-            let (arrivals, naming) = (self.arrivals.clone(), naming.clone());
+            let arrivals = self.arrivals.clone();
+            let naming = naming.clone();
             let router = Router::new().fallback(move || respond(host, arrivals, naming));
             http::serve(listener, &self.sockets.runtime, router).map_err(failed)?;
         }

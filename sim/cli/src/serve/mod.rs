@@ -259,8 +259,9 @@ pub fn remove_latency(plan: &mut Plan) {
     if plan.has_tiered_storage() {
         plan.infrastructure.tiered_storage.latency = at_once.clone();
     }
-    (plan.infrastructure.disk.write, plan.infrastructure.disk.fsync, plan.infrastructure.network.latency) =
-        (at_once.clone(), at_once.clone(), at_once);
+    plan.infrastructure.disk.write = at_once.clone();
+    plan.infrastructure.disk.fsync = at_once.clone();
+    plan.infrastructure.network.latency = at_once;
     for link in &mut plan.infrastructure.network.links {
         link.latency = None;
     }

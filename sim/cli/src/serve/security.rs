@@ -74,7 +74,8 @@ impl Unread {
 
     /// Takes the path of a PEM file: `store` is `keystore` or `truststore`.
     fn take_pem(&mut self, store: &str) -> Result<String, SecurityError> {
-        let (kind, location) = (format!("ssl.{store}.type"), format!("ssl.{store}.location"));
+        let kind = format!("ssl.{store}.type");
+        let location = format!("ssl.{store}.location");
         if self.take(&kind).as_deref() != Some("PEM") {
             return Err(SecurityError::new(&kind, "expected PEM; convert other formats with openssl"));
         }
@@ -176,8 +177,8 @@ fn read_tls(configs: &mut Unread) -> Result<(Arc<ServerConfig>, bool), SecurityE
 
 fn read_sasl(configs: &mut Unread) -> Result<SaslConfig, SecurityError> {
     const LIFETIME: &str = "connections.max.reauth.ms";
-    let mechanisms =
-        Vec::from_iter(split_list(&configs.take(MECHANISMS).unwrap_or_default()).map(str::to_owned));
+    let mechanisms: Vec<_> =
+        split_list(&configs.take(MECHANISMS).unwrap_or_default()).map(str::to_owned).collect();
     if mechanisms.is_empty()
         || mechanisms.iter().any(|name| name != "PLAIN" && Mechanism::from_name(name).is_none())
     {
@@ -234,7 +235,8 @@ fn jaas_users(text: &str, module: &str) -> Option<Vec<(String, String)>> {
 
 /// Splits a text into `key=value` pairs. A value may be quoted, and cannot contain a backslash.
 fn options_of(text: &str, separator: char) -> Option<Vec<(&str, &str)>> {
-    let (mut rest, mut options) = (text.trim(), Vec::new());
+    let mut rest = text.trim();
+    let mut options = Vec::new();
     while !rest.is_empty() {
         let (key, after) = rest.split_once('=')?;
         let after = after.trim_start();
@@ -272,11 +274,12 @@ fn read_authorizer(configs: &mut Unread) -> Result<Option<AuthorizerConfig>, Sec
 fn credential(text: &str, enabled: &[String]) -> Result<UserScramCredentialRecord, SecurityError> {
     let parse = || {
         let (mechanism, options) = text.split_once('=')?;
-        let mut options =
-            BTreeMap::from_iter(options_of(options.strip_prefix('[')?.strip_suffix(']')?, ',')?);
+        let mut options: BTreeMap<_, _> =
+            options_of(options.strip_prefix('[')?.strip_suffix(']')?, ',')?.into_iter().collect();
         let iterations =
             options.remove("iterations").map_or(Some(*ITERATIONS.start()), |count| count.parse().ok())?;
-        let (user, password) = (options.remove("name")?, options.remove("password")?);
+        let user = options.remove("name")?;
+        let password = options.remove("password")?;
         let is_valid = options.is_empty() && !user.is_empty() && ITERATIONS.contains(&iterations);
         if !is_valid {
             return None;

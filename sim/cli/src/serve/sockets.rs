@@ -102,7 +102,8 @@ impl Sockets {
                 PortState::Closed(bind(port.local))
             }
             PortState::Closed(socket) => {
-                let (socket, broker) = (socket.or_else(|_| bind(port.local)), port.broker.clone());
+                let socket = socket.or_else(|_| bind(port.local));
+                let broker = port.broker.clone();
                 let listener = socket.and_then(|socket| socket.listen(BACKLOG));
                 PortState::Open(self.runtime.spawn(async move {
                     match listener {
@@ -132,12 +133,16 @@ fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
 pub fn open(endpoints: Vec<Endpoint>, arrivals: &Sender<ExternalInput>) -> io::Result<Sockets> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let _here = runtime.enter();
-    let (clients, mut ports) = (Arc::new(AtomicU64::new(0)), Vec::new());
+    let clients = Arc::new(AtomicU64::new(0));
+    let mut ports = Vec::new();
     for Endpoint { listener, address, limits, tls } in endpoints {
         listener.set_nonblocking(true)?;
-        let (local, listener) = (listener.local_addr()?, tokio::net::TcpListener::from_std(listener)?);
+        let local = listener.local_addr()?;
+        let listener = tokio::net::TcpListener::from_std(listener)?;
         let memory = limits.queued_request_bytes_max.map(|bytes| Arc::new(Semaphore::new(bytes as usize)));
-        let (clients, arrivals, tls) = (clients.clone(), arrivals.clone(), tls.map(TlsAcceptor::from));
+        let clients = clients.clone();
+        let arrivals = arrivals.clone();
+        let tls = tls.map(TlsAcceptor::from);
         let broker = Arc::new(Broker { address, limits, tls, memory, clients, arrivals });
         let state = RefCell::new(PortState::Open(runtime.spawn(accept(listener, broker.clone()))));
         ports.push(Port { broker, local, state });
@@ -172,11 +177,12 @@ async fn accept(listener: tokio::net::TcpListener, broker: Arc<Broker>) {
 
 /// Serves a connection until it ends. Fails if it cannot be set up, as when the TLS handshake fails.
 async fn serve_connection(mut stream: TcpStream, from: SocketAddr, broker: &Broker) -> io::Result<()> {
-    let (host, port) = (from.ip().to_canonical(), from.port());
+    let host = from.ip().to_canonical();
+    let port = from.port();
     stream.set_nodelay(true)?;
     let Some(acceptor) = &broker.tls else {
         let (reader, writer) = stream.split();
-        exchange_frames(reader, writer, (Peer { host, certificate_subject: None }, port), broker).await;
+        exchange_frames(reader, writer, Peer { host, certificate_subject: None }, port, broker).await;
         return Ok(());
     };
     let stream = with_idle_timeout(broker.limits.idle_max, || false, acceptor.accept(stream)).await?;
@@ -184,19 +190,21 @@ async fn serve_connection(mut stream: TcpStream, from: SocketAddr, broker: &Brok
     let subject = certificate.map(|der| super::tls::subject(der).ok_or(io::ErrorKind::InvalidData));
     let peer = Peer { host, certificate_subject: subject.transpose()? };
     let (reader, writer) = tokio::io::split(stream);
-    exchange_frames(reader, writer, (peer, port), broker).await;
+    exchange_frames(reader, writer, peer, port, broker).await;
     Ok(())
 }
 
 async fn exchange_frames(
     reader: impl AsyncRead + Unpin,
     writer: impl AsyncWrite + Unpin,
-    (peer, port): (Peer, u16),
+    peer: Peer,
+    port: u16,
     broker: &Broker,
 ) {
     let client = broker.clients.fetch_add(1, Ordering::Relaxed);
     let (respond, responses) = unbounded_channel();
-    let (to, respond) = (broker.address.clone(), Box::new(move |frame| _ = respond.send(frame)));
+    let to = broker.address.clone();
+    let respond = Box::new(move |frame| _ = respond.send(frame));
     if broker
         .arrivals
         .send(ExternalInput::Connected { client, port, to, peer: Arc::new(peer), respond })
@@ -407,7 +415,8 @@ mod tests {
     fn requests_beyond_queued_max_request_bytes_are_not_read_until_memory_is_free() {
         let server =
             TestServer::new(&[("socket.request.max.bytes", "1000"), ("queued.max.request.bytes", "1000")]);
-        let (mut friend, (mut large, respond)) = (server.client(1), server.client(0));
+        let mut friend = server.client(1);
+        let (mut large, respond) = server.client(0);
         let (mut small, _respond) = server.client(0);
         large.write_all(&request(&[1; 1000])).unwrap();
         assert_eq!(server.frame(), request(&[1; 1000]));

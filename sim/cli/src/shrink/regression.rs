@@ -15,7 +15,8 @@ use crate::seed::Seed;
 /// reproduces.
 pub fn regression(shrinker: &Shrinker, name: &str) -> String {
     let mut case = shrinker.best.clone();
-    let (check, verdict) = (case.symptom.check, case.symptom.verdict());
+    let check = case.symptom.check;
+    let verdict = case.symptom.verdict();
     let others = OTHER_SEEDS.filter_map(|seed| read(&case.draft, Seed(seed))).map(|(_, plan)| run(&plan));
     let outcomes: Vec<_> = others.chain([case.outcome.clone()]).collect();
     let (showing, rest): (Vec<_>, Vec<_>) =
@@ -86,12 +87,16 @@ impl RegressionStatus {
                         RegressionStatus::ReproducesOn(seed)
                     });
                 }
-                _ if expects_no_failure || outcome.conclusion.verdict == Verdict::Violation => {
-                    return Ok(RegressionStatus::Broken(why));
+                _ => {
+                    if expects_no_failure || outcome.conclusion.verdict == Verdict::Violation {
+                        return Ok(RegressionStatus::Broken(why));
+                    } else if Symptom::all(&outcome).iter().any(is_expected) {
+                        problem = problem.or(Some(why));
+                    } else {
+                        // A check that is only a warning here may still detect the cause.
+                        problem = problem.or_else(|| still_violated(&outcome));
+                    }
                 }
-                _ if Symptom::all(&outcome).iter().any(is_expected) => problem = problem.or(Some(why)),
-                // A check that is only a warning here may still detect the cause.
-                _ => problem = problem.or_else(|| still_violated(&outcome)),
             }
         }
         Ok(problem.map_or(RegressionStatus::NotReproduced, RegressionStatus::Broken))

@@ -116,7 +116,9 @@ impl<E: Record> Contents<E> {
     }
 
     pub fn read(file: &File) -> io::Result<Contents<E>> {
-        let (mut reader, mut line, mut contents) = (BufReader::new(file), Vec::new(), Contents::empty());
+        let mut reader = BufReader::new(file);
+        let mut line = Vec::new();
+        let mut contents = Contents::empty();
         while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
             match (serde_json::from_slice::<Line<Box<E>>>(&line), &contents.head) {
                 (Ok(Line::Head(head)), None) => contents.head = Some(*head),
@@ -259,7 +261,8 @@ mod tests {
 
     #[test]
     fn a_journal_truncated_at_any_byte_keeps_complete_lines_without_duplicates() {
-        let (out, head) = (tempfile::tempdir().unwrap(), SuiteHeader::default());
+        let out = tempfile::tempdir().unwrap();
+        let head = SuiteHeader::default();
         let path = out.path().join(FILE_NAME);
         resume(out.path(), &head, &[1, 2]);
         let whole = std::fs::read(&path).unwrap();
@@ -273,7 +276,8 @@ mod tests {
 
     #[test]
     fn a_different_build_or_a_finished_suite_starts_a_new_journal() {
-        let (out, head) = (tempfile::tempdir().unwrap(), SuiteHeader::default());
+        let out = tempfile::tempdir().unwrap();
+        let head = SuiteHeader::default();
         resume(out.path(), &SuiteHeader { build: "other".to_owned(), ..SuiteHeader::default() }, &[1]);
         assert_eq!(resume(out.path(), &head, &[1]), 0);
         Journal::<Entry>::open(out.path(), &head).unwrap().0.end().unwrap();
@@ -282,7 +286,8 @@ mod tests {
 
     #[test]
     fn only_one_process_writes_a_journal_at_a_time() {
-        let (out, head) = (tempfile::tempdir().unwrap(), SuiteHeader::default());
+        let out = tempfile::tempdir().unwrap();
+        let head = SuiteHeader::default();
         let _first = Journal::<Entry>::open(out.path(), &head).unwrap();
         assert!(
             Journal::<Entry>::open(out.path(), &head).unwrap_err().to_string().contains("another kafkasim")

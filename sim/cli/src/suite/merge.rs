@@ -50,7 +50,8 @@ impl Shards {
     /// Returns [`SuiteError::Incomplete`] if there are none, or if they differ in their command, inputs or
     /// build. Also fails if a file cannot be read.
     pub fn find(dirs: &[PathBuf]) -> Result<Shards, SuiteError> {
-        let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut found = Vec::new();
+        let mut seen = BTreeSet::new();
         dirs.iter().try_for_each(|dir| find(dir, &mut seen, &mut found))?;
         let mut parts = found.into_iter().map(ShardOutput::read).collect::<Result<Vec<_>, _>>()?;
         sort_by(&mut parts, |a, b| (a.shard.index, &a.dir).cmp(&(b.shard.index, &b.dir)));
@@ -125,7 +126,8 @@ impl Shards {
 
     /// Returns the entries of each shard, if together they contain each run or task exactly once.
     fn entries<E: Record>(&self) -> Result<Vec<Entries<E>>, SuiteError> {
-        let (parts, reference) = (&self.parts, &self.parts[0]);
+        let parts = &self.parts;
+        let reference = &self.parts[0];
         let entries = parts.iter().map(ShardOutput::entries::<E>).collect::<Result<Vec<_>, _>>()?;
         let unfinished = parts.iter().zip(&entries).filter_map(|(part, own)| part.unfinished(own));
         fail_if_any(missing_or_duplicated(parts, reference).chain(unfinished))?;
@@ -192,7 +194,8 @@ impl ShardOutput {
     /// Returns the reason this shard cannot be merged with `other`, if any.
     fn mismatch_with(&self, other: &ShardOutput) -> Option<String> {
         const ONE_BINARY: &str = "build once, and give every shard that binary";
-        let (own, its) = (&self.head, &other.head);
+        let own = &self.head;
+        let its = &other.head;
         let command = own.command;
         let (what, remedy) = if command != its.command {
             (
@@ -223,13 +226,12 @@ impl ShardOutput {
 
     /// Returns a message if the shard lacks an entry, or a file that belongs to one.
     fn unfinished<E: Record>(&self, entries: &Entries<E>) -> Option<String> {
-        let (dir, shard) = (self.dir.display(), self.shard);
+        let dir = self.dir.display();
+        let shard = self.shard;
         let lacking: Vec<&String> = self.head.keys.iter().filter(|key| !entries.contains_key(*key)).collect();
         if !lacking.is_empty() {
-            let (runs, keys) = (
-                counted(lacking.len() as u64, self.head.command.unit()),
-                abbreviate(lacking.into_iter().cloned()).join(", "),
-            );
+            let runs = counted(lacking.len() as u64, self.head.command.unit());
+            let keys = abbreviate(lacking.into_iter().cloned()).join(", ");
             return Some(format!(
                 "shard {shard} in {dir} lacks {runs} ({keys}): run its command again to resume"
             ));
@@ -266,13 +268,15 @@ fn majority_shard(parts: &[ShardOutput]) -> Option<&ShardOutput> {
 
 /// Returns a message for each shard that is missing or duplicated. `parts` must be sorted.
 fn missing_or_duplicated(parts: &[ShardOutput], reference: &ShardOutput) -> impl Iterator<Item = String> {
-    let (command, count) = (reference.head.command, reference.shard.count);
+    let command = reference.head.command;
+    let count = reference.shard.count;
     let is_missing = |index: &u32| parts.binary_search_by_key(index, |part| part.shard.index).is_err();
     let missing = (1..=count).filter(is_missing).map(move |index| {
         format!("shard {index}/{count} is missing: run the {command} with --shard {index}/{count}, or name its directory")
     });
     let twice = parts.windows(2).filter(|pair| pair[0].shard == pair[1].shard).map(|pair| {
-        let (first, second) = (pair[0].dir.display(), pair[1].dir.display());
+        let first = pair[0].dir.display();
+        let second = pair[1].dir.display();
         format!("shard {} appears twice, in {first} and in {second}: leave one out", pair[0].shard)
     });
     missing.chain(twice)

@@ -66,7 +66,8 @@ pub(super) fn has_report(item: &SuiteItem, out: &Path) -> bool {
 /// Copies the run's report, if there is one, from `from` to `to`. Reports are replaced but never modified, so
 /// a hard link suffices.
 pub(super) fn copy_report(item: &SuiteItem, from: &Path, to: &Path) -> Result<(), WriteError> {
-    let (source, dir) = (from.join(&item.key).join(Report::FILE_NAME), to.join(&item.key));
+    let source = from.join(&item.key).join(Report::FILE_NAME);
+    let dir = to.join(&item.key);
     let target = dir.join(Report::FILE_NAME);
     let link = || std::fs::create_dir_all(&dir).and_then(|()| std::fs::hard_link(&source, &target));
     if !source.is_file() || link().is_ok() || has_report(item, to) {

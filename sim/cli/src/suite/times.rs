@@ -67,7 +67,8 @@ impl Times {
         for entry in entries {
             let Some(wall_us) = entry.wall_us else { continue };
             let (sum, count) = sums.entry(scenario_of(&entry.item.key)).or_default();
-            (*sum, *count) = (sum.saturating_add(wall_us), *count + 1);
+            *sum = sum.saturating_add(wall_us);
+            *count += 1;
         }
         self.known.extend(sums.into_iter().map(|(name, (sum, count))| (name.to_owned(), sum / count)));
         write::write_atomically(out, FILE_NAME, json::to_canonical_json(&self.known).as_bytes())?;

@@ -38,16 +38,21 @@ pub fn axes(scenario: &Scenario, set: &[(String, String)]) -> Result<Vec<Axis>, 
 
 /// Splits a list at the commas that are outside quotes and brackets.
 fn split(list: &str) -> Vec<String> {
-    let (mut depth, mut quote, mut is_escaped) = (0, None, false);
+    let mut depth = 0;
+    let mut quote = None;
+    let mut is_escaped = false;
     let is_between = |c: char| {
-        match (quote, c) {
-            _ if is_escaped => is_escaped = false,
-            (Some('"'), '\\') => is_escaped = true,
-            (Some(open), _) if open == c => quote = None,
-            (None, '"' | '\'') => quote = Some(c),
-            (None, '(' | '[' | '{') => depth += 1,
-            (None, ')' | ']' | '}') => depth -= 1,
-            _ => {}
+        if is_escaped {
+            is_escaped = false;
+        } else {
+            match (quote, c) {
+                (Some('"'), '\\') => is_escaped = true,
+                (Some(open), _) if open == c => quote = None,
+                (None, '"' | '\'') => quote = Some(c),
+                (None, '(' | '[' | '{') => depth += 1,
+                (None, ')' | ']' | '}') => depth -= 1,
+                _ => {}
+            }
         }
         c == ',' && depth == 0 && quote.is_none()
     };

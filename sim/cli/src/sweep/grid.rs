@@ -56,7 +56,9 @@ impl Grid {
                 "{size} cells of {rounds} seeds: a sweep has at most {CELLS_MAX} cells and {RUNS_MAX} runs; name fewer values or seeds"
             )));
         }
-        let (mut cells, mut valid, mut refused) = (Vec::new(), Vec::new(), Vec::new());
+        let mut cells = Vec::new();
+        let mut valid = Vec::new();
+        let mut refused = Vec::new();
         for (place, values) in combinations(&axes).into_iter().enumerate() {
             let mut cell = Cell { number: place as u64 + 1, values, ..Cell::default() };
             match configured(base, &axes, &cell.values, Seed(*seeds.start())) {
@@ -64,8 +66,8 @@ impl Grid {
                 Err(report) => {
                     let first =
                         report.diagnostics.iter().find(|diagnostic| diagnostic.severity == Severity::Error);
-                    (cell.state, cell.reason) =
-                        (CellState::Invalid, first.map(|diagnostic| diagnostic.message.clone()));
+                    cell.state = CellState::Invalid;
+                    cell.reason = first.map(|diagnostic| diagnostic.message.clone());
                     refused.push((place, report));
                 }
             }
@@ -104,7 +106,8 @@ impl Grid {
     /// Builds the report from the samples of the first runs. A seed that not every cell has run contributes
     /// no measurements, unless it is the only seed, but its violations still count.
     pub fn report(mut self, samples: &[Sample]) -> SweepReport {
-        let (width, complete) = (self.valid.len(), samples.len() == self.runs());
+        let width = self.valid.len();
+        let complete = samples.len() == self.runs();
         let rounds = (samples.len() / width).max(1).min(samples.len());
         let mut durability = vec![Vec::new(); self.cells.len()];
         for (turn, (place, origin)) in self.valid.iter().enumerate() {
@@ -146,7 +149,8 @@ fn configured(
     values: &[String],
     seed: Seed,
 ) -> Result<ScenarioSource, Report> {
-    let (file, mut overrides) = (&base.parsed, base.parsed.overrides.clone());
+    let file = &base.parsed;
+    let mut overrides = base.parsed.overrides.clone();
     for (axis, value) in axes.iter().zip(values) {
         match axis.path.as_str() {
             VARIANT => overrides.variant = Some(value.clone()),
@@ -169,7 +173,8 @@ fn fill(cell: &mut Cell, origin: &ScenarioSource, samples: &[&Sample], rounds: u
     let Some(worst) = samples.iter().rev().max_by_key(|sample| (sample.state, &sample.values)) else {
         return;
     };
-    (cell.state, cell.reason) = (worst.state, worst.reason.clone());
+    cell.state = worst.state;
+    cell.reason = worst.reason.clone();
     cell.command = Some(format!("kafkasim run {}", origin.cli_args(model::Seed(worst.seed))));
     for (place, row) in MEASURES.iter().enumerate() {
         let by_seed = samples[..rounds].iter().map(|sample| sample.values[place]).collect();

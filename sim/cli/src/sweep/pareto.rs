@@ -57,7 +57,8 @@ fn is_significant(left: &Distribution, right: &Distribution, unit: Unit) -> bool
         let pairs = left.by_seed.iter().zip(&right.by_seed).filter_map(|(own, its)| own.zip(*its));
         pairs.filter(|(own, its)| is_better(*own, *its, unit)).count() as u64
     };
-    let (won, lost) = (wins(left, right), wins(right, left));
+    let won = wins(left, right);
+    let lost = wins(right, left);
     won > lost && (won - lost).pow(2) >= 4 * (won + lost)
 }
 
@@ -110,7 +111,8 @@ mod tests {
 
     #[test]
     fn a_cell_with_no_verdict_or_a_missing_measure_does_not_dominate() {
-        let (good, bad) = (|| cell([0; 4], 100), || cell([9; 4], 50));
+        let good = || cell([0; 4], 100);
+        let bad = || cell([9; 4], 50);
         assert_eq!(beaten([Cell { state: CellState::Inconclusive, ..good() }, bad()]), [None; 2]);
         let mut silent = good();
         silent.measurements.remove("lost");

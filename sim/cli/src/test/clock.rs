@@ -93,7 +93,8 @@ impl SharedClock {
         if time.is_zero() {
             return;
         }
-        (self.lead, self.version) = (self.lead + time, self.version.wrapping_add(1));
+        self.lead += time;
+        self.version = self.version.wrapping_add(1);
         self.write(LEADS_AT + 8 * u64::from(self.version % 2), &(self.lead.as_nanos() as u64).to_ne_bytes());
         self.write(VERSION_AT, &[self.version]);
     }
@@ -132,8 +133,10 @@ impl SharedClock {
         let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default() + self.lead;
         let mut timers = Vec::new();
         for (index, [due, ids]) in bytes.as_chunks::<8>().0.as_chunks::<2>().0.iter().enumerate() {
-            let (due, ids) = (u64::from_ne_bytes(*due), u64::from_ne_bytes(*ids));
-            let (process, thread) = ((ids >> 32) as u32, ids as u32);
+            let due = u64::from_ne_bytes(*due);
+            let ids = u64::from_ne_bytes(*ids);
+            let process = (ids >> 32) as u32;
+            let thread = ids as u32;
             if due > 0 && (1..=i32::MAX as u32).contains(&thread) {
                 timers.push(Timer {
                     index,

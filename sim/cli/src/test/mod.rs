@@ -89,7 +89,8 @@ impl<'a> Instances<'a> {
     ///
     /// Fails if `/proc`, an in-memory file or a file for the output cannot be used.
     pub fn new(plan: &'a Plan, command: TestCommand<'a>, socket_thread: u32) -> io::Result<Instances<'a>> {
-        let (threads, clock) = (Threads::new(socket_thread)?, SharedClock::start()?);
+        let threads = Threads::new(socket_thread)?;
+        let clock = SharedClock::start()?;
         let allowed_lead = Default::default();
         let mut outputs = BTreeMap::new();
         for instance in &plan.applications {
@@ -118,8 +119,8 @@ impl<'a> Instances<'a> {
 
     fn start(&mut self, host: HostId) -> io::Result<()> {
         let name = self.plan.host_name(host);
-        let mut environment =
-            Vec::from_iter(self.command.environment.iter().map(|(name, value)| (*name, value.into())));
+        let mut environment: Vec<_> =
+            self.command.environment.iter().map(|(name, value)| (*name, value.into())).collect();
         environment.push(("KAFKASIM_INSTANCE", name.into()));
         if self.command.max_speed != Some(1) {
             environment.extend(self.clock.environment());
@@ -181,7 +182,8 @@ impl<'a> Instances<'a> {
     /// Returns how far the clock may skip now within the speed limit.
     fn allowed_skip(&mut self) -> Duration {
         let Some(speed) = self.command.max_speed else { return MAX_SKIP };
-        let ((lead, since), now) = (self.allowed_lead, self.clock.real_time());
+        let (lead, since) = self.allowed_lead;
+        let now = self.clock.real_time();
         let lead = (lead + (now - since) * (speed - 1)).min(self.clock.lead() + SPEED_WINDOW * (speed - 1));
         self.allowed_lead = (lead, now);
         // Smaller skips would only cost CPU time.

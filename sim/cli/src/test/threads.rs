@@ -155,8 +155,8 @@ impl Threads {
         let mut bytes = [0; 64];
         let length = self.load.read_at(&mut bytes, 0).ok()?;
         let (start, rest) = str::from_utf8(&bytes[..length]).ok()?.trim_end().split_once('/')?;
-        let (runnable, newest) =
-            (start.rsplit_once(' ')?.1.parse().ok()?, rest.split_once(' ')?.1.parse().ok()?);
+        let runnable = start.rsplit_once(' ')?.1.parse().ok()?;
+        let newest = rest.split_once(' ')?.1.parse().ok()?;
         if newest == 0 {
             return None;
         }
@@ -215,7 +215,7 @@ impl Threads {
             return true;
         }
         self.find_members();
-        let known = BTreeSet::from_iter(self.threads.iter().map(|thread| thread.id));
+        let known: BTreeSet<_> = self.threads.iter().map(|thread| thread.id).collect();
         for process in self.members.keys() {
             for id in ids_in(&format!("/proc/{process}/task")).into_iter().filter(|id| !known.contains(id)) {
                 let Ok(thread) = Thread::open(*process, id) else { return false };
@@ -228,7 +228,7 @@ impl Threads {
 
     /// Adds the new processes whose parent or process group belongs to an instance.
     fn find_members(&mut self) {
-        let all = BTreeSet::from_iter(ids_in("/proc"));
+        let all: BTreeSet<_> = ids_in("/proc").into_iter().collect();
         self.members.retain(|id, _| all.contains(id));
         self.others.retain(|id| all.contains(id));
         for id in all {
@@ -271,9 +271,10 @@ impl Threads {
 
 /// Returns the sockets with this local port in a table of `/proc/net`, as a file descriptor links to them.
 fn sockets_at(table: &str, port: u16) -> Vec<String> {
-    let (suffix, mut sockets) = (format!(":{port:04X}"), Vec::new());
+    let suffix = format!(":{port:04X}");
+    let mut sockets = Vec::new();
     for line in table.lines().filter(|line| line.contains(&suffix)) {
-        let fields = Vec::from_iter(line.split_whitespace());
+        let fields: Vec<_> = line.split_whitespace().collect();
         if let [_, local, _, _, _, _, _, _, _, inode, ..] = fields[..]
             && local.ends_with(&suffix)
         {

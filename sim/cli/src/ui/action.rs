@@ -113,7 +113,7 @@ fn variant(text: &str, name: &str) -> Result<Draft, String> {
         Err(report) => {
             let errors =
                 report.diagnostics.into_iter().filter(|own| own.severity == scenarios::Severity::Error);
-            Err(Vec::from_iter(errors.map(describe)).join("\n"))
+            Err(errors.map(describe).collect::<Vec<_>>().join("\n"))
         }
     }
 }

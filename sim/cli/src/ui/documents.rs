@@ -54,7 +54,7 @@ impl Example {
             ["expect", "variant", "tags", "allow"].map(|path| Action::Remove { path: path.to_owned() });
         let text = action::apply(text, &actions).expect("shipped scenarios are valid");
         // The path of the schema is relative to the repository.
-        let text = String::from_iter(text.split_inclusive('\n').filter(|line| !line.starts_with("#:schema")));
+        let text: String = text.split_inclusive('\n').filter(|line| !line.starts_with("#:schema")).collect();
         Example { question, document: Document::new(path, text) }
     }
 }
@@ -116,7 +116,7 @@ fn replace(path: &Path, text: &str) -> io::Result<()> {
 
 /// Generates a scenario from config files as `kafkasim init` does. Also returns what it assumes.
 pub(super) fn import(files: Vec<Document>) -> Result<(Document, Vec<String>), String> {
-    let files = Vec::from_iter(files.into_iter().map(|file| (file.name, file.text)));
+    let files: Vec<_> = files.into_iter().map(|file| (file.name, file.text)).collect();
     let describe = || -> Result<_, ImportError> {
         let mut description = from_files(&files, FileSelection { profiles: &[], resources: &[] })?;
         assume_nodes(&mut description, None)?;
@@ -138,7 +138,8 @@ mod tests {
     #[test]
     fn saving_keeps_a_link_and_the_permissions() {
         let dir = tempfile::tempdir().unwrap();
-        let (file, link) = (dir.path().join("a.toml"), dir.path().join("link.toml"));
+        let file = dir.path().join("a.toml");
+        let link = dir.path().join("link.toml");
         fs::write(&file, "# old").unwrap();
         fs::set_permissions(&file, PermissionsExt::from_mode(0o640)).unwrap();
         symlink(&file, &link).unwrap();

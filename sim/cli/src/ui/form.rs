@@ -97,12 +97,13 @@ impl Form {
             form.faults.extend(file.faults(cluster));
         }
         for (index, mirror) in scenario.sites.mirrors.iter().enumerate() {
-            let (title, config) = (format!("MirrorMaker {}", mirror.name), format!("mirror.{index}.config"));
+            let title = format!("MirrorMaker {}", mirror.name);
+            let config = format!("mirror.{index}.config");
             form.tables.push(file.table(title, Vec::new(), config, Section::Mirror));
         }
         // The simulator's own clients have no table, and are no targets.
-        let tables = client_tables(&Vec::from_iter(ClusterTables::all(&draft, scenario, plan).take(1)));
-        let clients = Vec::from_iter(tables.iter().flat_map(|table| plan.clients_of_table(table.name)));
+        let tables = client_tables(&ClusterTables::all(&draft, scenario, plan).take(1).collect::<Vec<_>>());
+        let clients: Vec<_> = tables.iter().flat_map(|table| plan.clients_of_table(table.name)).collect();
         for (id, host) in plan.hosts().filter(|(id, host)| host.kind.is_server() || clients.contains(id)) {
             if let Some(target) = target_of(plan, id, &host.kind) {
                 form.machines.insert(host.name.clone(), menu(plan, &target));
@@ -134,7 +135,8 @@ fn menu(plan: &Plan, target: &Target) -> Menu {
     if matches!(target, Target::Client(_)) {
         kinds.retain(|kind| ![PowerLoss, ReplaceDisk].contains(kind));
     }
-    let (members, brokers) = (plan.static_members(target), plan.brokers());
+    let members = plan.static_members(target);
+    let brokers = plan.brokers();
     if !brokers.iter().any(|host| members.contains(host)) || brokers.iter().all(|host| members.contains(host))
     {
         kinds.retain(|kind| *kind != IsolateFromBrokers);
@@ -175,7 +177,7 @@ impl File<'_> {
 
     fn nodes(&self, cluster: ClusterTables<'_>, seed: u64) -> Vec<FormTable> {
         let path = |key: &str| cluster.path(format!("cluster.{key}"));
-        let releases = Vec::from_iter(LANGUAGE.releases.iter().map(|release| release.name));
+        let releases: Vec<_> = LANGUAGE.releases.iter().map(|release| release.name).collect();
         let mut fields = vec![
             self.field("release", path("release"), cluster.plan.release, &releases),
             self.field("brokers", path("brokers"), cluster.plan.initial_broker_count(), &[]),
@@ -183,10 +185,12 @@ impl File<'_> {
         if cluster.index == 0 {
             fields.push(self.field("seed", "seed".to_owned(), seed, &[]));
         }
-        let (mut tables, mut title) = (Vec::new(), "cluster");
+        let mut tables = Vec::new();
+        let mut title = "cluster";
         if let Some(name) = &cluster.scenario.cluster.name {
             tables.push(self.table(format!("cluster {name}"), fields, path("config"), Section::Broker));
-            (fields, title) = (Vec::new(), "all brokers");
+            fields = Vec::new();
+            title = "all brokers";
         }
         if cluster.index > 0 {
             return tables;
@@ -210,7 +214,8 @@ impl File<'_> {
                 field("replication factor", "replication_factor", topic.replication_factor),
                 field("min.insync.replicas", "config.min.insync.replicas", min_isr as u32),
             ];
-            let (title, config) = (format!("topic {}", topic.name), format!("topic.{index}.config"));
+            let title = format!("topic {}", topic.name);
+            let config = format!("topic.{index}.config");
             tables.push(self.table(title, fields, config, Section::Topic));
         }
         tables
@@ -219,10 +224,11 @@ impl File<'_> {
     fn clients(&self, cluster: ClusterTables<'_>) -> Vec<FormTable> {
         let libraries =
             [&[ClientLibrary::Java, ClientLibrary::Librdkafka][..], &ClientLibrary::WITH_ROW].concat();
-        let libraries = Vec::from_iter(libraries.into_iter().map(ClientLibrary::name));
+        let libraries: Vec<_> = libraries.into_iter().map(ClientLibrary::name).collect();
         let mut tables = Vec::new();
         for client in client_tables(&[cluster]) {
-            let (path, mut fields) = (&client.path, Vec::new());
+            let path = &client.path;
+            let mut fields = Vec::new();
             if ["producer", "group", "transform"].contains(&client.list) {
                 fields.push(self.field("client library", format!("{path}.client"), libraries[0], &libraries));
             }
@@ -240,7 +246,8 @@ impl File<'_> {
     fn faults(&self, cluster: ClusterTables<'_>) -> Vec<FormFault> {
         let mut faults = Vec::new();
         for (index, fault) in cluster.indexes("fault").zip(&cluster.scenario.faults) {
-            let (path, key) = (format!("fault.{index}"), fault.action.key());
+            let path = format!("fault.{index}");
+            let key = fault.action.key();
             let value = |key| self.value(&format!("{path}.{key}")).unwrap_or_default();
             let repeats = matches!(
                 fault.trigger,

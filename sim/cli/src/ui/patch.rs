@@ -8,7 +8,8 @@ use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, RawString,
 
 /// Applies the difference between two drafts to the text from which the first was made.
 pub(super) fn patch(text: &str, before: &Draft, after: &Draft) -> Result<String, String> {
-    let (before, after) = (parse(&before.to_string())?, parse(&after.to_string())?);
+    let before = parse(&before.to_string())?;
+    let after = parse(&after.to_string())?;
     let mut document = parse(text)?;
     patch_table(document.as_item_mut(), before.as_item(), after.as_item());
     Ok(print(&document, text))
@@ -35,7 +36,7 @@ fn print(document: &DocumentMut, original: &str) -> String {
         letters.sort_unstable();
         letters
     };
-    let mut regrouped = Vec::from_iter(reprinted.lines().zip(original.lines()));
+    let mut regrouped: Vec<_> = reprinted.lines().zip(original.lines()).collect();
     regrouped.retain(|(new, old)| new != old && new.contains('{') && letters(new) == letters(old));
     let mut text = String::new();
     for line in document.to_string().lines() {
@@ -80,7 +81,8 @@ fn is_same(a: &Item, b: &Item) -> bool {
 }
 
 fn patch_table(own: &mut Item, before: &Item, after: &Item) {
-    let (before, after) = (leaves(before), leaves(after));
+    let before = leaves(before);
+    let after = leaves(after);
     for old in &before {
         // The key of an empty table stays if the table has got values.
         let is_parent =
@@ -123,14 +125,17 @@ fn patch_inline_list(list: &mut Array, before: &[Item], after: &[Item]) {
     }
     gaps[list.len()] += &text(Some(list.trailing()));
     // Each gap has the end of a line, and then what precedes the next table.
-    let gaps = Vec::from_iter(gaps.iter().map(|gap| gap.split_at(gap.find('\n').unwrap_or(0))));
+    let gaps: Vec<_> = gaps.iter().map(|gap| gap.split_at(gap.find('\n').unwrap_or(0))).collect();
     let indent = if gaps.iter().any(|(_, rest)| rest.contains('\n')) { "\n  " } else { " " };
     let elements =
         list.iter().zip(gaps.windows(2)).map(|(value, gaps)| value.clone().decorated(gaps[0].1, gaps[1].0));
     let elements = patch_list(elements.map(Item::Value).collect(), before, after);
-    let join = |line_end: &str, rest: &str| match line_end.contains('#') && !rest.starts_with('\n') {
-        true => format!("{line_end}\n{rest}"),
-        false => format!("{line_end}{rest}"),
+    let join = |line_end: &str, rest: &str| {
+        if line_end.contains('#') && !rest.starts_with('\n') {
+            format!("{line_end}\n{rest}")
+        } else {
+            format!("{line_end}{rest}")
+        }
     };
     list.clear();
     let mut line_end = gaps[0].0.to_owned();
@@ -148,7 +153,8 @@ fn patch_list(mut own: Vec<Item>, before: &[Item], after: &[Item]) -> Vec<Item> 
     let start = before.iter().zip(after).take_while(|(old, new)| is_same(old, new)).count();
     let from_end = before[start..].iter().rev().zip(after[start..].iter().rev());
     let end = from_end.take_while(|(old, new)| is_same(old, new)).count();
-    let (old_end, new_end) = (before.len() - end, after.len() - end);
+    let old_end = before.len() - end;
+    let new_end = after.len() - end;
     let common_end = old_end.min(new_end);
     for index in start..common_end {
         // A draft sorts the clusters, so that a table may have another index in the file.
@@ -178,9 +184,9 @@ fn tables(list: &Item) -> Option<Vec<Item>> {
 }
 
 fn with_headers(tables: Vec<Item>) -> Item {
-    Item::ArrayOfTables(ArrayOfTables::from_iter(
-        tables.into_iter().filter_map(|table| table.into_table().ok()),
-    ))
+    Item::ArrayOfTables(
+        tables.into_iter().filter_map(|table| table.into_table().ok()).collect::<ArrayOfTables>(),
+    )
 }
 
 /// Returns an item as it is written after `=`.
@@ -194,7 +200,7 @@ fn value_of(item: &Item) -> Value {
 fn detached(item: &Item) -> Item {
     match item {
         Item::Table(table) => {
-            let mut copy = Table::from_iter(table.iter().map(|(key, item)| (key, detached(item))));
+            let mut copy: Table = table.iter().map(|(key, item)| (key, detached(item))).collect();
             copy.set_implicit(table.is_implicit());
             copy.set_dotted(table.is_dotted());
             Item::Table(copy)
@@ -256,7 +262,7 @@ fn insert(own: &mut Item, chain: &[(&str, &Item)]) {
         Some(child) if child.is_table_like() && !rest.is_empty() => insert(child, rest),
         // A config whose name is the start of that of another one can only be written in quotes.
         Some(_) if !rest.is_empty() => {
-            table.insert(&Vec::from_iter(chain.iter().map(|(key, _)| *key)).join("."), new);
+            table.insert(&chain.iter().map(|(key, _)| *key).collect::<Vec<_>>().join("."), new);
         }
         Some(child) if leaf.is_table_like() => *child = new,
         Some(_) => {
@@ -386,7 +392,7 @@ mod tests {
     fn every_variant_of_a_shipped_scenario_can_be_written_into_its_file() {
         let values = |draft: &Draft| {
             let leaves = draft.parts().into_iter().filter(|part| part.is_leaf);
-            std::collections::BTreeMap::from_iter(leaves.map(|part| (part.path, part.value)))
+            leaves.map(|part| (part.path, part.value)).collect::<std::collections::BTreeMap<_, _>>()
         };
         let mut count = 0;
         for file in scenarios::shipped::files("../../scenarios".as_ref()).unwrap() {

@@ -164,7 +164,7 @@ fn load(name: &str, text: &str) -> Result<(ScenarioSource, Plan), scenarios::Rep
         return Err(invalid(diagnostic.help("remove it, or use `kafkasim test`")));
     }
     let plan = Plan::build(&parsed, Seed(parsed.scenario.seed.unwrap_or(1))).map_err(|error| {
-        let labels = Vec::from_iter(error.span().map(|span| (span, String::new())));
+        let labels: Vec<_> = error.span().map(|span| (span, String::new())).into_iter().collect();
         invalid(Diagnostic { labels, ..Diagnostic::error("scn::plan", error.to_string()) })
     })?;
     Ok((ScenarioSource { parsed, path: name.to_owned(), until: None }, plan))
@@ -189,7 +189,8 @@ fn rerun(
     cancelled: &AtomicBool,
     send: &(dyn Fn(Event<'_>) + Sync),
 ) -> Vec<Change> {
-    let (finished, planned) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let finished = AtomicUsize::new(0);
+    let planned = AtomicUsize::new(0);
     let on_progress = &|event| {
         match event {
             RerunEvent::Planned(count) => planned.fetch_add(count, Ordering::Relaxed),
@@ -245,7 +246,8 @@ mod tests {
             topic = [{ name = 't' }]
             producer = [{ topic = 't' }]
             phase = [{ name = 'run', for = '24h' }]";
-        let (cancelled, events) = (AtomicBool::new(false), std::sync::Mutex::new(Vec::new()));
+        let cancelled = AtomicBool::new(false);
+        let events = std::sync::Mutex::new(Vec::new());
         let document = Document { name: "a.toml".to_owned(), text: text.to_owned() };
         run(&Request { document, last_valid: None }, &cancelled, &|event| {
             cancelled.fetch_or(matches!(event, Event::Progress { .. }), Ordering::Relaxed);

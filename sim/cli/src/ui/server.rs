@@ -133,8 +133,10 @@ async fn page(start: State<Arc<Start>>) -> Result<Reply, Reply> {
     let mut configs = BTreeMap::new();
     for section in super::form::SECTIONS {
         let modelled = LANGUAGE.configs.of(section).iter().filter(|spec| spec.effect == Effect::Modelled);
-        configs
-            .insert(Section::name(section), Vec::from_iter(modelled.map(|spec| [spec.name, spec.default])));
+        configs.insert(
+            Section::name(section),
+            modelled.map(|spec| [spec.name, spec.default]).collect::<Vec<_>>(),
+        );
     }
     let data = json!({
         "examples": start.examples,
@@ -238,7 +240,8 @@ mod tests {
             (format!("POST /run{query}"), format!("{host}\r\nOrigin: http://127.0.0.1:1"), "403"),
             (format!("GET /Cargo.toml{query}"), host.clone(), "404"),
         ] {
-            let (mut stream, mut response) = (TcpStream::connect(address).unwrap(), String::new());
+            let mut stream = TcpStream::connect(address).unwrap();
+            let mut response = String::new();
             write!(stream, "{request} HTTP/1.1\r\n{headers}\r\nConnection: close\r\n\r\n").unwrap();
             stream.read_to_string(&mut response).unwrap();
             assert_eq!(response.split(' ').nth(1), Some(status), "{request} {headers}");

@@ -30,7 +30,8 @@ impl Budget {
 
     /// Prints the events of the tests that ran, and returns whether they are within the budget.
     pub fn verify_total(&self) -> bool {
-        let (spent, total) = (self.spent.load(Ordering::Relaxed), self.total);
+        let spent = self.spent.load(Ordering::Relaxed);
+        let total = self.total;
         if spent > total {
             eprintln!(
                 "error: expected at most {total} simulated events in all, found {spent}: see {}",

@@ -126,7 +126,7 @@ pub fn execute(directory: &Path, arguments: &[&str]) -> CommandOutput {
 pub fn run(text: &str, code: i32) -> String {
     let ended = ends(directory(&[("a.toml", text)]).path(), "run a.toml -v", code);
     let summary = ended.out.split("\nchecks\n").next().unwrap_or_default();
-    Vec::from_iter(summary.split_whitespace()).join(" ")
+    summary.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[track_caller]
@@ -221,7 +221,7 @@ pub fn assert_remedy(text: &str, change: &str) -> Report {
     let outcome =
         simulate(&Plan::build(&origin.parsed, Seed(1)).unwrap(), &RunSetup::kafka(), RunOptions::default());
     let (mut report, mut candidates) = report_with_candidates(&outcome, &origin);
-    let advised = Vec::from_iter(candidates.iter().map(|own| own.change.to_string()));
+    let advised: Vec<_> = candidates.iter().map(|own| own.change.to_string()).collect();
     candidates.retain(|own| own.change.to_string().ends_with(change));
     Reruns {
         origin: &origin,

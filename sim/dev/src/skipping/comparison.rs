@@ -45,7 +45,8 @@ pub struct Comparison {
 pub fn compare(plan: &Plan) -> Comparison {
     let with = run(plan, None);
     let without = run(&Plan { simulates_steady_state: true, ..plan.clone() }, None);
-    let (own, expected) = (results(&with), results(&without));
+    let own = results(&with);
+    let expected = results(&without);
     Comparison {
         verdict: with.conclusion.verdict,
         time_us: [with.at.0, with.skipped_us, with.stats.batched.as_micros() as u64],
@@ -84,7 +85,8 @@ fn differences(own: &BTreeSet<String>, without: &RunOutcome) -> Vec<String> {
 /// Shortens the heartbeat intervals of brokers and group members by `ms`. Over minutes, that adds up to another phase.
 fn with_shorter_heartbeats(plan: &Plan, ms: u64) -> Plan {
     let shorter = |interval: Duration| (interval.as_millis() as u64).saturating_sub(ms).max(1).to_string();
-    let (mut plan, valid) = (plan.clone(), "a shorter heartbeat interval is valid");
+    let mut plan = plan.clone();
+    let valid = "a shorter heartbeat interval is valid";
     for host in plan.hosts.iter_mut().filter(|host| host.kind.node_id().is_some()) {
         let interval = shorter(host.config.typed().heartbeat_interval);
         host.config = host.config.with("broker.heartbeat.interval.ms", &interval).expect(valid);
@@ -123,7 +125,8 @@ fn conclusions(outcome: &RunOutcome) -> Vec<String> {
 /// the skipped no-op records.
 fn removal(event: &TraceEvent, plan: &Plan) -> Option<String> {
     let (EventData::Node(observation), Some(host)) = (&event.data, event.host) else { return None };
-    let (host, second) = (plan.host_name(host), event.at.0 / 1_000_000);
+    let host = plan.host_name(host);
+    let second = event.at.0 / 1_000_000;
     Some(match observation {
         Observation::SegmentsExpired { log, segments } if !log.is_metadata() => {
             format!("{host} deletes {} segments of {} in second {second}", segments.len(), log.partition)

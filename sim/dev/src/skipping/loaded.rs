@@ -55,7 +55,8 @@ fn reader(rng: &mut SimRng) -> String {
 
 /// Returns one fault, with a steady period before it, after it, or during it.
 fn script(rng: &mut SimRng) -> String {
-    let (long, short) = (rng.between(130_000, 220_000), rng.between(15_000, 30_000));
+    let long = rng.between(130_000, 220_000);
+    let short = rng.between(15_000, 30_000);
     let (before, during, after) = rng.pick(&[
         (long, short, short),
         (long, short, short),

@@ -78,7 +78,8 @@ pub fn skipping(args: &SkippingArgs, screen: &Screen) -> Result<Exit, Failure> {
         seeds.iter().zip(&all).filter(|(_, comparison)| !comparison.differences.is_empty())
     {
         let problem = Problem { check: "skipping".to_owned(), summary: comparison.differences.join("; ") };
-        let (name, text) = (&format!("{kind}-{seed}"), file(*seed));
+        let name = &format!("{kind}-{seed}");
+        let text = file(*seed);
         findings::Reproduction { name, text, verdict: comparison.verdict }
             .save_failure(&args.out, &problem, screen)?;
     }
@@ -114,7 +115,7 @@ fn summary(all: &[Comparison]) -> (String, bool) {
     }
     for (index, (name, _)) in QUANTITIES.iter().enumerate() {
         let samples = [0, 1].map(|side| {
-            Vec::from_iter(all.iter().filter_map(|comparison| comparison.quantities[index][side]))
+            all.iter().filter_map(|comparison| comparison.quantities[index][side]).collect::<Vec<_>>()
         });
         let [with, without] = [samples[0].len(), samples[1].len()];
         let Some(Distance { statistic, limit }) = Distance::between(samples) else { continue };
@@ -123,6 +124,7 @@ fn summary(all: &[Comparison]) -> (String, bool) {
             "  {name} of {with} and {without} runs: Kolmogorov-Smirnov distance {statistic:.3}, significant above {limit:.3}\n"
         );
     }
-    let (word, scenarios) = (if is_same { "PASS" } else { "FAIL" }, counted(all.len() as u64, "scenario"));
+    let word = if is_same { "PASS" } else { "FAIL" };
+    let scenarios = counted(all.len() as u64, "scenario");
     (format!("{word}  {scenarios}, {different} with different results\n{details}"), is_same)
 }

@@ -79,7 +79,8 @@ fn reader(rng: &mut SimRng) -> String {
 
 /// Returns one fault, with a quiet period of over ten minutes before it, after it, or during it.
 fn script(rng: &mut SimRng) -> String {
-    let (long, short) = (rng.between(620_000, 700_000), rng.between(20_000, 60_000));
+    let long = rng.between(620_000, 700_000);
+    let short = rng.between(20_000, 60_000);
     let (before, during, after) =
         rng.pick(&[(long, short, short), (long, short, short), (short, long, short), (short, short, long)]);
     let action = rng.pick(&[

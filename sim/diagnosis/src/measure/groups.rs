@@ -233,7 +233,8 @@ mod tests {
         );
         trace.assigned(2, &["a"]).owns(2, vec![partition()]);
         let measured = diagnosed(&trace).0.groups;
-        let (idle, boot) = (2_000, 18_000);
+        let idle = 2_000;
+        let boot = 18_000;
         let wanted = Group {
             rebalances: 2,
             max_rebalance_us: Some(idle),

@@ -49,8 +49,8 @@ fn add_to_flow(sites: &SiteModel, index: usize, measured: &mut m::MirrorFlow) {
     let records =
         || sites.copied.iter().filter(|copied| copied.flow == Some(index)).flat_map(|copied| &copied.records);
     let passes = flow.partitions.values().flat_map(|own| &own.passes);
-    let mut errors =
-        Vec::from_iter(passes.filter_map(|pass| Some(pass.failure.as_ref()?.1.description.clone())));
+    let mut errors: Vec<_> =
+        passes.filter_map(|pass| Some(pass.failure.as_ref()?.1.description.clone())).collect();
     errors.extend(flow.requests.iter().filter_map(|event| match &event.data {
         EventData::Client(HistoryEvent::Mirror(MirrorEvent::TopicConfigsRefused { topic, error }))
             if *error == ErrorCode::InvalidConfig =>
@@ -75,8 +75,10 @@ fn add_to_flow(sites: &SiteModel, index: usize, measured: &mut m::MirrorFlow) {
 
 /// Returns the offsets of each group on the source of a flow, with those on the target.
 fn translations(sites: &SiteModel, index: usize, at: Instant) -> BTreeMap<String, Vec<TranslatedOffset>> {
-    let (flow, mut all) = (&sites.flows[index], BTreeMap::<_, Vec<_>>::new());
-    let delivered = BTreeMap::from_iter(sites.groups.iter().map(|(id, group)| (id, group.delivered(..=at))));
+    let flow = &sites.flows[index];
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    let delivered: BTreeMap<_, _> =
+        sites.groups.iter().map(|(id, group)| (id, group.delivered(..=at))).collect();
     for (cluster, group, partition) in sites.commits.keys() {
         let Some(committed) = sites.offset_at(*cluster, group, partition, at) else { continue };
         let is_own = |copied: &&CopiedPartition| {
@@ -119,9 +121,13 @@ fn config_differences(sites: &SiteModel, flow: &Flow) -> Vec<ConfigDifference> {
         else {
             continue;
         };
-        for name in std::collections::BTreeSet::from_iter(
-            source.current.keys().chain(target.current.keys()).chain(target.deleted.keys()),
-        ) {
+        for name in source
+            .current
+            .keys()
+            .chain(target.current.keys())
+            .chain(target.deleted.keys())
+            .collect::<std::collections::BTreeSet<_>>()
+        {
             let [source, target, deleted] =
                 [&source.current, &target.current, &target.deleted].map(|values| values.get(name).cloned());
             let deleted = if target.is_none() { deleted } else { None };
@@ -140,7 +146,8 @@ fn config_differences(sites: &SiteModel, flow: &Flow) -> Vec<ConfigDifference> {
             sites.shorter_retention(flow, topic).filter(|retention| !is_listed(retention.name))
         {
             let [source, target] = [retention.source, retention.copy].map(|value| Some(value.to_string()));
-            let (topic, name) = (copy.to_string(), retention.name.to_owned());
+            let topic = copy.to_string();
+            let name = retention.name.to_owned();
             all.push(ConfigDifference { topic, name, source, target, deleted: None });
         }
     }
@@ -175,7 +182,8 @@ fn add_to_groups(sites: &SiteModel, index: usize, flow: Option<usize>, moved: &m
         sites.failovers[index + 1..].iter().find_map(|later| later.groups_started).unwrap_or(Instant::NEVER);
     let mut offsets = flow.map(|flow| translations(sites, flow, started)).unwrap_or_default();
     for (id, group) in &sites.groups {
-        let (before, after) = (group.delivered(..=started), group.delivered(Instant(started.0 + 1)..=next));
+        let before = group.delivered(..=started);
+        let after = group.delivered(Instant(started.0 + 1)..=next);
         let is_unread =
             |record: &&Record| !before.contains(&record.value()) && !after.contains(&record.value());
         let due = sites

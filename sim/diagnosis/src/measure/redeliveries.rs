@@ -96,8 +96,10 @@ impl Redeliveries {
         model: &Model,
     ) {
         let state = self.partitions.entry(model.key_of(partition)).or_default();
-        (state.reader, state.is_reader_evicted) = (Some((host, model.client(host).started)), false);
-        let (group, mut others) = (model.config().group_of(host).unwrap_or_default(), 0);
+        state.reader = Some((host, model.client(host).started));
+        state.is_reader_evicted = false;
+        let group = model.config().group_of(host).unwrap_or_default();
+        let mut others = 0;
         let is_second = |offset: &Offset| !state.consumed.insert(*offset) && state.repeated.insert(*offset);
         for offset in offsets.into_iter().filter(is_second) {
             match model.offset_moves_of(group, partition).rfind(|moved| moved.repeated.contains(&offset)) {
@@ -184,16 +186,20 @@ impl Partition {
             (_, Some(slow)) => {
                 return Some((Some(WaitReason::SlowPoll), slow.setting.reason.clone()));
             }
-            _ if is_transactional(host, model) => "a transaction did not commit, so its input was read again",
-            _ if is_after_expiry => {
-                let text = "a running member's session expired before it could commit";
-                return Some((Some(WaitReason::SessionExpired), text.to_owned()));
+            _ => {
+                if is_transactional(host, model) {
+                    "a transaction did not commit, so its input was read again"
+                } else if is_after_expiry {
+                    let text = "a running member's session expired before it could commit";
+                    return Some((Some(WaitReason::SessionExpired), text.to_owned()));
+                } else if self.is_reader_evicted {
+                    "a member lost its partitions before it could commit, and the group resumed at its committed offsets"
+                } else if spec.stream_commit_interval.is_some() {
+                    "a task resumed at its committed offsets"
+                } else {
+                    "a rebalance took the partition from a member that had not committed them"
+                }
             }
-            _ if self.is_reader_evicted => {
-                "a member lost its partitions before it could commit, and the group resumed at its committed offsets"
-            }
-            _ if spec.stream_commit_interval.is_some() => "a task resumed at its committed offsets",
-            _ => "a rebalance took the partition from a member that had not committed them",
         };
         Some((None, reason.to_owned()))
     }
@@ -210,9 +216,10 @@ fn is_transactional(host: HostId, model: &Model) -> bool {
 
 /// Describes why an offset that was committed this long ago is gone.
 fn missing_offsets(age: Duration, retention: Duration) -> String {
-    let fate = match age >= retention {
-        true => format!("had expired after offsets.retention.minutes={}", retention.as_secs() / 60),
-        false => "were lost".to_owned(),
+    let fate = if age >= retention {
+        format!("had expired after offsets.retention.minutes={}", retention.as_secs() / 60)
+    } else {
+        "were lost".to_owned()
     };
     format!("its committed offsets {fate}, so auto.offset.reset applied")
 }

@@ -34,7 +34,9 @@ impl ReplicationMeter {
             }
             Observation::ControllerActive { epoch, active: true } => {
                 if let Some(NodeId(leader)) = model.node_of(host) {
-                    let (t_us, node, event) = (event.at.0, model.name(host), Some(event.event));
+                    let t_us = event.at.0;
+                    let node = model.name(host);
+                    let event = Some(event.event);
                     let election = ControllerElection { t_us, epoch: *epoch, leader, node, event };
                     self.controller_elections.push(election);
                 }
@@ -122,9 +124,10 @@ fn isr_reason(
         |node: &NodeId| model.cluster().broker(*node).is_some_and(|broker| broker.is_shutting_down);
     // The last member leaves without a proposal, because no leader is left to make one.
     let is_zookeeper_mode = model.cluster().is_zookeeper_mode();
-    let is_proposed = match is_zookeeper_mode {
-        true => before.leader_epoch == state.leader_epoch && !has_same_members(&before.isr, &state.isr),
-        false => !proposed.is_empty() && has_same_members(proposed, &state.isr),
+    let is_proposed = if is_zookeeper_mode {
+        before.leader_epoch == state.leader_epoch && !has_same_members(&before.isr, &state.isr)
+    } else {
+        !proposed.is_empty() && has_same_members(proposed, &state.isr)
     };
     let is_released =
         |node: &NodeId| state.removing.contains(node) && model.cluster().is_fenced(*node) == Some(false);

@@ -77,7 +77,8 @@ impl ShareMeter {
                 else {
                     return;
                 };
-                let (log, own) = (key.1, self.0.entry(key).or_default());
+                let log = key.1;
+                let own = self.0.entry(key).or_default();
                 for batch in records.iter() {
                     own.deliver(
                         log,
@@ -106,7 +107,8 @@ impl ShareMeter {
     ) {
         let Some(key) = event.log().and_then(|log| model.share_key(member, log)) else { return };
         let Some(partition) = model.shares().partitions.get(&key) else { return };
-        let (log, own) = (key.1, self.0.entry(key).or_default());
+        let log = key.1;
+        let own = self.0.entry(key).or_default();
         match event {
             ShareMemberEvent::Polled { records, .. } => {
                 for offsets in offset_runs(records) {
@@ -128,9 +130,8 @@ impl ShareMeter {
     }
 
     pub fn finish(&self, model: &Model) -> BTreeMap<String, ShareGroup> {
-        let mut groups = BTreeMap::from_iter(
-            model.config().share_groups.keys().map(|id| (id.to_string(), ShareGroup::default())),
-        );
+        let mut groups: BTreeMap<_, _> =
+            model.config().share_groups.keys().map(|id| (id.to_string(), ShareGroup::default())).collect();
         for (key @ (id, log), partition) in model.shares().partitions.iter() {
             let group = groups.entry(id.to_string()).or_default();
             let discarded = partition.rejected.ranges().chain(partition.exhausted.ranges());
@@ -141,7 +142,8 @@ impl ShareMeter {
             group.accepted += partition.accepted.count();
             group.dead_letters += partition.dead_letters.count();
             group.dropped += dropped.count();
-            let (log, start) = (model.log(*log), model.first_share_start(key).unwrap_or(0));
+            let log = model.log(*log);
+            let start = model.first_share_start(key).unwrap_or(0);
             group.skipped_at_start += log.readable_between(0, start.min(log.committed.end()), false);
             let is_read_committed =
                 model.config().share_groups.get(id).is_none_or(|spec| spec.is_read_committed());

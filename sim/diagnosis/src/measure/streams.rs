@@ -78,8 +78,8 @@ impl StreamMeter {
                 let changes = partitions(spec, pull.from, end)
                     .flat_map(|partition| committed_records(name, partition, end, model));
                 let rows = pull.evaluate(script, changes.map(|(.., record)| record));
-                let (columns, rows) =
-                    (pull.columns.iter().map(|column| column.name.clone()).collect(), rows.iter());
+                let columns = pull.columns.iter().map(|column| column.name.clone()).collect();
+                let rows = rows.iter();
                 let rows = rows.map(|row| cells(&pull.columns, row.fields().to_vec()).collect());
                 QueryResult { query: pull.text.clone(), columns, rows: rows.collect() }
             });

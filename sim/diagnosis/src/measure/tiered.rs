@@ -102,13 +102,15 @@ impl TopicMeter {
         timeout: Option<Duration>,
         model: &Model,
     ) {
-        let (key, now) = ((log, client_id.clone()), model.now());
+        let key = (log, client_id.clone());
+        let now = model.now();
         let fetched_at = Instant(now.0.saturating_sub(timeout.unwrap_or_default().as_micros() as u64));
         let ongoing = self.stalls.remove(&key).filter(|(own, since, stall)| {
             *own == offset && fetched_at <= Instant(since.0 + stall.duration_us) + MAX_RETRY_PAUSE
         });
         let (_, since, mut stall) = ongoing.unwrap_or_else(|| {
-            let (client_id, partition) = (client_id.to_string(), model.log(log).id.partition.to_string());
+            let client_id = client_id.to_string();
+            let partition = model.log(log).id.partition.to_string();
             (offset, fetched_at, RemoteReadStall { client_id, partition, ..RemoteReadStall::default() })
         });
         stall.duration_us = now.0 - since.0;

@@ -168,8 +168,10 @@ fn replaced_producer(
 
 /// Returns the notice for a stream instance that gets its first active task `idle` after its start.
 fn idle_instance(host: HostId, idle: Duration, model: &Model) -> Option<Notice> {
-    let (config, name) = (model.config(), model.config().group_of(host)?);
-    let (interval, group) = (config.streams[name].probing_interval, &config.groups[name]);
+    let config = model.config();
+    let name = model.config().group_of(host)?;
+    let interval = config.streams[name].probing_interval;
+    let group = &config.groups[name];
     let has_waited = group.has_classic_members && (interval..interval + interval / 4).contains(&idle);
     if !has_waited {
         return None;
@@ -260,9 +262,10 @@ fn timed_out(host: HostId, count: u64, model: &Model) -> Option<Notice> {
     let producer = model.config().producers.iter().find(|producer| producer.host == host)?;
     let timeout = format!("transaction.timeout.ms={}", producer.transaction_timeout.as_millis());
     let interval = model.config().commit_interval(producer).unwrap_or_default();
-    let (kind, reason) = match interval >= producer.transaction_timeout {
-        true => (NoticeKind::CommitsTooLate, format!("it commits only every {} ms", interval.as_millis())),
-        false => (NoticeKind::TransactionTimedOut, "the commit was delayed".to_owned()),
+    let (kind, reason) = if interval >= producer.transaction_timeout {
+        (NoticeKind::CommitsTooLate, format!("it commits only every {} ms", interval.as_millis()))
+    } else {
+        (NoticeKind::TransactionTimedOut, "the commit was delayed".to_owned())
     };
     let description =
         format!("the coordinator aborted {} of {}", counted(count, "transaction"), model.name(host));

@@ -51,7 +51,8 @@ pub struct BrokerNotices {
 /// Returns a quorum that the brokers need and of which no majority runs. In the hybrid phase of a migration, they
 /// need both.
 pub(crate) fn quorum_without_majority(model: &Model) -> Option<MetadataQuorum> {
-    let (cluster, (running, voters)) = (model.cluster(), running_voters(model));
+    let cluster = model.cluster();
+    let (running, voters) = running_voters(model);
     // A rollback stops the controllers on purpose.
     let is_removed = cluster.migration().is_kraft_in_charge() && !cluster.migration().has_quorum();
     if running * 2 <= voters && !is_removed {
@@ -67,18 +68,19 @@ pub(crate) fn quorum_without_majority(model: &Model) -> Option<MetadataQuorum> {
 
 /// Returns the notice for a replica that a broker has refused because of a stray log.
 fn refused_replica(host: HostId, log: &LogId, now: Instant, model: &Model) -> Notice {
-    let (broker, partition, at) = (model.name(host), &log.partition, seconds(now.0));
-    let detail = match model.cluster().is_zookeeper_mode() {
-        true => format!(
+    let broker = model.name(host);
+    let partition = &log.partition;
+    let at = seconds(now.0);
+    let detail = if model.cluster().is_zookeeper_mode() {
+        format!(
             "it still has the log of a deleted topic with that name, and stays out of the ISR; stop it, delete \
              the directory {}-{} and start it",
             partition.topic, partition.partition
-        ),
-        false => {
-            "it had missed the deletion of the previous topic in the hybrid phase, and stays out of the ISR \
+        )
+    } else {
+        "it had missed the deletion of the previous topic in the hybrid phase, and stays out of the ISR \
              until another controller becomes active, so restart the active one"
-                .to_owned()
-        }
+            .to_owned()
     };
     let description =
         format!("{broker} refused its replica of {partition} at {at} with INCONSISTENT_TOPIC_ID");
@@ -151,7 +153,8 @@ impl BrokerNotices {
     /// Returns the notice for a long loss of the quorum.
     fn lost_quorum(&self, model: &Model) -> Option<Notice> {
         let (length, quorum) = self.longest_without_quorum?;
-        let (hosts, time) = (quorum.host_name(), seconds(micros(length)));
+        let hosts = quorum.host_name();
+        let time = seconds(micros(length));
         if length < LONG_WITHOUT_QUORUM {
             return None;
         }
@@ -167,7 +170,8 @@ impl BrokerNotices {
     /// Starts a period in which all of several brokers are fenced although they run, if this is one.
     fn start_fencing(&mut self, model: &Model) {
         let cluster = model.cluster();
-        let brokers = Vec::from_iter(cluster.nodes().filter(|(node, _)| cluster.is_fenced(*node).is_some()));
+        let brokers: Vec<_> =
+            cluster.nodes().filter(|(node, _)| cluster.is_fenced(*node).is_some()).collect();
         let is_cut_off = |(node, host): &(NodeId, HostId)| {
             cluster.is_fenced(*node) == Some(true)
                 && model.is_running(*host)
@@ -238,7 +242,7 @@ impl BrokerNotices {
 /// Returns the notice for the partitions of an internal topic whose replicas are all on brokers that stay out of
 /// service, while other partitions of it have a leader.
 fn offline_partitions(topic: &str, model: &Model) -> Option<Notice> {
-    let states = Vec::from_iter(model.logs_of(topic).filter_map(|log| log.partition.as_ref()));
+    let states: Vec<_> = model.logs_of(topic).filter_map(|log| log.partition.as_ref()).collect();
     let lost = states
         .iter()
         .filter(|state| state.replicas.iter().all(|node| model.is_node_out_of_service(*node)))

@@ -19,20 +19,24 @@ pub(super) struct CompactedRecords {
 impl CompactedRecords {
     /// Processes one event.
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) -> Option<()> {
-        let (partition, start, records) = match &event.data {
-            _ if !model.config().has_compaction => return None,
-            EventData::Client(HistoryEvent::Positioned { partition, offset, .. }) => {
-                (partition, *offset, &[][..])
+        let (partition, start, records) = if !model.config().has_compaction {
+            return None;
+        } else {
+            match &event.data {
+                EventData::Client(HistoryEvent::Positioned { partition, offset, .. }) => {
+                    (partition, *offset, &[][..])
+                }
+                EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
+                    (partition, 0, &records[..])
+                }
+                _ => return None,
             }
-            EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
-                (partition, 0, &records[..])
-            }
-            _ => return None,
         };
         let group =
             model.config().group_of(event.host?).filter(|id| !model.config().streams.contains_key(*id))?;
         let index = model.log_of(partition)?;
-        let (log, next) = (model.log(index), self.positions.entry((group.to_owned(), index)).or_default());
+        let log = model.log(index);
+        let next = self.positions.entry((group.to_owned(), index)).or_default();
         *next = start.max(*next);
         for record in records {
             if *next < record.0.min(log.compacted.end) {

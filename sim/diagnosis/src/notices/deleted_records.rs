@@ -94,7 +94,8 @@ impl DeletedRecords {
             }
             HistoryEvent::Positioned { partition, reason: PositionReason::Reset, .. } => {
                 let key = key(partition)?;
-                let (left, log_start) = (self.replays.get(&key)?.clone(), model.log(key.1).start);
+                let left = self.replays.get(&key)?.clone();
+                let log_start = model.log(key.1).start;
                 self.miss(key, Need::Replay, left.start..left.end.min(log_start));
             }
             HistoryEvent::Positioned { partition, offset, reason } => {
@@ -129,7 +130,8 @@ impl DeletedRecords {
     /// Adds the offsets below the log start offset that an operator wanted a group to read again.
     fn add_shortened_rewinds(&mut self, times: &CommitTimes, model: &Model) {
         for (moved, (at, log_start)) in model.offset_moves().iter().zip(std::mem::take(&mut self.moves)) {
-            let (previous, now) = (moved.repeated.end, model.now());
+            let previous = moved.repeated.end;
+            let now = model.now();
             let wanted = match moved.request.to {
                 None | Some(ResetTo::Latest) => continue,
                 Some(ResetTo::Earliest) => 0,

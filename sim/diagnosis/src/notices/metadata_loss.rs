@@ -24,16 +24,19 @@ pub(crate) fn of_divergence(at: Instant, partition: &TopicPartition, offset: Off
 pub(crate) fn of_lost_metadata(at: Instant, cluster: &ClusterNodes) -> Notice {
     let quorum =
         if cluster.ensemble().has_lost_commits() { MetadataQuorum::ZooKeeper } else { MetadataQuorum::KRaft };
-    let (description, effect) = match quorum {
-        _ if let Some(breakdown) = cluster.migration().breakdown() => super::migration::effects(breakdown),
-        MetadataQuorum::KRaft => (
-            "clients get UNKNOWN_TOPIC_OR_PARTITION for each lost topic until it is created again",
-            "the lost metadata includes topics and their configs",
-        ),
-        MetadataQuorum::ZooKeeper => (
-            "elections, ISR changes and restarts of brokers can fail until the znodes are repaired",
-            "ZooKeeper lost committed metadata, and running brokers serve from their caches",
-        ),
+    let (description, effect) = if let Some(breakdown) = cluster.migration().breakdown() {
+        super::migration::effects(breakdown)
+    } else {
+        match quorum {
+            MetadataQuorum::KRaft => (
+                "clients get UNKNOWN_TOPIC_OR_PARTITION for each lost topic until it is created again",
+                "the lost metadata includes topics and their configs",
+            ),
+            MetadataQuorum::ZooKeeper => (
+                "elections, ISR changes and restarts of brokers can fail until the znodes are repaired",
+                "ZooKeeper lost committed metadata, and running brokers serve from their caches",
+            ),
+        }
     };
     let detail = format!("{effect}; outages and stalls were not measured after {}", seconds(at.0));
     notice(NoticeKind::MetadataLost, description, detail)

@@ -80,7 +80,8 @@ fn overdue_compaction(topic: &str, times: &CommitTimes, model: &Model) -> Option
 /// Returns the notice for a topic whose `retention.bytes` fits on the smallest disk once, but not for each replica.
 fn per_partition_limit(topic: &str, model: &Model) -> Option<Notice> {
     let config = model.past_topic_configs(topic).last().filter(|config| config.cleanup_policy.deletes)?;
-    let (limit, disk) = (u64::try_from(config.retention_bytes).ok()?, model.config().plan.smallest_disk()?);
+    let limit = u64::try_from(config.retention_bytes).ok()?;
+    let disk = model.config().plan.smallest_disk()?;
     let states =
         || model.logs_of(topic).filter(|log| !log.is_deleted).filter_map(|log| log.partition.as_ref());
     let replicas_on = |node| states().filter(|state| state.replicas.contains(&node)).count() as u64;

@@ -105,11 +105,13 @@ impl WaitReasons {
             if let Some(id) = reader.planned.group.clone()
                 && reader.planned.is_share_group
             {
-                let (mut waits, group) = (Group::default(), measured.share_groups.entry(id).or_default());
+                let mut waits = Group::default();
+                let group = measured.share_groups.entry(id).or_default();
                 reader.finish(progress, &mut waits, now, &self.unanswered, model);
-                (group.stalls, group.max_lag) = (waits.stalls, waits.max_lag);
-                (group.max_delay_wait, group.max_delay_reason) =
-                    (waits.max_delay_wait, waits.max_delay_reason);
+                group.stalls = waits.stalls;
+                group.max_lag = waits.max_lag;
+                group.max_delay_wait = waits.max_delay_wait;
+                group.max_delay_reason = waits.max_delay_reason;
                 continue;
             }
             if let Some(id) = reader.planned.group.clone() {
@@ -120,21 +122,24 @@ impl WaitReasons {
             let mut alone = Group::default();
             reader.finish(progress, &mut alone, now, &self.unanswered, model);
             for stall in alone.stalls {
-                let (time, known) =
-                    (stall.duration_us(), measured.availability.entry(stall.partition).or_default());
+                let time = stall.duration_us();
+                let known = measured.availability.entry(stall.partition).or_default();
                 let is_same_outage = (known.unreadable_from_us
                     ..known.unreadable_from_us + known.unreadable_us)
                     .contains(&stall.from_us);
                 if time > known.unreadable_us {
-                    (known.unreadable_from_us, known.unreadable_us) = (stall.from_us, time);
+                    known.unreadable_from_us = stall.from_us;
+                    known.unreadable_us = time;
                     known.is_unreadable_at_end = !stall.is_resolved;
-                    (known.unreadable_wait, known.unreadable_reason) = (stall.wait, stall.reason);
+                    known.unreadable_wait = stall.wait;
+                    known.unreadable_reason = stall.reason;
                 } else if is_same_outage
                     && time > known.unreadable_us / 2
                     && known.unreadable_wait.is_none()
                     && stall.wait.is_some()
                 {
-                    (known.unreadable_wait, known.unreadable_reason) = (stall.wait, stall.reason);
+                    known.unreadable_wait = stall.wait;
+                    known.unreadable_reason = stall.reason;
                 }
             }
         }

@@ -345,7 +345,8 @@ impl Reader {
         model: &Model,
     ) -> Option<Reason> {
         let log = self.partition(stall.log).log;
-        let (partition, processed) = (&self.partitions[&log], progress.processed(log));
+        let partition = &self.partitions[&log];
+        let processed = progress.processed(log);
         ReadState { reader: self, partition, processed, model }.reason(stall.kind)
     }
 
@@ -390,7 +391,8 @@ impl Reader {
             self.record(stall, true, unanswered, model);
         }
         for stall @ Stalled { kind, log, .. } in progress.waits(now) {
-            let (wait, reason) = (self.wait(&stall).clone(), self.reason(progress, &stall, model));
+            let wait = self.wait(&stall).clone();
+            let reason = self.reason(progress, &stall, model);
             // The run may end while the last records are being processed.
             if is_looping || is_hung || now - wait.since > self.planned.processing_time + GRACE / 2 {
                 let has_resumed = match kind {
@@ -401,7 +403,8 @@ impl Reader {
                 self.record(&stall, is_resolved, unanswered, model);
             }
         }
-        (group.stalls, group.is_transactional) = (self.stalls.finish(), self.planned.is_transactional);
+        group.stalls = self.stalls.finish();
+        group.is_transactional = self.planned.is_transactional;
         // Commits also stop during a processing stall, and between two automatic commits.
         let usual = group.longest_stall_us().saturating_add(micros(self.planned.commit_interval + GRACE));
         group.stalls.retain(|stall| {
@@ -417,7 +420,8 @@ impl Reader {
             group.max_delay_reason =
                 Some(overload.map_or(text.clone(), |overload| format!("{text}; {overload}")));
         }
-        (group.max_lag, group.lag) = (progress.lag.max, progress.lag.samples.clone());
+        group.max_lag = progress.lag.max;
+        group.lag = progress.lag.samples.clone();
         let unread = progress.positions.iter().map(|(log, position)| {
             let log = model.log(*log);
             let end = log.committed.end();

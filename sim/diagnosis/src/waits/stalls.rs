@@ -58,8 +58,8 @@ impl Stalls {
 
     /// Keeps a stall as the longest of its class.
     pub fn keep(&mut self, stall: Stall, log: usize, wait: &Wait) {
-        let (period, class) =
-            (Period::of(log, wait, Instant(stall.to_us)), class((stall.kind, stall.is_resolved), wait));
+        let period = Period::of(log, wait, Instant(stall.to_us));
+        let class = class((stall.kind, stall.is_resolved), wait);
         self.longest.insert(class, (stall, period));
     }
 
@@ -71,10 +71,12 @@ impl Stalls {
                 && (wait.to <= period.from || wait.from >= period.to)
         };
         // The waits are in the order of their ends.
-        let (mut count, mut end) = (0, Instant::ZERO);
+        let mut count = 0;
+        let mut end = Instant::ZERO;
         for wait in self.long_waits.iter().filter(is_similar) {
             if wait.from >= end {
-                (count, end) = (count + 1, wait.to);
+                count += 1;
+                end = wait.to;
             }
         }
         count

@@ -53,14 +53,16 @@ impl PartitionState {
         replica.offsets.observe(observation);
         match observation {
             Observation::LogOpened { .. } | Observation::LogCreated { .. } => {
-                (replica.leader_epoch, replica.partition_epoch) = (None, None)
+                replica.leader_epoch = None;
+                replica.partition_epoch = None;
             }
             Observation::BecameLeader { leader_epoch, partition_epoch, .. } => {
                 replica.leader_epoch = Some(*leader_epoch);
                 replica.partition_epoch = Some(*partition_epoch);
             }
             Observation::BecameFollower { leader_epoch, .. } => {
-                (replica.leader_epoch, replica.partition_epoch) = (Some(*leader_epoch), None);
+                replica.leader_epoch = Some(*leader_epoch);
+                replica.partition_epoch = None;
             }
             Observation::IsrCommitted { partition_epoch, .. } => {
                 replica.partition_epoch = Some(*partition_epoch);

@@ -139,8 +139,8 @@ impl StepFormatter<'_> {
                 (format!("client {client} fetches {partition} from offset {offset}"), None)
             }
             HistoryEvent::External(ExternalEvent::Committed { client, group, offsets, .. }) => {
-                let offsets =
-                    Vec::from_iter(offsets.iter().map(|(partition, offset)| format!("{partition}@{offset}")));
+                let offsets: Vec<_> =
+                    offsets.iter().map(|(partition, offset)| format!("{partition}@{offset}")).collect();
                 (format!("client {client} commits {} for group {group}", offsets.join(", ")), None)
             }
             _ => (String::new(), None),

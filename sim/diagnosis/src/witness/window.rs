@@ -184,15 +184,17 @@ fn external_reads(
         matches!(data, ExternalEvent::Fetched { client, fetched } if *at < commit && client == reader
             && fetched.partition == *partition && fetched.offsets.contains(&first))
     });
-    let members = VecSet::from_iter(events().filter_map(|(_, data)| match data {
-        ExternalEvent::OffsetsFetched { client, group: of, .. } if **of == *group => Some(client),
-        _ => None,
-    }));
+    let members: VecSet<_> = events()
+        .filter_map(|(_, data)| match data {
+            ExternalEvent::OffsetsFetched { client, group: of, .. } if **of == *group => Some(client),
+            _ => None,
+        })
+        .collect();
     let skip = events().find(|(_, data)| {
         matches!(data, ExternalEvent::Positioned { client, partition: of, offset }
             if members.contains(&client) && of == partition && *offset > first)
     });
-    let mut indexes = Vec::from_iter([fetch, skip].into_iter().flatten().map(|(at, _)| at).chain([commit]));
+    let mut indexes: Vec<_> = [fetch, skip].into_iter().flatten().map(|(at, _)| at).chain([commit]).collect();
     sort(&mut indexes);
     Some(indexes)
 }

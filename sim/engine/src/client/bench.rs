@@ -112,7 +112,8 @@ impl Bench {
     }
 
     pub fn boot(&mut self, i: usize) {
-        let (slot, mut out) = (&mut self.slots[i], Outputs::default());
+        let slot = &mut self.slots[i];
+        let mut out = Outputs::default();
         let boot = Boot {
             wall_clock_lag: Default::default(),
             timing: Default::default(),
@@ -185,7 +186,8 @@ impl Bench {
     }
 
     pub fn step(&mut self, i: usize, input: Input) {
-        let (slot, mut out) = (&mut self.slots[i], Outputs::default());
+        let slot = &mut self.slots[i];
+        let mut out = Outputs::default();
         if let Some(machine) = &mut slot.machine {
             machine.step(self.now, input, &mut slot.disk, &mut out);
             self.take(i, out);

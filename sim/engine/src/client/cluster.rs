@@ -175,9 +175,10 @@ impl<T> ClusterClient<T> {
         }
         for TopicIdChange { name, id: topic_id, is_recreated } in self.metadata.take_topic_id_changes() {
             let topic = name.to_string();
-            out.history.push(match is_recreated {
-                true => HistoryEvent::TopicReplaced { topic, topic_id },
-                false => HistoryEvent::TopicFound { topic, topic_id },
+            out.history.push(if is_recreated {
+                HistoryEvent::TopicReplaced { topic, topic_id }
+            } else {
+                HistoryEvent::TopicFound { topic, topic_id }
             });
         }
     }

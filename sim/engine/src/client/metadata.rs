@@ -385,7 +385,8 @@ impl Metadata {
                 (reported.partition_index, self.newer(before.remove(&reported.partition_index), reported))
             });
             seen.topic.partitions = reported.collect();
-            (seen.omitted, seen.is_listed) = (before, true);
+            seen.omitted = before;
+            seen.is_listed = true;
             self.needs_update |= seen.topic.partitions.values().any(|known| known.leader.is_none());
             self.topics.insert(name, seen);
         }

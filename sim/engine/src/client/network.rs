@@ -177,8 +177,10 @@ pub const LEADERS_ADD_VERSION: i16 = 2;
 /// of their `transaction.version`.
 fn version_of(request: &Request, transaction_version: i16) -> i16 {
     let newest = sent_version(request.api_key());
+    if transaction_version >= LEADERS_ADD_VERSION {
+        return newest;
+    }
     match request {
-        _ if transaction_version >= LEADERS_ADD_VERSION => newest,
         Request::Produce(produce) if produce.transactional_id.is_some() => 11,
         Request::AddPartitionsToTxn(_) => 3,
         Request::EndTxn(_) | Request::TxnOffsetCommit(_) => 4,

@@ -28,7 +28,7 @@ impl SlowRecordsSeen {
         events: &[HistoryEvent],
     ) -> Option<(u32, u64, Micros)> {
         let (producer, n, _) = work.slow_record?;
-        polled.iter().find_map(|records| offset_of((producer, n), records, events))?;
+        polled.iter().find_map(|records| offset_of(producer, n, records, events))?;
         if work.is_slow_once && !self.insert((group.clone(), producer, n)) {
             return None;
         }
@@ -47,11 +47,7 @@ impl SlowRecordsSeen {
 }
 
 /// Returns the offset of a producer's `n`-th record, if it is among these. `events` are those of their poll.
-pub(crate) fn offset_of(
-    (producer, n): (u32, u64),
-    polled: &Polled,
-    events: &[HistoryEvent],
-) -> Option<Offset> {
+pub(crate) fn offset_of(producer: u32, n: u64, polled: &Polled, events: &[HistoryEvent]) -> Option<Offset> {
     let id = Value::new(producer * Value::INCARNATIONS, n);
     records_of(polled, events).find(|(_, value)| *value == id).map(|(offset, _)| *offset)
 }

@@ -57,7 +57,8 @@ impl ZnodeTask {
     fn on_result(&mut self, result: Result<Response, KeeperError>) -> Option<Request> {
         match (result, self.controller_epoch) {
             (Ok(Response::Data(data, stat)), Some(wanted)) if parse_epoch(&data) < Some(wanted) => {
-                let (path, data) = (CONTROLLER_EPOCH.to_owned(), Bytes::from(wanted.to_string()));
+                let path = CONTROLLER_EPOCH.to_owned();
+                let data = Bytes::from(wanted.to_string());
                 return Some(Request::Write(Op::SetData { path, data, version: stat.version }));
             }
             (Ok(_) | Err(KeeperError::NoNode), Some(_)) => self.controller_epoch = None,
@@ -129,7 +130,8 @@ impl ZooKeeperShell {
             (ClientEvent::Completed(_, result), Some(task)) => match task.on_result(result) {
                 Some(request) => _ = client.submit(request, now, &mut out.effects),
                 None => {
-                    let (fault, n) = (task.fault.clone(), task.n);
+                    let fault = task.fault.clone();
+                    let n = task.n;
                     out.history.push(HistoryEvent::Operated { fault, n, refused: None, message: None });
                     self.tasks.pop_front();
                     client.close(now, &mut out.effects);

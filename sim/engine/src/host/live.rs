@@ -106,7 +106,8 @@ impl<'a> Live<'a> {
         let simulated =
             (0..core.hosts.len() as u32).filter(|host| !external.contains(&HostId(*host))).collect();
         let sim = Sim { core, observer: Some(observer), outputs: Outputs::default() };
-        let (clients, opening) = (VecMap::new(), VecSet::new());
+        let clients = VecMap::new();
+        let opening = VecSet::new();
         let advertised = advertised.clone();
         Live {
             sim,
@@ -130,7 +131,8 @@ impl<'a> Live<'a> {
     /// are then set back by the time that was saved.
     #[expect(clippy::disallowed_types, reason = "real-time mode follows the wall clock")]
     pub fn start<T>(&mut self, readiness: impl Fn(&dyn Observer) -> Option<T>) -> Option<T> {
-        let (started, is_real_time) = (std::time::Instant::now(), !self.persistent.is_empty());
+        let started = std::time::Instant::now();
+        let is_real_time = !self.persistent.is_empty();
         self.run_until(is_real_time, |sim| sim.observer.as_deref().and_then(&readiness).is_some());
         let until = self.sim.core.now + METADATA_DELAY_US;
         self.run_until(is_real_time, |sim| sim.core.now >= until);
@@ -183,7 +185,8 @@ impl<'a> Live<'a> {
     /// event whenever the machines are idle.
     #[expect(clippy::disallowed_types, reason = "real-time mode follows the wall clock")]
     fn run_until(&mut self, is_real_time: bool, is_reached: impl Fn(&Sim) -> bool) {
-        let (began, started) = (self.sim.core.now, std::time::Instant::now());
+        let began = self.sim.core.now;
+        let started = std::time::Instant::now();
         while self.sim.core.end.is_none() && !is_reached(&self.sim) {
             if is_real_time {
                 let passed = u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX);
@@ -194,12 +197,14 @@ impl<'a> Live<'a> {
             // The observer may wait for the clock, or for the effect of a call.
             observe(&mut self.sim, |observer, control| observer.after_step(control));
             self.update_ports();
-            let (next, core) = (self.next_step_at(), &mut self.sim.core);
+            let next = self.next_step_at();
+            let core = &mut self.sim.core;
             // Real-time mode has no madsim tasks, so drop pending start and stop requests.
             core.lifecycle.clear();
-            match is_real_time {
-                true => self.wait_for_input(next),
-                false => core.now = next.clamp(core.now, core.now + METADATA_DELAY_US),
+            if is_real_time {
+                self.wait_for_input(next)
+            } else {
+                core.now = next.clamp(core.now, core.now + METADATA_DELAY_US);
             }
         }
         flush_events(&mut self.sim);
@@ -208,9 +213,10 @@ impl<'a> Live<'a> {
     /// Returns when a simulated host or the network next has something to do, in microseconds.
     pub(super) fn next_step_at(&mut self) -> u64 {
         let core = &mut self.sim.core;
-        match self.simulated.iter().any(|host| core.hosts[*host as usize].is_ready()) {
-            true => core.now,
-            false => core.event_queue.next_at().unwrap_or(u64::MAX),
+        if self.simulated.iter().any(|host| core.hosts[*host as usize].is_ready()) {
+            core.now
+        } else {
+            core.event_queue.next_at().unwrap_or(u64::MAX)
         }
     }
 
@@ -227,7 +233,8 @@ impl<'a> Live<'a> {
     /// Shuts the brokers down cleanly, so that their next start needs no recovery. Controllers need no
     /// shutdown.
     fn shut_down(&mut self) {
-        let (core, brokers) = (&mut self.sim.core, self.persistent.clone());
+        let core = &mut self.sim.core;
+        let brokers = self.persistent.clone();
         let until = core.now.saturating_add(SHUTDOWN_TIMEOUT_US);
         for broker in &brokers {
             core.resume(*broker);
@@ -400,7 +407,8 @@ impl<'a> Live<'a> {
         peer: Arc<Peer>,
         respond: ResponseCallback,
     ) {
-        let (id, (net, mut ctx)) = (ConnectionId::outgoing(client), self.sim.core.net());
+        let id = ConnectionId::outgoing(client);
+        let (net, mut ctx) = self.sim.core.net();
         match net.connect_for(&mut ctx, from.0, id, to, Some(peer)) {
             Ok(()) => {
                 net.add_external(id, from.0);

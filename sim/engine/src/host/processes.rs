@@ -93,8 +93,11 @@ impl Live<'_> {
         marks: &'a mut Marks<'a>,
         monitor: &mut dyn FnMut(Instant) -> Option<EndReason>,
     ) -> RunEnd {
-        (self.common_host, self.deferred) = (None, None);
-        let (idle_until, busy_wait, stopping) = (None, BUSY_WAIT.0, VecSet::new());
+        self.common_host = None;
+        self.deferred = None;
+        let idle_until = None;
+        let busy_wait = BUSY_WAIT.0;
+        let stopping = VecSet::new();
         let mut run = ProcessRun {
             live: self,
             processes,
@@ -135,7 +138,9 @@ impl ProcessRun<'_, '_> {
     /// Brings the shared clock up to the cluster's time, before the processes get an input.
     fn end_idle_period(&mut self) {
         self.processes.skip_to(self.now());
-        (self.idle_until, self.busy_wait, self.active_at) = (None, BUSY_WAIT.0, self.now());
+        self.active_at = self.now();
+        self.idle_until = None;
+        self.busy_wait = BUSY_WAIT.0;
     }
 
     /// Runs the cluster at the present time, and passes its output to the processes.
@@ -198,7 +203,8 @@ impl ProcessRun<'_, '_> {
 
     /// Moves to the next thing that happens: an event of the cluster, a timer of a process, or a request.
     fn advance(&mut self) {
-        let (next, clock) = (Instant(self.live.next_step_at()), self.processes.now());
+        let next = Instant(self.live.next_step_at());
+        let clock = self.processes.now();
         let is_behind = next <= clock.max(self.now()) || !self.live.sim.core.lifecycle.is_empty();
         if !is_behind && self.idle_until.is_none() {
             let slack = TIMER_SLACK.1.min((self.now() - self.active_at) * TIMER_SLACK.0);

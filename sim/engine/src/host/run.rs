@@ -113,7 +113,8 @@ fn watch(
     monitor: &mut dyn FnMut(Instant) -> Option<EndReason>,
 ) -> Option<EndReason> {
     let interval = MONITOR_INTERVAL.min(watchdog);
-    let (mut since, mut waited) = (Instant::ZERO, Duration::ZERO);
+    let mut since = Instant::ZERO;
+    let mut waited = Duration::ZERO;
     while is_done.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
         let now = Instant(shared.now.load(Ordering::Relaxed));
         (since, waited) =

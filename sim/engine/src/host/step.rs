@@ -42,11 +42,14 @@ pub(super) fn step_machine(sim: &mut Sim, host: u32) -> bool {
 }
 
 fn boot(sim: &mut Sim, host: u32) -> Option<StopKind> {
-    let (core, out) = (&mut sim.core, &mut sim.outputs);
+    let core = &mut sim.core;
+    let out = &mut sim.outputs;
     let slot = &mut core.hosts[host as usize];
     let incarnation = slot.incarnation;
     let seed = core.seed.derive(&format!("node/{host}/{incarnation}"));
-    let (program, disk, now) = (&slot.program, &mut slot.disk, slot.clock.read(core.now));
+    let program = &slot.program;
+    let disk = &mut slot.disk;
+    let now = slot.clock.read(core.now);
     let wall_clock_lag = slot.clock.wall_clock_lag;
     let timing = slot.timing.of_process(incarnation, seed, now);
     match catch_panic(|| program.boot(Boot { now, wall_clock_lag, disk, seed, timing, incarnation, out })) {
@@ -75,21 +78,24 @@ fn boot_failure(error: &dyn std::error::Error) -> ExitReason {
 }
 
 fn step(sim: &mut Sim, host: u32, input: Input) -> Option<StopKind> {
-    let (core, out) = (&mut sim.core, &mut sim.outputs);
+    let core = &mut sim.core;
+    let out = &mut sim.outputs;
     core.inputs += 1;
     if let Some(observer) = &mut sim.observer {
         observer.input(Instant(core.now), HostId(host), &input);
     }
     let slot = &mut core.hosts[host as usize];
     let now = slot.clock.read(core.now);
-    let (machine, disk) = (slot.machine.as_mut()?, &mut slot.disk);
+    let machine = slot.machine.as_mut()?;
+    let disk = &mut slot.disk;
     catch_panic(|| machine.step(now, input, disk, out)).err().map(|message| StopKind::Panic { message })
 }
 
 /// Executes the effects in order, then reports the history events. After a halt only observations are
 /// processed. Returns why the machine stops, if it does.
 fn apply_outputs(sim: &mut Sim, host: u32) -> Option<StopKind> {
-    let (out, mut stop) = (&mut sim.outputs, None);
+    let out = &mut sim.outputs;
+    let mut stop = None;
     let at = Instant(sim.core.now);
     for effect in out.effects.list.drain(..) {
         if let (Effect::Send { .. } | Effect::Close { .. }, Some(observer), None) =

@@ -53,8 +53,8 @@ fn build_task(injection: &mut Injection<'_>, operation: &Operation) -> Option<Ta
             let selected = existing(injection, partition);
             let steps: Vec<AdminStep> =
                 selected.iter().flat_map(|partition| move_leader(injection, partition, to)).collect();
-            let (what, targets) =
-                (format!("move leadership of {partition} to broker {to}"), leaders(injection, &selected));
+            let what = format!("move leadership of {partition} to broker {to}");
+            let targets = leaders(injection, &selected);
             if steps.is_empty() { None } else { Some(TaskSpec { what, steps, targets }) }
         }
         Operation::Reassign { partition, replicas, throttle } => {
@@ -164,7 +164,8 @@ fn build_task(injection: &mut Injection<'_>, operation: &Operation) -> Option<Ta
         }
         Operation::AddVoter { target } => {
             let step = |controller: i32, injection: &Injection<'_>, host: HostId| {
-                let (host, port) = (injection.plan.host_name(host).to_owned(), Listener::Controller.port());
+                let host = injection.plan.host_name(host).to_owned();
+                let port = Listener::Controller.port();
                 AdminStep::AddVoter { controller, host, port }
             };
             for_each(injection, target, "add voter", is_controller, step)
@@ -204,7 +205,8 @@ fn move_log(
     target: &Target,
     dir: &str,
 ) -> Option<TaskSpec> {
-    let (mut steps, mut hosts) = (Vec::new(), Vec::new());
+    let mut steps = Vec::new();
+    let mut hosts = Vec::new();
     for (host, broker) in nodes(injection, target, is_broker) {
         for partition in existing(injection, reference) {
             if injection.view.partition(&partition)?.replicas.iter().any(|id| id.0 == broker) {
@@ -249,9 +251,10 @@ fn for_each(
 fn move_leader(injection: &Injection<'_>, partition: &TopicPartition, to: i32) -> Vec<AdminStep> {
     let Some(state) = injection.view.partition(partition) else { return Vec::new() };
     let replicas: Vec<i32> = state.replicas.iter().map(|id| id.0).collect();
-    let others: Vec<i32> = match replicas.contains(&to) {
-        true => replicas.iter().copied().filter(|id| *id != to).collect(),
-        false => replicas.iter().copied().skip(1).collect(),
+    let others: Vec<i32> = if replicas.contains(&to) {
+        replicas.iter().copied().filter(|id| *id != to).collect()
+    } else {
+        replicas.iter().copied().skip(1).collect()
     };
     let wanted: Vec<i32> = std::iter::once(to).chain(others).collect();
     let selected = std::slice::from_ref(partition);

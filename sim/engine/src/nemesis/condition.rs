@@ -136,8 +136,8 @@ impl ConditionContext<'_> {
                 self.each(p, |v, p| Some(set(v.partition(p)?.elr.iter().map(|id| id.0 as u32))))
             }
             Measure::Voters => {
-                let (places, members) =
-                    (self.plan.controller_targets().into_iter().zip(0..), self.view.quorum_members());
+                let places = self.plan.controller_targets().into_iter().zip(0..);
+                let members = self.view.quorum_members();
                 Some(vec![set(places.filter(|(host, _)| members.contains(host)).map(|(_, place)| place))])
             }
             Measure::Leader(p) => self.each(p, |v, p| {

@@ -218,7 +218,7 @@ impl Director {
         let mut of_threads = Vec::new();
         match &mut event {
             WorldEvent::FaultFired { targets, .. } => {
-                let threads = Vec::from_iter(targets.iter().flat_map(|host| self.plan.threads_of(*host)));
+                let threads: Vec<_> = targets.iter().flat_map(|host| self.plan.threads_of(*host)).collect();
                 targets.extend(threads)
             }
             WorldEvent::OutOfService { host, failure } => of_threads.extend(
@@ -310,9 +310,10 @@ impl Director {
         let mut rng = fault.rng(self.plan.seed, self.triggers[index].attempts);
         // A heal counts as fired even if there was nothing to heal: the cluster is healthy afterwards.
         let healed = match &fault.action {
-            FaultAction::Heal { heal } if !self.is_inert => Some(match self.cancel(heal, now, control) {
-                true => "rolling restart cancelled",
-                false => "nothing was left to heal",
+            FaultAction::Heal { heal } if !self.is_inert => Some(if self.cancel(heal, now, control) {
+                "rolling restart cancelled"
+            } else {
+                "nothing was left to heal"
             }),
             _ => None,
         };
@@ -369,16 +370,18 @@ impl Director {
                     Some(hold) if !undo.is_empty() => {
                         self.expiries.push((now + Duration::from_micros(hold), index, n));
                     }
-                    _ if matches!(
-                        fault.action,
-                        FaultAction::Operate { .. }
-                            | FaultAction::Znode(_)
-                            | FaultAction::Site(SiteAction::Failover(_))
-                    ) =>
-                    {
-                        self.operator.pending.push(index)
+                    _ => {
+                        if matches!(
+                            fault.action,
+                            FaultAction::Operate { .. }
+                                | FaultAction::Znode(_)
+                                | FaultAction::Site(SiteAction::Failover(_))
+                        ) {
+                            self.operator.pending.push(index)
+                        } else {
+                            watch.completed = watch.completed.or(Some(now));
+                        }
                     }
-                    _ => watch.completed = watch.completed.or(Some(now)),
                 }
                 if let Some(name) = fault.action.binding() {
                     self.bindings.insert(name.to_owned(), targets.clone());

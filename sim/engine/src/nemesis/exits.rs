@@ -18,7 +18,9 @@ impl ExitLog {
     pub fn record(&mut self, host: HostId, name: &str, error: &str, detail: Option<&str>, now: Instant) {
         let known = self.all.iter().position(|exit| exit.host == name && exit.error == error);
         let index = known.unwrap_or_else(|| {
-            let (host, error, detail) = (name.to_owned(), error.to_owned(), detail.map(str::to_owned));
+            let host = name.to_owned();
+            let error = error.to_owned();
+            let detail = detail.map(str::to_owned);
             self.all.push(ProcessExit { host, error, detail, ..ProcessExit::default() });
             self.all.len() - 1
         });

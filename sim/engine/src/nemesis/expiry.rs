@@ -21,8 +21,8 @@ pub(super) fn expire(injection: &mut Injection<'_>, fault: &Expire) -> Injection
             (view.coordinator(id), has_member, expiry, what)
         }
         (None, Some(id)) => {
-            let (is_open, what) =
-                (view.open_transactions().any(|open| open == id), format!("transaction timeout of {id}"));
+            let is_open = view.open_transactions().any(|open| open == id);
+            let what = format!("transaction timeout of {id}");
             (view.transaction_coordinator(id), is_open, Expiry::Transaction(id.as_str().into()), what)
         }
         (None, None) => return InjectionOutcome::NoTarget,

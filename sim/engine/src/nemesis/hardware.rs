@@ -21,8 +21,8 @@ pub(super) fn disk(injection: &mut Injection<'_>, fault: &DiskFault) -> Injectio
     if targets.is_empty() {
         return InjectionOutcome::NoTarget;
     }
-    let (ends_node, is_damage) =
-        (matches!(fault.mode, DiskMode::Full | DiskMode::Error), fault.mode.is_damage());
+    let ends_node = matches!(fault.mode, DiskMode::Full | DiskMode::Error);
+    let is_damage = fault.mode.is_damage();
     if !injection.is_allowed(&targets)
         || (ends_node || is_damage) && !injection.may_crash(&targets, is_damage)
         || fault.mode == DiskMode::Wipe && !injection.may_lose_disks(&targets)
@@ -93,15 +93,18 @@ fn log_dir(plan: &Plan, host: HostId, path: &str) -> Option<LogDir> {
 
 /// Makes the object store fail or slow for those targets that are brokers.
 pub(super) fn object_store(injection: &mut Injection<'_>, fault: &StoreFault) -> InjectionOutcome {
-    let (mut targets, brokers) = (injection.resolve(&fault.target), injection.plan.brokers());
+    let mut targets = injection.resolve(&fault.target);
+    let brokers = injection.plan.brokers();
     targets.retain(|host| brokers.contains(host));
     if targets.is_empty() {
         return InjectionOutcome::NoTarget;
     } else if fault.calls.is_empty() || !injection.plan.has_tiered_storage() {
         return InjectionOutcome::NoEffect;
     }
-    let (mut undo, mut names) = (Vec::new(), Vec::new());
-    let (delay_us, error_ppm) = (fault.delay.unwrap_or_default().0, fault.error_rate().0);
+    let mut undo = Vec::new();
+    let mut names = Vec::new();
+    let delay_us = fault.delay.unwrap_or_default().0;
+    let error_ppm = fault.error_rate().0;
     for call in &fault.calls {
         let (operation, name) = match call {
             StoreCall::Read => (StoreOperation::Read, "reads"),
@@ -116,8 +119,13 @@ pub(super) fn object_store(injection: &mut Injection<'_>, fault: &StoreFault) ->
     }
     let effect = match fault.delay {
         Some(delay) if error_ppm == 0 => format!("take {delay} longer"),
-        _ if error_ppm == Ppm::ONE.0 => "fail".to_owned(),
-        _ => "sometimes fail".to_owned(),
+        _ => {
+            if error_ppm == Ppm::ONE.0 {
+                "fail".to_owned()
+            } else {
+                "sometimes fail".to_owned()
+            }
+        }
     };
     let what = format!("object store: {} {effect} on {}", names.join(", "), injection.names(&targets));
     InjectionOutcome::Applied { targets, what, undo, isolated: Vec::new() }
@@ -129,7 +137,8 @@ pub(super) fn clock(injection: &mut Injection<'_>, fault: &ClockFault) -> Inject
     if targets.is_empty() {
         return InjectionOutcome::NoTarget;
     }
-    let (mut undo, speed) = (Vec::new(), fault.speed());
+    let mut undo = Vec::new();
+    let speed = fault.speed();
     for host in &targets {
         injection.control.set_wall_clock_back(*host, fault.back.unwrap_or_default().0);
         let id = injection.control.skew_clock(*host, fault.jump.unwrap_or_default().0, speed);

@@ -16,11 +16,10 @@ pub(super) fn heal(injection: &mut Injection<'_>, heal: &Heal) -> InjectionOutco
         Heal::All => "everything healed".to_owned(),
         Heal::Faults(ids) => format!("healed {}", ids.join(", ")),
     };
-    match has_changed {
-        true => {
-            InjectionOutcome::Applied { targets: Vec::new(), what, undo: Vec::new(), isolated: Vec::new() }
-        }
-        false => InjectionOutcome::NoEffect,
+    if has_changed {
+        InjectionOutcome::Applied { targets: Vec::new(), what, undo: Vec::new(), isolated: Vec::new() }
+    } else {
+        InjectionOutcome::NoEffect
     }
 }
 
@@ -64,7 +63,8 @@ pub(super) fn restart_unregistered(
     active_faults: &mut ActiveFaults,
     control: &mut dyn Control,
 ) -> bool {
-    let (mut has_changed, now) = (false, control.now());
+    let mut has_changed = false;
+    let now = control.now();
     if active_faults.has_restarted_at(now) {
         return false;
     }
@@ -87,7 +87,7 @@ pub(super) fn delete_stray_logs(
     control: &mut dyn Control,
 ) {
     for (host, _) in plan.hosts() {
-        let logs = Vec::from_iter(view.stray_logs(host).cloned());
+        let logs: Vec<_> = view.stray_logs(host).cloned().collect();
         if !logs.is_empty() && control.state(host) == HostState::Up && !active_faults.must_stay_down(host) {
             active_faults.restart_without(host, logs, control);
         }

@@ -16,7 +16,8 @@ pub(super) fn intercept(
     label: &str,
 ) -> InjectionOutcome {
     let mut resolve = |target: &Option<Target>| target.as_ref().map(|target| injection.resolve(target));
-    let (from, to) = (resolve(&what.from), resolve(&what.to));
+    let from = resolve(&what.from);
+    let to = resolve(&what.to);
     if from.as_ref().is_some_and(Vec::is_empty) || to.as_ref().is_some_and(Vec::is_empty) {
         return InjectionOutcome::NoTarget;
     }
@@ -64,7 +65,8 @@ pub(super) fn answer_with_error(injection: &mut Injection<'_>, fault: &ErrorFaul
 /// mode the controller's requests. For the limits of random faults the brokers count as isolated, because they
 /// miss all changes meanwhile.
 pub(super) fn metadata_lag(injection: &mut Injection<'_>, target: &Target) -> InjectionOutcome {
-    let (controllers, mut apis) = (injection.plan.controllers(), Vec::new());
+    let controllers = injection.plan.controllers();
+    let mut apis = Vec::new();
     if !controllers.is_empty() {
         apis.push(ApiKey::Fetch);
     }

@@ -133,7 +133,7 @@ pub(super) fn partition(
 ) -> InjectionOutcome {
     let (classes, label) = classes(links);
     if let Some((left, right)) = sides(injection, shape) {
-        return partition_sides(injection, (left, right), one_way, &classes, label);
+        return partition_sides(injection, left, right, one_way, &classes, label);
     }
     let Some(MultiwayPartition { members, pairs, isolated_hosts, description }) =
         multiway_partition(injection, shape)
@@ -163,7 +163,8 @@ pub(super) fn partition(
 
 fn partition_sides(
     injection: &mut Injection<'_>,
-    (left, right): (Vec<HostId>, Vec<HostId>),
+    left: Vec<HostId>,
+    right: Vec<HostId>,
     one_way: Option<Direction>,
     classes: &[TrafficClass],
     label: &str,
@@ -241,13 +242,15 @@ pub(super) fn degrade(
     }
     description.extend(bandwidth.map(|bps| format!("{bps} bit/s")));
     let mut effect = |from: &[HostId], to: &[HostId]| {
-        let (from, to) = (from.to_vec(), to.to_vec());
+        let from = from.to_vec();
+        let to = to.to_vec();
         let effect =
             LinkEffect { from, to, delay: delay.clone(), loss_ppm: loss.0, bandwidth_bps: bandwidth };
         Undo::Heal(injection.control.degrade(effect))
     };
     let undo = vec![effect(&left, &right), effect(&right, &left)];
-    let (names, rest) = (injection.names(&left), injection.names(&right));
+    let names = injection.names(&left);
+    let rest = injection.names(&right);
     let what = format!("links {names} <-> {rest}: {}", description.join(", "));
     InjectionOutcome::Applied { targets: left, what, undo, isolated: Vec::new() }
 }

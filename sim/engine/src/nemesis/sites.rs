@@ -24,7 +24,7 @@ pub(super) fn inject(injection: &mut Injection<'_>, action: &SiteAction) -> Inje
         ),
         SiteAction::Lose(name) => {
             // Peers get no reset.
-            partition(hosts(name), &Vec::from_iter(injection.plan.hosts().map(|(host, _)| host)));
+            partition(hosts(name), &injection.plan.hosts().map(|(host, _)| host).collect::<Vec<_>>());
             (format!("loss of the site {name}"), Vec::new())
         }
         SiteAction::Failover(failover) => {

@@ -128,8 +128,8 @@ impl Supervisor {
                     timing.in_startup(Periodic::LivenessProbe, Duration::from_micros(probe.period.0), now);
                 later(phase.unwrap_or(now), probe.initial_delay.max(Micros(1)))
             });
-            (self.state, self.started_at) =
-                (State::Running(ProbeState { next, ..ProbeState::default() }), now);
+            self.state = State::Running(ProbeState { next, ..ProbeState::default() });
+            self.started_at = now;
         }
         had_failed
     }
@@ -147,15 +147,23 @@ impl Supervisor {
             State::Running(probe) => probe,
             _ => return None,
         };
-        let (settings, is_node) = (self.policy.probe.as_ref()?, view.cluster.is_server(host));
+        let settings = self.policy.probe.as_ref()?;
+        let is_node = view.cluster.is_server(host);
         probe.is_alive |= is_node && now > self.started_at && view.is_in_service(host);
         probe.next.filter(|next| now >= *next)?;
         let problem = match state {
             HostState::Paused => Some("paused"),
-            _ if probe.is_alive => None,
-            _ if is_node => Some("not serving yet"),
-            _ if view.has_waiting_records(host) => Some("no progress with records waiting"),
-            _ => None,
+            _ => {
+                if probe.is_alive {
+                    None
+                } else if is_node {
+                    Some("not serving yet")
+                } else if view.has_waiting_records(host) {
+                    Some("no progress with records waiting")
+                } else {
+                    None
+                }
+            }
         };
         probe.next = Some(later(now, settings.period));
         probe.has_started |= probe.is_alive;
@@ -189,8 +197,13 @@ impl Supervisor {
     pub fn restart_time(&self) -> Option<Instant> {
         match self.state {
             State::Failed(Some(at)) => Some(at),
-            _ if self.failures > 0 => Some(self.started_at),
-            _ => None,
+            _ => {
+                if self.failures > 0 {
+                    Some(self.started_at)
+                } else {
+                    None
+                }
+            }
         }
     }
 

@@ -62,12 +62,14 @@ pub fn resolve(
             a
         }
         Target::Minus(a, b) => {
-            let (mut a, b) = (inner(a), inner(b));
+            let mut a = inner(a);
+            let b = inner(b);
             a.retain(|host| !b.contains(host));
             a
         }
         Target::Intersection(a, b) => {
-            let (mut a, b) = (inner(a), inner(b));
+            let mut a = inner(a);
+            let b = inner(b);
             a.retain(|host| b.contains(host));
             a
         }

@@ -28,7 +28,9 @@ pub(super) fn throttled(
     view: &ClusterView,
 ) -> Vec<AdminStep> {
     let Some(first) = partitions.first() else { return reassignment };
-    let (mut leaders, mut followers, mut brokers) = (Vec::new(), Vec::new(), VecSet::new());
+    let mut leaders = Vec::new();
+    let mut followers = Vec::new();
+    let mut brokers = VecSet::new();
     for partition in partitions {
         let present: Vec<i32> =
             view.partition(partition).iter().flat_map(|state| &state.replicas).map(|id| id.0).collect();

@@ -49,9 +49,11 @@ pub(super) fn begin(
     if old.is_empty() {
         return InjectionOutcome::NoTarget;
     }
-    let (gap, down) = (Some(Step::Wait(params.gap)), Some(Step::Wait(params.down)));
+    let gap = Some(Step::Wait(params.gap));
+    let down = Some(Step::Wait(params.down));
     let steps = (0..old.len().max(new.len())).flat_map(|n| {
-        let (stop, start) = (old.get(n).copied().map(Step::Stop), new.get(n).copied().map(Step::Start));
+        let stop = old.get(n).copied().map(Step::Stop);
+        let start = new.get(n).copied().map(Step::Start);
         let ready = if params.await_ready { new.get(n).copied().map(Step::AwaitReady) } else { None };
         if surge { [start, ready, gap, stop, None] } else { [stop, down, start, ready, gap] }
     });

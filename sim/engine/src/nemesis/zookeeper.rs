@@ -65,7 +65,8 @@ pub(super) fn expire_session(injection: &mut Injection<'_>, target: &Target) -> 
 /// Submits edits of znodes to the operator's machine.
 pub(super) fn edit_znodes(injection: &mut Injection<'_>, edit: &ZnodeEdit) -> InjectionOutcome {
     let Some(operator) = injection.plan.operator else { return InjectionOutcome::NoEffect };
-    let (fault, delete) = (injection.fault.to_owned(), Vec::from_iter(edit.delete));
+    let fault = injection.fault.to_owned();
+    let delete: Vec<_> = edit.delete.into_iter().collect();
     let task = ZnodeTask { fault, n: injection.n, controller_epoch: edit.controller_epoch, delete };
     injection.control.deliver(operator, task.to_input());
     let raise = edit.controller_epoch.map(|epoch| format!("raise /controller_epoch to {epoch}"));
@@ -73,7 +74,7 @@ pub(super) fn edit_znodes(injection: &mut Injection<'_>, edit: &ZnodeEdit) -> In
         DeletedZnode::Controller => "delete /controller".to_owned(),
         DeletedZnode::Migration => "delete /migration".to_owned(),
     });
-    let what = Vec::from_iter(raise.into_iter().chain(delete)).join(" and ");
+    let what = raise.into_iter().chain(delete).collect::<Vec<_>>().join(" and ");
     InjectionOutcome::Applied { targets: Vec::new(), what, undo: Vec::new(), isolated: Vec::new() }
 }
 

@@ -19,8 +19,8 @@ use crate::host::Outputs;
 
 /// Returns the exit of an application that does not catch its failure to process a record.
 pub(super) fn crash_at(partition: &TopicPartition, offset: Offset) -> Effect {
-    let (error, detail) =
-        ("an uncaught exception".to_owned(), Some(format!("offset {offset} of {partition}")));
+    let error = "an uncaught exception".to_owned();
+    let detail = Some(format!("offset {offset} of {partition}"));
     Effect::Halt { reason: ExitReason::Fatal { error, detail } }
 }
 
@@ -101,7 +101,8 @@ impl Application {
 
     /// Begins shutdown: the application stops polling and closes its consumer once processing is finished.
     pub fn stop(&mut self) {
-        (self.is_stopping, self.failure) = (true, None);
+        self.is_stopping = true;
+        self.failure = None;
     }
 
     /// Returns why the process exits, once its consumer is closed.
@@ -120,7 +121,8 @@ impl Application {
         self.record_ends.clear();
         let reason = ExitReason::FailedCommit(error);
         if reaction == OnCommitFailure::Exit {
-            (self.is_stopping, self.failure) = (true, Some(reason));
+            self.is_stopping = true;
+            self.failure = Some(reason);
         } else {
             self.has_crashed = true;
             out.effects.push(Effect::Halt { reason });
@@ -204,7 +206,8 @@ impl Application {
             .as_ref()
             .and_then(|work| self.slow_records_seen.take(&self.group, work, &polled, events));
         let extra = per_record.saturating_mul(count).saturating_add(slow.map_or(0, |(.., time)| time.0));
-        let (start, earlier) = (before.max(now + time), self.in_progress.len());
+        let start = before.max(now + time);
+        let earlier = self.in_progress.len();
         let done_at = start + Duration::from_micros(extra);
         for records in polled {
             let fails_at = self.failure(&records);
@@ -229,7 +232,7 @@ impl Application {
         let Some(Processing { per_record: Some(time), .. }) = &self.processing else { return };
         for work in self.in_progress.range(from..) {
             let slow = slow_record.and_then(|(producer, n, time)| {
-                Some((offset_of((producer, n), &work.records, events)?, time.0))
+                Some((offset_of(producer, n, &work.records, events)?, time.0))
             });
             for (offset, _) in records_of(&work.records, events) {
                 let extra = slow.filter(|(slow, _)| slow == offset).map_or(0, |(_, time)| time);
@@ -261,7 +264,7 @@ impl Application {
             return Some((polled.first, reaction));
         }
         let (producer, n, reaction) = processing.poison?;
-        Some((offset_of((producer, n), polled, events)?, reaction))
+        Some((offset_of(producer, n, polled, events)?, reaction))
     }
 
     /// Samples the first record whose processing will fail.
@@ -303,7 +306,8 @@ impl Application {
         while let Some(Work { records, mut fails_at, poison, is_overtaken, .. }) =
             self.in_progress.pop_front_if(|work| work.done_at <= now)
         {
-            let (partition, mut first) = (records.partition, records.first);
+            let partition = records.partition;
+            let mut first = records.first;
             if let Some((offset, reaction)) = poison {
                 if first < offset {
                     out.history.push(HistoryEvent::Processed {
@@ -328,7 +332,8 @@ impl Application {
             }
             let position = (fails_at.unwrap_or(records.next), records.leader_epoch);
             if self.processing.is_some() && position.0 > first {
-                let (partition, offsets) = (partition.clone(), (first, position.0));
+                let partition = partition.clone();
+                let offsets = (first, position.0);
                 out.history.push(HistoryEvent::Processed { partition, offsets });
             }
             if fails_at.is_some() {

@@ -34,7 +34,8 @@ pub struct ConsumeLoad {
 
 impl Program for ConsumeLoad {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
-        let (config, topic) = (self.config.clone(), self.topic.clone());
+        let config = self.config.clone();
+        let topic = self.topic.clone();
         let mut consumer =
             Consumer::new(config, &self.name, &self.bootstrap, topic, self.partitions.clone(), boot.seed);
         consumer.set_timing(boot.timing);

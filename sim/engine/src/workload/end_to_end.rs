@@ -24,7 +24,9 @@ fn bootstrap() -> Vec<Address> {
 
 /// Three nodes, one topic of two partitions with three replicas, one producer, one consumer.
 fn loaded(producer: ProducerConfig) -> (Bench, Gauge, Gauge) {
-    let (topic, ready, load): (Arc<str>, _, _) = (Arc::from("orders"), Gauge::default(), Gauge::default());
+    let topic: Arc<str> = Arc::from("orders");
+    let ready = Gauge::default();
+    let load = Gauge::default();
     let mut programs: Vec<Box<dyn Program>> = Vec::new();
     for id in 1..=NODES {
         let config = BrokerConfig { session_timeout: Duration::from_secs(3), ..BrokerConfig::default() };
@@ -129,7 +131,8 @@ fn acknowledged_records_are_read_exactly_once_across_crashes() {
     cluster.step(PRODUCER, Input::ShutdownRequested);
     cluster.pass(15);
     assert!(load.is_done(), "the load has drained");
-    let (acked, polled) = (acked(&cluster.history), polled(&cluster.history));
+    let acked = acked(&cluster.history);
+    let polled = polled(&cluster.history);
     let read: BTreeSet<Value> = polled.iter().copied().collect();
     assert_eq!(read.len(), polled.len(), "idempotence: nothing is read twice");
     assert!(

@@ -94,7 +94,8 @@ fn unusable_timeout(member: &PlannedMember, broker: &BrokerConfig) -> Option<Mis
 
 /// Detects a record whose processing can outlast the session of a member that sends no heartbeat meanwhile.
 fn slow_record(member: &PlannedMember) -> Option<SlowPoll> {
-    let (config, most) = (&member.config.typed().consumer, member.processing_us(1));
+    let config = &member.config.typed().consumer;
+    let most = member.processing_us(1);
     // The last heartbeat can be one interval old when the record begins.
     let limit = config.session_timeout.saturating_sub(config.heartbeat_interval);
     if member.client.behaviour().heartbeats != Heartbeats::BetweenRecords
@@ -117,7 +118,8 @@ pub fn slow_poll(member: &PlannedMember) -> Option<SlowPoll> {
         return Some(slow);
     }
     let work = member.work().filter(|work| !work.in_background)?;
-    let (limit, most) = (member.config.typed().consumer.max_poll_interval, member.max_processing_us());
+    let limit = member.config.typed().consumer.max_poll_interval;
+    let most = member.max_processing_us();
     let left = (limit.as_micros() as u64).saturating_sub(usual_range(&work.time).1);
     // Half of the interval is left for commits and rebalances.
     let records = work
@@ -187,13 +189,15 @@ pub(super) fn invalid_session_timeout(
     config: &ConsumerConfig,
     broker: &BrokerConfig,
 ) -> Option<Misconfiguration> {
-    let (least, most) = (broker.group_min_session_timeout, broker.group_max_session_timeout);
+    let least = broker.group_min_session_timeout;
+    let most = broker.group_max_session_timeout;
     let (side, name, bound) = match config.session_timeout {
         short if short < least => ("below", "group.min.session.timeout.ms", least),
         long if long > most => ("above", "group.max.session.timeout.ms", most),
         _ => return None,
     };
-    let (session, bound) = (config.session_timeout.as_millis(), bound.as_millis());
+    let session = config.session_timeout.as_millis();
+    let bound = bound.as_millis();
     let reason = format!("session.timeout.ms={session} is {side} {name}={bound}");
     Some(Misconfiguration::of_client(reason, "session.timeout.ms", bound))
 }
@@ -221,7 +225,8 @@ fn transaction_timeout_too_short(member: &PlannedMember, broker: &BrokerConfig) 
     if !every_transaction_exceeds(member, timeout + broker.transaction_abort_interval) {
         return None;
     }
-    let (limit, work) = (timeout.as_millis(), format_seconds(least));
+    let limit = timeout.as_millis();
+    let work = format_seconds(least);
     let reason =
         format!("transaction.timeout.ms={limit} is less than the processing time per poll ({work}s)");
     let fix = longer_timeout("transaction.timeout.ms", broker.transaction_max_timeout_ms, member);
@@ -304,7 +309,8 @@ mod tests {
             unusable_timeout(copy, &broker).map(|found| found.reason)
         };
         assert_eq!(reason(&copy), None, "it has no transactions");
-        let (to, transactional_id) = ("out".to_owned(), "copy-0".to_owned());
+        let to = "out".to_owned();
+        let transactional_id = "copy-0".to_owned();
         copy.transform = Some(PlannedTransform { keys: None, number: 0, to, transactional_id });
         let wanted = "transaction.timeout.ms=60000 is above transaction.max.timeout.ms=10000";
         assert_eq!(reason(&copy).as_deref(), Some(wanted));
@@ -319,7 +325,8 @@ mod tests {
         };
         let mut copy = member("earliest", 300_000, 90, false);
         assert_eq!(reason(&copy), None, "it has no transactions");
-        let (to, transactional_id) = ("out".to_owned(), "copy-0".to_owned());
+        let to = "out".to_owned();
+        let transactional_id = "copy-0".to_owned();
         copy.transform = Some(PlannedTransform { keys: None, number: 0, to, transactional_id });
         let wanted = "transaction.timeout.ms=60000 is less than the processing time per poll (90s)";
         assert_eq!(reason(&copy).as_deref(), Some(wanted));

@@ -44,9 +44,10 @@ impl Machine for OperatorMachine {
         if matches!(input, Input::TimerDue) {
             self.shell.step(now, Input::TimerDue, out);
         }
-        match ZooKeeperShell::owns(&input) {
-            true => self.shell.step(now, input, out),
-            false => self.operator.step(now, input, out),
+        if ZooKeeperShell::owns(&input) {
+            self.shell.step(now, input, out);
+        } else {
+            self.operator.step(now, input, out);
         }
     }
 

@@ -359,7 +359,8 @@ impl ProduceMachine {
         let (min, max) = self.load.value_bytes;
         let min = min.max(8);
         let value_bytes = self.rng.gen_range(min..=max.max(min)) as usize;
-        let (key, since) = (self.keys.next(&mut self.rng), now);
+        let key = self.keys.next(&mut self.rng);
+        let since = now;
         let is_tombstone =
             self.load.tombstones.is_some_and(|fraction| self.rng.gen_range(0..Ppm::ONE.0) < fraction.0);
         Some(Pending { id, original: None, key, value_bytes, is_tombstone, since, held_for })
@@ -490,13 +491,16 @@ impl Machine for ProduceMachine {
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        let own = match &self.pending {
-            _ if !self.may_send() => None,
-            Some(record) => Some(record.since + self.load.config.max_block),
-            None if self.is_at_end() => None,
-            // At full speed, responses drive the next records.
-            None if self.load.interval.is_zero() => (self.count == 0).then_some(self.next_at),
-            None => Some(self.due_at()),
+        let own = if !self.may_send() {
+            None
+        } else {
+            match &self.pending {
+                Some(record) => Some(record.since + self.load.config.max_block),
+                None if self.is_at_end() => None,
+                // At full speed, responses drive the next records.
+                None if self.load.interval.is_zero() => (self.count == 0).then_some(self.next_at),
+                None => Some(self.due_at()),
+            }
         };
         let commit = self.transactions.as_ref().and_then(|own| own.next_deadline(&self.producer));
         earliest(earliest(own, commit), self.producer.next_deadline())
@@ -576,7 +580,8 @@ mod tests {
     }
 
     fn boot_at(load: &ProduceLoad, is_topic_known: bool) -> FakeCluster<OnHost> {
-        let (mut disk, mut out) = (MemoryDisk::new(), Outputs::default());
+        let mut disk = MemoryDisk::new();
+        let mut out = Outputs::default();
         let now = Instant(1_000_000);
         let machine = load
             .boot(Boot {
@@ -659,8 +664,8 @@ mod tests {
     fn held_records_are_sent_together_with_their_own_timestamps() {
         let mut cluster = boot(&load(&[("enable.idempotence", "false")], 100));
         cluster.advance_ms(900);
-        let unknown =
-            Leaders::from_iter([(broker::ids::TopicPartition::new(topic(), 0), broker::ids::NodeId(9))]);
+        let unknown: Leaders =
+            [(broker::ids::TopicPartition::new(topic(), 0), broker::ids::NodeId(9))].into_iter().collect();
         let period = Instant(1_900_000)..Instant(2_250_000);
         assert!(!cluster.client.0.hold_records(period.clone(), &unknown));
         assert!(cluster.client.0.hold_records(period, &Leaders::new()));
@@ -671,7 +676,7 @@ mod tests {
         let batch =
             broker::log::Batch::parse(request.topic_data[0].partition_data[0].records.as_ref().unwrap())
                 .unwrap();
-        let timestamps = Vec::from_iter(batch.records().map(|record| record.unwrap().timestamp));
+        let timestamps: Vec<_> = batch.records().map(|record| record.unwrap().timestamp).collect();
         assert_eq!(timestamps, [2_000_000, 2_100_000, 2_200_000].map(|us| Instant(us).as_unix_ms()));
     }
 

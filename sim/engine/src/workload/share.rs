@@ -143,10 +143,11 @@ impl ShareMachine {
 
     /// Reports and acknowledges the records that are finished. Returns the exit at a poison record.
     fn finish_jobs(&mut self, now: Instant, out: &mut Outputs) -> Option<Effect> {
-        let done = Vec::from_iter(std::iter::from_fn(|| self.jobs.pop_front_if(|job| job.done_at <= now)));
+        let done: Vec<_> = std::iter::from_fn(|| self.jobs.pop_front_if(|job| job.done_at <= now)).collect();
         for jobs in done.chunk_by(|job, next| (job.partition, job.outcome) == (next.partition, next.outcome))
         {
-            let (log, outcome) = (&self.polled[jobs[0].partition].log, jobs[0].outcome);
+            let log = &self.polled[jobs[0].partition].log;
+            let outcome = jobs[0].outcome;
             let records = jobs.iter().map(|job| job.record).collect();
             out.history.push(HistoryEvent::Share(ShareMemberEvent::Processed {
                 log: log.clone(),

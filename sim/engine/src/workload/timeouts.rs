@@ -12,11 +12,13 @@ pub fn consumer_misconfiguration(
     reader: HostId,
     config: &ConsumerConfig,
 ) -> Option<Misconfiguration> {
-    let (timeout, wait) = (config.response_timeout(), config.fetch_max_wait);
+    let timeout = config.response_timeout();
+    let wait = config.fetch_max_wait;
     let name = if config.socket_timeout.is_some() { "socket.timeout.ms" } else { "request.timeout.ms" };
     let round_trip = min_latency(plan, reader, &plan.brokers()) * 2;
     if timeout <= round_trip {
-        let (timeout, round_trip) = (timeout.as_millis(), round_trip.as_millis());
+        let timeout = timeout.as_millis();
+        let round_trip = round_trip.as_millis();
         let reason = format!("{name}={timeout} expires before a response can arrive ({round_trip} ms)");
         let sufficient = 2 * (round_trip + wait.as_millis());
         return Some(Misconfiguration::of_client(reason, name, sufficient));
@@ -25,7 +27,8 @@ pub fn consumer_misconfiguration(
     if config.fetch_timeout() > wait || config.fetch_min_bytes <= 1 {
         return None;
     }
-    let (timeout, wait) = (timeout.as_millis(), wait.as_millis());
+    let timeout = timeout.as_millis();
+    let wait = wait.as_millis();
     let reason = format!("fetch.max.wait.ms={wait} is not below request.timeout.ms={timeout}");
     Some(Misconfiguration::of_client(reason, "fetch.max.wait.ms", timeout / 4))
 }

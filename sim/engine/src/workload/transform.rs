@@ -164,7 +164,8 @@ impl TransformMachine {
                     true
                 }
                 Some(TransactionStage::Fenced) if !self.load.member.library.is_java() => {
-                    let (error, detail) = (self.producer.fatal_error(), Some(FATAL));
+                    let error = self.producer.fatal_error();
+                    let detail = Some(FATAL);
                     out.effects.push(Effect::Halt { reason: ExitReason::Client { error, detail } });
                     false
                 }
@@ -188,7 +189,8 @@ impl TransformMachine {
     }
 
     fn discard_work(&mut self) {
-        (self.work, self.must_rewind) = (None, true);
+        self.work = None;
+        self.must_rewind = true;
     }
 
     /// Polls, and begins a transaction if there is something to do.
@@ -213,7 +215,8 @@ impl TransformMachine {
 
     /// Decides when each record of a poll is finished. `events` are those of the poll.
     fn schedule(&mut self, polled: Vec<Polled>, events: &[HistoryEvent], now: Instant) -> Work {
-        let (load, work) = (&self.load, self.load.processing.as_ref());
+        let load = &self.load;
+        let work = self.load.processing.as_ref();
         let poll_us = work.map_or(0, |work| sample(&work.time, &mut self.rng));
         let record_us = work.and_then(|work| work.per_record).map_or(0, |time| time.0);
         let slow =
@@ -222,7 +225,8 @@ impl TransformMachine {
             slow.map(|(producer, n, time)| (Value::new(producer * Value::INCARNATIONS, n), time.0));
         let poison = work.and_then(|work| work.poison);
         let records: Vec<_> = events.iter().flat_map(records_of).collect();
-        let (count, mut extra_us) = (records.len() as u64, 0u64);
+        let count = records.len() as u64;
+        let mut extra_us = 0u64;
         let inputs = (1..).zip(records).map(|(done, (partition, offset, value))| {
             let slow_us = slow.take_if(|(id, _)| *id == value).map_or(0, |(_, time)| time);
             extra_us = extra_us.saturating_add(record_us).saturating_add(slow_us);
@@ -253,7 +257,8 @@ impl TransformMachine {
             work.inputs.front().filter(|(done_at, ..)| *done_at <= now)
         {
             if let Some(reaction) = *failure {
-                let (partition, offset) = (partition.clone(), *offset);
+                let partition = partition.clone();
+                let offset = *offset;
                 out.history.push(HistoryEvent::ProcessingFailed {
                     partition: partition.clone(),
                     offset,
@@ -285,7 +290,8 @@ impl TransformMachine {
                 self.producer.pump(now, out);
                 return false;
             }
-            let (from, offset) = (partition.clone(), *offset);
+            let from = partition.clone();
+            let offset = *offset;
             out.history.push(HistoryEvent::Derived { value: id, from, offset });
             self.count += 1;
             work.inputs.pop_front();

@@ -198,7 +198,8 @@ impl Core {
     /// Starts the next incarnation of a machine.
     fn start_incarnation(&mut self, host: u32) {
         let slot = &mut self.hosts[host as usize];
-        (slot.state, slot.runs_at) = (HostState::Up, None);
+        slot.state = HostState::Up;
+        slot.runs_at = None;
         slot.incarnation = slot.boots;
         slot.boots += 1;
         let incarnation = slot.incarnation;
@@ -241,7 +242,8 @@ impl Core {
             StopKind::Panic { message } => tracing::error!("{} ends: {message}", slot.name),
             _ => {}
         }
-        (slot.state, slot.runs_at) = (HostState::Down, None);
+        slot.state = HostState::Down;
+        slot.runs_at = None;
         slot.is_powered = termination != Termination::PowerLoss;
         slot.mailbox.clear();
         slot.timer = Default::default();

@@ -98,7 +98,9 @@ const NORMAL: [(u64, i64); 18] = [
 const NORMAL_P99: i128 = 232_635;
 /// 2^(1/2), 2^(1/4), 2^(1/8), …, in 1/2^60.
 const ROOTS_OF_TWO: [u128; 32] = {
-    let (mut roots, mut root, mut at) = ([0; 32], 2 << 60, 0);
+    let mut roots = [0; 32];
+    let mut root = 2 << 60;
+    let mut at = 0;
     while at < roots.len() {
         root = u128::isqrt(root << 60);
         roots[at] = root;
@@ -128,8 +130,10 @@ impl Sampler {
             Sampler::Quantiles(knots) => {
                 let p = u64::from(rng.next_u32());
                 let right = knots.partition_point(|&(at, _)| at <= p).clamp(1, knots.len() - 1);
-                let ((p0, v0), (p1, v1)) = (knots[right - 1], knots[right]);
-                let (rise, width) = (v1.saturating_sub(v0), p1 - p0);
+                let (p0, v0) = knots[right - 1];
+                let (p1, v1) = knots[right];
+                let rise = v1.saturating_sub(v0);
+                let width = p1 - p0;
                 // Probabilities have 32 bits, so neither product overflows.
                 v0 + rise / width * (p - p0) + rise % width * (p - p0) / width
             }
@@ -180,7 +184,8 @@ fn log2_q32(x: u64) -> u64 {
 
 /// x * 2^(exponent / 2^32), by the roots of two; saturates.
 fn times_power_of_two(x: u64, exponent_q32: i64) -> u64 {
-    let (whole, fraction) = (exponent_q32 >> 32, (exponent_q32 & 0xffff_ffff) as u64);
+    let whole = exponent_q32 >> 32;
+    let fraction = (exponent_q32 & 0xffff_ffff) as u64;
     let mut product: u128 = 1 << 60;
     for (bit, root) in (0..32).rev().zip(ROOTS_OF_TWO) {
         if fraction >> bit & 1 == 1 {

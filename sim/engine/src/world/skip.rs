@@ -164,7 +164,8 @@ impl Core {
     /// Makes the producers hold their records for the next interval, if the load is steady. While they do, it must be called
     /// after every step, to let them send at once if anything happens.
     pub(crate) fn batch_records(&mut self, observer: &mut dyn Observer) {
-        let (now, window) = (Instant(self.now), observer.skip_window());
+        let now = Instant(self.now);
+        let window = observer.skip_window();
         if let Some((held_in, until)) = self.skipper.held.take() {
             if now < until && window == Some(held_in) {
                 self.skipper.held = Some((held_in, until));
@@ -191,7 +192,8 @@ impl Core {
             && until >= now + BATCHING_INTERVAL
             && self.hold_records(until, window, &leaders)
         {
-            (self.skipper.held, self.skipper.next_batching) = (Some((window, until)), now);
+            self.skipper.held = Some((window, until));
+            self.skipper.next_batching = now;
         }
     }
 

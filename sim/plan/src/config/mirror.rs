@@ -164,9 +164,8 @@ pub struct ShorterRetention {
 impl ShorterRetention {
     /// Compares the effective configs of a topic and of its copy.
     pub fn of(source: &TopicConfig, copy: &TopicConfig) -> Option<ShorterRetention> {
-        let limits = |topic: &TopicConfig| match topic.cleanup_policy.deletes {
-            true => [topic.retention_ms, topic.retention_bytes],
-            false => [-1, -1],
+        let limits = |topic: &TopicConfig| {
+            if topic.cleanup_policy.deletes { [topic.retention_ms, topic.retention_bytes] } else { [-1, -1] }
         };
         let pairs = limits(source).into_iter().zip(limits(copy));
         let all = ["retention.ms", "retention.bytes"].into_iter().zip(pairs);

@@ -46,7 +46,8 @@ impl InFlightRecords {
     fn remove_range(&mut self, ids: Range<u64>, completed: &mut dyn FnMut(Instant, u64)) {
         let mut index = self.sent.partition_point(|sent| sent.ids.end <= ids.start);
         while let Some(sent) = self.sent.get_mut(index).filter(|sent| sent.ids.start < ids.end) {
-            let (from, to) = (sent.ids.start.max(ids.start), sent.ids.end.min(ids.end));
+            let from = sent.ids.start.max(ids.start);
+            let to = sent.ids.end.min(ids.end);
             let earlier = Sent { ids: sent.ids.start..from, at: sent.at };
             sent.ids.start = to;
             if from < to {
@@ -81,7 +82,7 @@ mod tests {
 
     fn remove(in_flight: &mut InFlightRecords, ids: &[u64]) -> Vec<(u64, u64)> {
         let mut completed = Vec::new();
-        in_flight.remove(&Vec::from_iter(ids.iter().copied().map(Value)), &mut |at, count| {
+        in_flight.remove(&ids.iter().copied().map(Value).collect::<Vec<_>>(), &mut |at, count| {
             completed.push((at.0, count))
         });
         completed
@@ -110,6 +111,6 @@ mod tests {
         in_flight.insert(ValueRange { first: Value(6), last: Value(8) }, Instant(20));
         assert_eq!(remove(&mut in_flight, &[2, 3]), [(10, 2)]);
         assert_eq!(remove(&mut in_flight, &[3, 4, 5, 6, 8]), [(10, 2), (20, 1), (20, 1)]);
-        assert_eq!(Vec::from_iter(in_flight.values()), [0, 1, 7].map(Value));
+        assert_eq!(in_flight.values().collect::<Vec<_>>(), [0, 1, 7].map(Value));
     }
 }

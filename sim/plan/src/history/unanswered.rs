@@ -25,8 +25,13 @@ impl UnansweredRequest {
         match self.api_key {
             None => "socket.connection.setup.timeout.ms",
             Some(ApiKey::JoinGroup) => "max.poll.interval.ms",
-            _ if self.is_librdkafka => "socket.timeout.ms",
-            _ => "request.timeout.ms",
+            _ => {
+                if self.is_librdkafka {
+                    "socket.timeout.ms"
+                } else {
+                    "request.timeout.ms"
+                }
+            }
         }
     }
 }

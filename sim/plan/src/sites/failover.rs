@@ -27,7 +27,8 @@ pub(super) fn add_moved_clients(
     sites: &Sites,
     scenario: &Scenario,
 ) -> Result<(), PlanError> {
-    let (cluster, next_number) = (plans.len() - 1, next_writer(plans));
+    let cluster = plans.len() - 1;
+    let next_number = next_writer(plans);
     let refusal = if cluster == 0 { None } else { home.why_groups_cannot_move(&plans[cluster]) };
     let mut moves_producers = cluster > 0 && sites.accepts_clients(cluster);
     let mut moves_groups = moves_producers
@@ -132,7 +133,8 @@ impl NewCluster<'_> {
 
     fn add_producers(&mut self) -> Result<(), PlanError> {
         for original in self.home.producers.iter().filter(|producer| producer.records.is_none()) {
-            let (host, config) = (self.successor(original.host), without_bootstrap_list(&original.config)?);
+            let host = self.successor(original.host);
+            let config = without_bootstrap_list(&original.config)?;
             let mut producer =
                 PlannedProducer { host, number: self.take_number(), config, ..original.clone() };
             if let Some(transactions) = &mut producer.transactions {
@@ -148,7 +150,8 @@ impl NewCluster<'_> {
     fn add_members(&mut self) -> Result<(), PlanError> {
         let home = self.home;
         for original in home.members.iter().filter(|member| !home.standby.contains(&member.host)) {
-            let (host, config) = (self.successor(original.host), without_bootstrap_list(&original.config)?);
+            let host = self.successor(original.host);
+            let config = without_bootstrap_list(&original.config)?;
             let mut member = PlannedMember { host, config, pattern: None, ..original.clone() };
             match &mut member.stream {
                 Some(stream) => self.deploy(original, stream, host)?,
@@ -161,7 +164,8 @@ impl NewCluster<'_> {
             self.plan.members.push(member);
         }
         for (thread, process) in &home.threads {
-            let (thread, process) = (self.successor(*thread), self.successor(*process));
+            let thread = self.successor(*thread);
+            let process = self.successor(*process);
             self.plan.threads.insert(thread, process);
         }
         for original in &home.pull_clients {
@@ -203,7 +207,8 @@ impl NewCluster<'_> {
                 ("metadata.max.age.ms", "10000"),
             ];
             let config = parse_configs(&name, owned(&config))?;
-            let (host, topic) = (push_client(&mut self.plan.hosts, name), topic.to_owned());
+            let host = push_client(&mut self.plan.hosts, name);
+            let topic = topic.to_owned();
             self.plan.consumers.push(PlannedConsumer {
                 host,
                 topic,
@@ -225,8 +230,8 @@ impl NewCluster<'_> {
                 self.create_topic(topic);
             }
             for original in group.members.iter().filter(|member| !home.standby.contains(&member.host)) {
-                let (host, config) =
-                    (self.successor(original.host), without_bootstrap_list(&original.config)?);
+                let host = self.successor(original.host);
+                let config = without_bootstrap_list(&original.config)?;
                 let topics = self.with_copies(&original.topics);
                 let own = self.plan.share_groups.entry(id.clone()).or_default();
                 own.config.clone_from(&group.config);
@@ -238,7 +243,9 @@ impl NewCluster<'_> {
 
     /// Adds the topics of a subscription, and returns them with their copies.
     fn with_copies(&mut self, topics: &[String]) -> Vec<String> {
-        let (sites, cluster, mut all) = (self.sites, self.cluster, topics.to_vec());
+        let sites = self.sites;
+        let cluster = self.cluster;
+        let mut all = topics.to_vec();
         for topic in topics {
             self.add_topic(topic);
             let flows =

@@ -20,7 +20,7 @@ fn state(batch: &StateBatch) -> String {
 /// Joins the first few items.
 fn list(items: impl Iterator<Item = String>) -> String {
     const SHOWN: usize = 4;
-    let all = Vec::from_iter(items);
+    let all: Vec<_> = items.into_iter().collect();
     let more = if all.len() > SHOWN { format!(" and {} more", all.len() - SHOWN) } else { String::new() };
     all[..all.len().min(SHOWN)].join(", ") + &more
 }

@@ -9,7 +9,7 @@ use broker::tiered::{RemoteSegment, SegmentState, StoreOperation, TieredChange, 
 pub fn describe_tiered(TieredEvent { log, change }: &TieredEvent) -> String {
     let span = |offsets: &Range<Offset>| format!("{}-{} of {log}", offsets.start, offsets.end - 1);
     let name = |segment: &RemoteSegment| {
-        let epochs = Vec::from_iter(segment.epochs.iter().map(|(epoch, _)| epoch.to_string()));
+        let epochs: Vec<_> = segment.epochs.iter().map(|(epoch, _)| epoch.to_string()).collect();
         format!("segment {} (epoch {})", span(&segment.offsets), epochs.join(", "))
     };
     match change {

@@ -96,9 +96,9 @@ pub trait Consumer<C: ConsumerContext = DefaultConsumerContext> {
 
     /// Commits the stored offsets.
     fn commit_consumer_state(&self, _mode: CommitMode) -> KafkaResult<()> {
-        self.base()
-            .member
-            .call(|member, now, out| member.commit(Vec::from_iter(member.stored.clone()), now, out));
+        self.base().member.call(|member, now, out| {
+            member.commit(member.stored.clone().into_iter().collect::<Vec<_>>(), now, out)
+        });
         Ok(())
     }
 
@@ -122,9 +122,10 @@ pub trait Consumer<C: ConsumerContext = DefaultConsumerContext> {
     /// Stores these offsets for the next commit. Fails with `enable.auto.offset.store=true`, or if none of
     /// the partitions is assigned.
     fn store_offsets(&self, offsets: &TopicPartitionList) -> KafkaResult<()> {
-        match self.base().member.call(|member, _, _| member.stores_deliveries) {
-            true => Err(KafkaError::StoreOffset(Code::InvalidArgument)),
-            false => self.base().store(offsets.positions()),
+        if self.base().member.call(|member, _, _| member.stores_deliveries) {
+            Err(KafkaError::StoreOffset(Code::InvalidArgument))
+        } else {
+            self.base().store(offsets.positions())
         }
     }
 
@@ -250,7 +251,8 @@ impl<C: ConsumerContext> Consumer<C> for StreamConsumer<C> {
 
 impl<C: ConsumerContext> Drop for StreamConsumer<C> {
     fn drop(&mut self) {
-        let assigned = self.0.member.call(|member, _, _| Vec::from_iter(member.assigned.clone()));
+        let assigned =
+            self.0.member.call(|member, _, _| member.assigned.clone().into_iter().collect::<Vec<_>>());
         if !assigned.is_empty() && !self.0.member.is_killed() && !std::thread::panicking() {
             self.0.revoke(&assigned);
         }

@@ -107,17 +107,26 @@ impl Member {
     pub fn subscribe(&mut self, topics: &[&str], now: Instant, out: &mut Outputs) -> KafkaResult<()> {
         let problem = match topics {
             [] => "the list of topics is empty",
-            _ if !self.identity.topics.is_empty() => "a change of the subscription is not simulated",
-            _ if topics.iter().any(|topic| topic.starts_with('^')) => "patterns are not simulated",
             _ => {
-                self.identity.topics =
-                    BTreeSet::from_iter(topics).into_iter().map(|topic| Arc::from(*topic)).collect();
-                let (identity, config) = (self.identity.clone(), self.config.clone());
-                let mut group = GroupConsumer::new(identity, config, &self.bootstrap, self.seed);
-                group.set_timing(self.timing);
-                self.group = Some(group);
-                self.with_group(out, |group, out| group.pump(now, out));
-                return Ok(());
+                if !self.identity.topics.is_empty() {
+                    "a change of the subscription is not simulated"
+                } else if topics.iter().any(|topic| topic.starts_with('^')) {
+                    "patterns are not simulated"
+                } else {
+                    self.identity.topics = topics
+                        .iter()
+                        .collect::<BTreeSet<_>>()
+                        .into_iter()
+                        .map(|topic| Arc::from(*topic))
+                        .collect();
+                    let identity = self.identity.clone();
+                    let config = self.config.clone();
+                    let mut group = GroupConsumer::new(identity, config, &self.bootstrap, self.seed);
+                    group.set_timing(self.timing);
+                    self.group = Some(group);
+                    self.with_group(out, |group, out| group.pump(now, out));
+                    return Ok(());
+                }
             }
         };
         Err(KafkaError::Subscription(problem.to_owned()))
@@ -179,12 +188,13 @@ impl Member {
             (decode(&polled, &out.history), group.readable_partitions())
         })?;
         self.records.extend(records);
-        let revoked =
-            Vec::from_iter(self.assigned.iter().filter(|partition| !owned.contains(partition)).cloned());
+        let revoked: Vec<_> =
+            self.assigned.iter().filter(|partition| !owned.contains(partition)).cloned().collect();
         if !revoked.is_empty() {
             return Some(Event::Revoke(revoked));
         }
-        let added = Vec::from_iter(owned.into_iter().filter(|partition| !self.assigned.contains(partition)));
+        let added: Vec<_> =
+            owned.into_iter().filter(|partition| !self.assigned.contains(partition)).collect();
         let is_assigned = std::mem::take(&mut self.has_new_assignment) || !added.is_empty();
         if is_assigned { Some(Event::Assign(added)) } else { self.events.pop_front() }
     }
@@ -197,7 +207,8 @@ impl Member {
         let index = self.next_record()?;
         self.group.as_mut()?.begin_processing(now);
         let message = self.records.remove(index)?;
-        let (partition, next) = (message.record.place.clone(), message.offset() + 1);
+        let partition = message.record.place.clone();
+        let next = message.offset() + 1;
         if self.stores_deliveries {
             self.store(partition.clone(), (next, message.leader_epoch));
         }
@@ -234,8 +245,11 @@ impl Member {
     /// Begins a commit. Its result becomes an event, and the value of [`Member::commit_result`].
     pub fn commit(&mut self, positions: Vec<(TopicPartition, Position)>, now: Instant, out: &mut Outputs) {
         self.commit_error = None;
+        if positions.is_empty() {
+            self.fail_commit(Code::NoOffset);
+            return;
+        }
         match self.why_unable_to_commit() {
-            _ if positions.is_empty() => self.fail_commit(Code::NoOffset),
             Some(code) => self.fail_commit(code),
             None => _ = self.with_group(out, |group, out| group.commit_unchecked(positions, now, out)),
         }
@@ -302,7 +316,8 @@ impl Member {
     }
 
     pub fn metadata(&mut self) -> GroupMetadata {
-        let (group, instance_id) = (self.identity.group.clone(), self.identity.instance_id.clone());
+        let group = self.identity.group.clone();
+        let instance_id = self.identity.instance_id.clone();
         let unjoined = GroupMetadata { group, generation: -1, member_id: "".into(), instance_id };
         self.group.as_mut().map_or(unjoined, GroupConsumer::metadata)
     }
@@ -362,12 +377,15 @@ fn message(partition: &TopicPartition, batch: &Batch, record: &Record<'_>) -> Bo
     let headers = record.headers.iter().fold(None, |all: Option<OwnedHeaders>, (key, value)| {
         Some(all.unwrap_or_default().insert(Header { key: &String::from_utf8_lossy(key), value: *value }))
     });
-    let timestamp = match batch.header.is_log_append_time() {
-        true => Timestamp::LogAppendTime(batch.header.max_timestamp),
-        false => Timestamp::CreateTime(record.timestamp),
+    let timestamp = if batch.header.is_log_append_time() {
+        Timestamp::LogAppendTime(batch.header.max_timestamp)
+    } else {
+        Timestamp::CreateTime(record.timestamp)
     };
-    let (payload, key) = (record.value.map(<[u8]>::to_vec), record.key.map(<[u8]>::to_vec));
-    let (topic, number) = (partition.topic.to_string(), partition.partition);
+    let payload = record.value.map(<[u8]>::to_vec);
+    let key = record.key.map(<[u8]>::to_vec);
+    let topic = partition.topic.to_string();
+    let number = partition.partition;
     let record = OwnedMessage::new(payload, key, topic, timestamp, number, record.offset, headers);
     BorrowedMessage { record, leader_epoch: batch.header.leader_epoch, consumer: PhantomData }
 }

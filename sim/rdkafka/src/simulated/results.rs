@@ -25,7 +25,8 @@ pub(crate) struct ResultReporter {
 }
 
 fn content(message: &OwnedMessage) -> RecordContent {
-    let (key, value) = (message.key().map(Vec::from), message.payload().map(Vec::from));
+    let key = message.key().map(Vec::from);
+    let value = message.payload().map(Vec::from);
     RecordContent { topic: message.place.topic.clone(), key, value }
 }
 

@@ -86,12 +86,20 @@ impl Sender {
     pub fn refusal(&self, message: &OwnedMessage) -> Option<Code> {
         let size = message.key().map_or(0, <[u8]>::len) + message.payload().map_or(0, <[u8]>::len);
         let is_full = (1..=self.pending.len()).contains(&(self.config.queue_max_messages as usize));
+        if self.fatal.is_some() {
+            return Some(Code::Fatal);
+        }
         match self.producer.transaction() {
-            _ if self.fatal.is_some() => Some(Code::Fatal),
             Some(stage) if stage != Stage::Open || self.ending.is_some() => Some(Code::State),
-            _ if size > self.config.max_request_size as usize => Some(Code::MessageSizeTooLarge),
-            _ if is_full || self.producer.check_queue().is_err() => Some(Code::QueueFull),
-            _ => None,
+            _ => {
+                if size > self.config.max_request_size as usize {
+                    Some(Code::MessageSizeTooLarge)
+                } else if is_full || self.producer.check_queue().is_err() {
+                    Some(Code::QueueFull)
+                } else {
+                    None
+                }
+            }
         }
     }
 
@@ -109,7 +117,8 @@ impl Sender {
         now: Instant,
         out: &mut Outputs,
     ) -> oneshot::Receiver<OwnedDeliveryResult> {
-        let ((result, receiver), id) = (oneshot::channel(), Value(self.next_id));
+        let (result, receiver) = oneshot::channel();
+        let id = Value(self.next_id);
         self.next_id += 1;
         if let Some(reporter) = &mut self.reporter {
             reporter.on_queued(&message);
@@ -136,9 +145,10 @@ impl Sender {
         for (id, sent_at) in std::mem::take(&mut self.unpartitioned) {
             let Some((message, _)) = self.pending.get(&id) else { continue };
             let topic = message.place.topic.clone();
-            let result = match unknown.contains(&topic) {
-                true => Err(None),
-                false => append(&mut self.producer, id, message, now, out),
+            let result = if unknown.contains(&topic) {
+                Err(None)
+            } else {
+                append(&mut self.producer, id, message, now, out)
             };
             match result {
                 Ok(()) => {}
@@ -156,10 +166,12 @@ impl Sender {
 
     /// Returns when and how a record fails if its topic stays unknown.
     fn expiry(&self, sent_at: Instant) -> (Instant, Code) {
-        let (delivery, propagation) = (self.config.delivery_timeout, self.config.metadata_propagation_max);
-        match self.producer.knows_brokers() && propagation < delivery {
-            true => (sent_at + propagation, Code::UnknownTopicOrPartition),
-            false => (sent_at + delivery, Code::MessageTimedOut),
+        let delivery = self.config.delivery_timeout;
+        let propagation = self.config.metadata_propagation_max;
+        if self.producer.knows_brokers() && propagation < delivery {
+            (sent_at + propagation, Code::UnknownTopicOrPartition)
+        } else {
+            (sent_at + delivery, Code::MessageTimedOut)
         }
     }
 
@@ -258,7 +270,8 @@ impl Sender {
     pub fn begin_transaction(&mut self, out: &mut Outputs) -> KafkaResult<()> {
         match self.stage()? {
             Stage::Ready => {
-                (self.ending, self.transaction_error) = (None, None);
+                self.ending = None;
+                self.transaction_error = None;
                 self.producer.begin(out);
                 Ok(())
             }
@@ -327,7 +340,7 @@ fn append(
         return Err(Some(Code::UnknownPartition));
     }
     let headers = message.headers().into_iter().flat_map(|all| all.iter());
-    let headers = Vec::from_iter(headers.map(|header| (header.key.as_bytes(), header.value)));
+    let headers: Vec<_> = headers.map(|header| (header.key.as_bytes(), header.value)).collect();
     let timestamp_ms = message.timestamp().to_millis().unwrap_or(now.as_unix_ms());
     let record =
         NewRecord { id, timestamp_ms, key: message.key(), value: message.payload(), headers: Some(&headers) };

@@ -141,7 +141,8 @@ impl ClusterSet {
                     return self.failovers.push_front(procedure);
                 }
             }
-            let ((fault, n), recorder) = (procedure.fault, &mut self.cluster(0).recorder);
+            let (fault, n) = procedure.fault;
+            let recorder = &mut self.cluster(0).recorder;
             recorder.event(
                 world.now(),
                 Some(recorder.plan.setup),
@@ -157,9 +158,8 @@ impl ClusterSet {
             let other = if *kind == Kind::Producers { MovedClients::Groups } else { MovedClients::Producers };
             action.clients != other && self.clients.0[*kind as usize].0 != to
         };
-        let steps = Vec::from_iter(
-            if action.planned { PLANNED } else { UNPLANNED }.iter().copied().rev().filter(moves),
-        );
+        let steps: Vec<_> =
+            if action.planned { PLANNED } else { UNPLANNED }.iter().copied().rev().filter(moves).collect();
         let (first, _) = steps.last().ok_or_else(|| format!("the clients already use {}", action.to))?;
         if self.model.is_lost(to) {
             return Err(format!("the site {} is lost", action.to));
@@ -207,7 +207,8 @@ impl ClusterSet {
     }
 
     fn start_clients(&mut self, kind: Kind, to: usize, world: &mut dyn Control) {
-        let (mut hosts, now) = (kind.hosts(&self.model.plans[to], true), world.now());
+        let mut hosts = kind.hosts(&self.model.plans[to], true);
+        let now = world.now();
         match kind {
             Kind::Producers => {
                 self.model.start_producers(now);
@@ -218,7 +219,7 @@ impl ClusterSet {
             Kind::Groups => {
                 self.model.start_groups(to, now);
                 let from = self.clients.0[kind as usize].0;
-                for group in Vec::from_iter(self.model.groups.keys().map(ToString::to_string)) {
+                for group in self.model.groups.keys().map(ToString::to_string).collect::<Vec<_>>() {
                     let moved = WorldEvent::GroupMoved { group: group.clone() };
                     self.cluster(from).recorder.event(now, None, EventData::World(moved));
                     if !self.model.is_lost(to) {

@@ -68,7 +68,9 @@ impl ClusterSet {
         let plan = first.plan.clone();
         let others =
             (1..).zip(&sites.others).map(|(index, other)| recorder_of(index, plan.with_run_settings(other)));
-        let (mut clusters, mut cluster_of, mut configs) = (Vec::new(), Vec::new(), Vec::new());
+        let mut clusters = Vec::new();
+        let mut cluster_of = Vec::new();
+        let mut configs = Vec::new();
         for mut recorder in std::iter::once(first).chain(others) {
             let own = &recorder.plan;
             cluster_of.resize(own.hosts.len() - own.multi_cluster.hosts_after as usize, clusters.len());

@@ -25,17 +25,18 @@ impl ClusterSet {
     ) -> (RunOutcome, Vec<EventLine>) {
         self.cluster(0).recorder.stopped_early =
             self.clusters.iter().any(|cluster| cluster.recorder.stopped_early);
-        let (stopped_early, mut disks) =
-            (self.clusters[0].recorder.stopped_early, std::mem::take(&mut end.disks).into_iter());
-        let (mut finals, mut all) = (Vec::new(), Vec::new());
+        let stopped_early = self.clusters[0].recorder.stopped_early;
+        let mut disks = std::mem::take(&mut end.disks).into_iter();
+        let mut finals = Vec::new();
+        let mut all = Vec::new();
         for (Cluster { mut recorder, .. }, site) in self.clusters.into_iter().zip(&self.model.sites.all) {
             recorder.stopped_early = stopped_early;
             recorder.check_pending();
             let own = recorder.plan.hosts().filter(|(host, _)| !recorder.plan.is_foreign(*host)).count();
             let mut data = FinalData::read(&recorder, disks.by_ref().take(own).collect());
             let own_logs = final_logs::of_own_clients(&recorder.plan, &data.logs);
-            let (logs, lacks_broker) =
-                (std::mem::replace(&mut data.logs, own_logs), recorder.view.has_node_out_of_service());
+            let logs = std::mem::replace(&mut data.logs, own_logs);
+            let lacks_broker = recorder.view.has_node_out_of_service();
             let digests = std::mem::take(&mut data.digests);
             finals.push(FinalCluster {
                 logs,
@@ -111,14 +112,15 @@ pub(crate) fn merge(outcome: &mut RunOutcome) {
             merge_finding(finding, own.clone(), site);
         }
         results.coverage.add(&other.check_results.coverage);
-        outcome.warnings.extend(Vec::from_iter(
-            other.warnings.iter().filter(|own| !outcome.warnings.contains(own)).cloned(),
-        ));
+        outcome.warnings.extend(
+            other.warnings.iter().filter(|own| !outcome.warnings.contains(own)).cloned().collect::<Vec<_>>(),
+        );
         outcome.stats.add(&other.stats);
         outcome.skipped_faults += other.skipped_faults;
         outcome.unfired.extend_from_slice(&other.unfired);
         outcome.unsettled.extend(other.unsettled.iter().map(|reason| format!("on {}, {reason}", site.name)));
-        let (operations, own) = (&mut outcome.operations, other.operations.clone());
+        let operations = &mut outcome.operations;
+        let own = other.operations.clone();
         operations.exits.extend(own.exits);
         operations.cut_short.extend(own.cut_short);
         operations.pending.extend(own.pending);
@@ -158,7 +160,8 @@ fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
     let rank =
         |result| [Vacuous, Held, NotChecked, Harm, Violated].iter().position(|ranked| *ranked == result);
     if rank(own.result) > rank(finding.result) {
-        (finding.result, finding.count) = (own.result, 0);
+        finding.result = own.result;
+        finding.count = 0;
     }
     finding.count += if own.result == finding.result { own.count } else { 0 };
     finding.evaluations += own.evaluations;

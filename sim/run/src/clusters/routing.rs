@@ -71,7 +71,8 @@ impl Cluster {
         use Observation::*;
         match data {
             EventData::Node(DeadLettersAppended { log, .. }) => {
-                let (plan, topic) = (&self.recorder.plan, &*log.partition.topic);
+                let plan = &self.recorder.plan;
+                let topic = &*log.partition.topic;
                 plan.is_written_by_mirror(topic)
                     && plan.share_groups.values().all(|group| group.dead_letter_topic() != Some(topic))
             }

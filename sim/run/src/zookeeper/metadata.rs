@@ -97,8 +97,10 @@ fn configs(entity: &Entity, before: &EntityConfig, after: &EntityConfig) -> Vec<
 }
 
 fn election(before: Option<&PartitionState>, after: &PartitionState) -> Election {
+    if after.leader == NO_LEADER {
+        return Election::None;
+    }
     match before {
-        _ if after.leader == NO_LEADER => Election::None,
         Some(before) if before.leader == after.leader => Election::None,
         Some(before) if !before.isr.contains(&after.leader) => Election::Unclean,
         _ => Election::Clean,
@@ -191,7 +193,7 @@ impl Znodes<'_> {
                 let event = |number: &i32| {
                     let partition = TopicPartition::new(topic, *number);
                     let (data, stat) = self.tree.get(&znodes::partition_state(&partition))?;
-                    Some(self.partition(partition, &after, (znodes::decode(data)?, stat), Election::None))
+                    Some(self.partition(partition, &after, znodes::decode(data)?, stat, Election::None))
                 };
                 Some(moved.filter_map(event).collect())
             }
@@ -203,16 +205,18 @@ impl Znodes<'_> {
         partition: TopicPartition,
         change: &ZnodeChange,
     ) -> Option<Vec<MetadataEvent>> {
-        let (assignment, state) = (self.assignment(&partition.topic)?, decode(&change.after)?);
+        let assignment = self.assignment(&partition.topic)?;
+        let state = decode(&change.after)?;
         let election = election(decode(&change.before).as_ref(), &state);
-        Some(vec![self.partition(partition, &assignment, (state, &change.after.as_ref()?.1), election)])
+        Some(vec![self.partition(partition, &assignment, state, &change.after.as_ref()?.1, election)])
     }
 
     fn partition(
         &mut self,
         partition: TopicPartition,
         assignment: &TopicAssignment,
-        (state, stat): (PartitionState, &Stat),
+        state: PartitionState,
+        stat: &Stat,
         election: Election,
     ) -> MetadataEvent {
         let [replicas, adding, removing] = assignment.replicas(partition.partition);

@@ -25,7 +25,8 @@ struct ServerMachine(Server);
 
 impl Program for ServerProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
-        let (broker, mut cache) = (self.broker.clone(), metadata::Cache::default());
+        let broker = self.broker.clone();
+        let mut cache = metadata::Cache::default();
         let listener =
             Box::new(move |zxid: Zxid, changes: &[ZnodeChange], tree: &DataTree, out: &mut Effects| {
                 let records =

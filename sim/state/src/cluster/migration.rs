@@ -87,7 +87,8 @@ impl Migration {
     fn on_step(&mut self, step: MigrationStep) {
         match step {
             MigrationStep::Provision => {
-                (self.attempt, self.has_quorum) = (self.attempt + 1, true);
+                self.attempt += 1;
+                self.has_quorum = true;
                 (self.state, self.last, self.last_change, self.is_znode_deleted) = Default::default();
                 self.late_deletions.clear();
             }
@@ -99,7 +100,8 @@ impl Migration {
     fn on_zk_mode_event(&mut self, event: &ZkModeEvent) {
         match event {
             ZkModeEvent::Committed { zxid, write: ZnodeWrite::Migration(progress) } if *zxid > self.zxid => {
-                (self.zxid, self.has_znode) = (*zxid, progress.is_some());
+                self.zxid = *zxid;
+                self.has_znode = progress.is_some();
                 self.is_znode_deleted |= progress.is_none() && self.has_quorum && self.is_kraft_in_charge();
                 if let Some(progress) = progress {
                     self.written = Some(progress.kraft_metadata_offset).filter(|offset| *offset > 0);
@@ -108,16 +110,18 @@ impl Migration {
             ZkModeEvent::Committed { zxid, write: ZnodeWrite::KRaftController(epoch) }
                 if *zxid > self.zxid =>
             {
-                (self.zxid, self.is_claimed) = (*zxid, epoch.is_some());
+                self.zxid = *zxid;
+                self.is_claimed = epoch.is_some();
                 let breakdown = if self.is_claimed { self.on_claim() } else { self.on_release() };
                 self.breakdown = self.breakdown.or(breakdown);
             }
             ZkModeEvent::Migration(MigrationEvent::Failed(Failure::CopyNotRecorded))
                 if self.written.is_none() =>
             {
-                self.breakdown.get_or_insert(match self.is_znode_deleted {
-                    true => MigrationBreakdown::ZnodeDeleted,
-                    false => MigrationBreakdown::CopyNotRecorded,
+                self.breakdown.get_or_insert(if self.is_znode_deleted {
+                    MigrationBreakdown::ZnodeDeleted
+                } else {
+                    MigrationBreakdown::CopyNotRecorded
                 });
             }
             _ => {}
@@ -139,17 +143,21 @@ impl Migration {
             return None;
         }
         self.handovers += u32::from(self.is_kraft_in_charge());
-        match self.has_quorum {
-            true => Some(MigrationBreakdown::TwoControllers),
-            false if self.last_change > self.written => Some(MigrationBreakdown::ChangesDiscarded),
-            false => None,
+        if self.has_quorum {
+            Some(MigrationBreakdown::TwoControllers)
+        } else if self.last_change > self.written {
+            Some(MigrationBreakdown::ChangesDiscarded)
+        } else {
+            None
         }
     }
 
     /// Processes a record that ZooKeeper reports.
     pub(super) fn on_zookeeper_commit(&mut self, record: &MetadataEvent) -> Commit {
+        if self.is_kraft_in_charge() {
+            return Commit::Inactive;
+        }
         match record {
-            _ if self.is_kraft_in_charge() => return Commit::Inactive,
             MetadataEvent::TopicDeleted { topic_id, .. } if self.is_claimed => {
                 self.late_deletions.push(*topic_id)
             }

@@ -250,7 +250,8 @@ impl ClusterNodes {
             WorldEvent::Started { incarnation } => {
                 self.refused_logs.retain(|(other, _)| *other != host);
                 let host = &mut self.hosts[host.0 as usize];
-                (host.incarnation, host.needs_restart) = (Some(*incarnation), false);
+                host.incarnation = Some(*incarnation);
+                host.needs_restart = false;
                 HostState::Up
             }
             WorldEvent::Resumed => HostState::Up,
@@ -274,7 +275,8 @@ impl ClusterNodes {
         let own = &mut self.hosts[host.0 as usize];
         own.state = state;
         if state == HostState::Down {
-            (own.has_started, own.is_shutting_down) = (false, false);
+            own.has_started = false;
+            own.is_shutting_down = false;
             self.ensemble.on_host_down(host);
             self.kraft.depose(host);
             self.zookeeper.depose(host);
@@ -298,8 +300,10 @@ impl ClusterNodes {
                 self.plane_mut(quorum).brokers.insert(*broker, new);
             }
             MetadataEvent::BrokerUnregistered { broker } => {
-                self.plane_mut(quorum)
-                    .change(*broker, |state| (state.is_fenced, state.is_unregistered) = (true, true));
+                self.plane_mut(quorum).change(*broker, |state| {
+                    state.is_fenced = true;
+                    state.is_unregistered = true;
+                });
             }
             MetadataEvent::BrokerFenced { broker } => {
                 self.plane_mut(quorum).change(*broker, |state| state.is_fenced = true);

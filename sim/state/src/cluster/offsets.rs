@@ -43,11 +43,14 @@ impl ReplicaOffsets {
             Observation::Appended { batch, .. } => self.log_end = batch.last_offset + 1,
             Observation::Truncated { to, .. } => {
                 self.log_start = self.log_start.min(to);
-                (self.log_end, self.high_watermark) = (to, self.high_watermark.min(to))
+                self.log_end = to;
+                self.high_watermark = self.high_watermark.min(to);
             }
             Observation::LogStartAdvanced { to, .. } => self.log_start = to,
             Observation::HighWatermark { to, log_end, .. } => {
-                (self.high_watermark, self.log_end, self.committed) = (to, log_end, self.committed.max(to))
+                self.high_watermark = to;
+                self.log_end = log_end;
+                self.committed = self.committed.max(to);
             }
             Observation::Flushed { up_to, .. } => self.flushed = up_to,
             Observation::FirstUndecided { offset, .. } => self.first_unstable_offset = offset,

@@ -42,7 +42,9 @@ enum Content {
 impl AckedBatch {
     /// Returns the batch of an acknowledgement.
     pub(super) fn new(
-        (base, values, acks): (Offset, &[Value], Acks),
+        base: Offset,
+        values: &[Value],
+        acks: Acks,
         log: &LogModel,
         event: &TraceEvent,
         step: &ModelStep,
@@ -81,7 +83,8 @@ impl AckedBatch {
 
     /// Removes and returns the records from an offset on, which must be inside the batch.
     fn split_off(&mut self, at: Offset) -> AckedBatch {
-        let (mut before, mut after) = (Vec::new(), Vec::new());
+        let mut before = Vec::new();
+        let mut after = Vec::new();
         for (offset, ids) in self.runs() {
             let split = (ids.start + at - offset).clamp(ids.start, ids.end);
             before.push(ids.start..split);
@@ -90,7 +93,8 @@ impl AckedBatch {
         before.retain(|ids| !ids.is_empty());
         after.retain(|ids| !ids.is_empty());
         let rest = AckedBatch { offsets: at..self.offsets.end, ids: after, ..*self };
-        (self.offsets.end, self.ids) = (at, before);
+        self.offsets.end = at;
+        self.ids = before;
         // The log has no hash inside a batch.
         if let Content::Hash(_) = self.content {
             self.content = Content::Unknown;

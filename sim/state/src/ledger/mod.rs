@@ -101,7 +101,7 @@ impl Ledger {
         }
         let Some(index) = model.log_of(partition) else { return };
         let log = model.log(index);
-        let batch = AckedBatch::new((*base, values, *acks), log, event, step, model);
+        let batch = AckedBatch::new(*base, values, *acks, log, event, step, model);
         // After an unclean election a leader can write again at offsets that its predecessor had deleted.
         if batch.offsets.end <= log.start.min(log.committed.end()) && !log.is_forked_at(*base) {
             self.delete(index, vec![batch], step, model);
@@ -239,9 +239,10 @@ impl Model {
         self.count_sends(event);
         let mut ledger = std::mem::take(&mut self.ledger);
         if let Some(deletion) = &step.topic_deletion {
-            let logs = Vec::from_iter(
-                ledger.acked.extract_if(.., |log, _| deletion.includes(&self.log(*log).id.partition)),
-            );
+            let logs: Vec<_> = ledger
+                .acked
+                .extract_if(.., |log, _| deletion.includes(&self.log(*log).id.partition))
+                .collect();
             for (log, acked) in logs {
                 ledger.delete(log, acked.0.into_values().collect(), step, self);
             }

@@ -200,7 +200,7 @@ impl Reads {
         match data {
             HistoryEvent::Polled { partition, records, .. } => {
                 for offsets in offset_runs(records) {
-                    self.on_poll((host, reader, model.log_of(partition)?), offsets, event, model);
+                    self.on_poll(host, reader, model.log_of(partition)?, offsets, event, model);
                 }
             }
             HistoryEvent::Processed { partition, offsets: (from, to) } => {
@@ -219,7 +219,7 @@ impl Reads {
                 self.progress_mut(reader, model.index_of(log)?).done.insert_polled(records);
             }
             HistoryEvent::ProcessingFailed { partition, offset, reaction } => {
-                self.on_failure((host, reader, model.log_of(partition)?), *offset, *reaction, model)
+                self.on_failure(host, reader, model.log_of(partition)?, *offset, *reaction, model)
             }
             HistoryEvent::TransactionEnded { is_committed } => {
                 if *is_committed == Some(true) {
@@ -265,7 +265,9 @@ impl Reads {
 
     fn on_poll(
         &mut self,
-        (host, reader, log): (HostId, &LedgerReader, usize),
+        host: HostId,
+        reader: &LedgerReader,
+        log: usize,
         Range { start, end }: Range<Offset>,
         event: u64,
         model: &Model,
@@ -285,7 +287,9 @@ impl Reads {
 
     fn on_failure(
         &mut self,
-        (host, reader, log): (HostId, &LedgerReader, usize),
+        host: HostId,
+        reader: &LedgerReader,
+        log: usize,
         offset: Offset,
         reaction: OnFailure,
         model: &Model,
@@ -332,8 +336,9 @@ impl Reads {
     /// Adds what the external members of a group have committed, and what they have fetched or, if the
     /// application reports it, processed.
     fn add_external_members(&mut self, group: &str, log: usize, model: &Model) {
-        let (reads, id, partition) =
-            (&model.external().reads, Arc::from(group), &model.log(log).id.partition);
+        let reads = &model.external().reads;
+        let id = Arc::from(group);
+        let partition = &model.log(log).id.partition;
         let Some(external) = reads.groups.get(&(log, Arc::clone(&id))) else { return };
         let (passed, _) = reads.passed_by(log, external);
         let is_reporting = reads.reporting.contains(&(id, partition.topic.clone()));

@@ -21,7 +21,7 @@ const PRECEDENCE: [RecordOutcome; 6] = {
 impl Ledger {
     /// Enters the acknowledged records that the last leader of a log has, or had until it compacted them.
     pub(super) fn enter_remaining(&mut self, acked: &AckedBatches, log: &LogModel, model: &Model) {
-        let in_no_tier = RangeSet::from_iter(model.offsets_in_no_tier(log));
+        let in_no_tier: RangeSet = model.offsets_in_no_tier(log).into_iter().collect();
         for (base, ids) in acked.0.values().flat_map(|batch| batch.runs()) {
             let ids_at = |(from, to): (Offset, Offset)| ids.start + (from - base)..ids.start + (to - base);
             let end = base + (ids.end - ids.start);
@@ -61,7 +61,7 @@ impl Ledger {
                     claimed.remove_range(ids.start, ids.end);
                 }
             }
-            let own = Vec::from_iter(open.ranges().flat_map(|ids| claimed.overlaps(ids.start, ids.end)));
+            let own: Vec<_> = open.ranges().flat_map(|ids| claimed.overlaps(ids.start, ids.end)).collect();
             *totals.count_mut(outcome) = own.iter().map(|(from, to)| (to - from) as u64).sum();
             for &(from, to) in &own {
                 open.remove_range(from, to);

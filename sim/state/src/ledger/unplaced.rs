@@ -52,7 +52,8 @@ impl Unplaced {
     pub fn observe(&mut self, event: &TraceEvent, model: &Model) -> Option<()> {
         match &event.data {
             EventData::Client(HistoryEvent::Acked { partition, acks, base_offset: None, values, .. }) => {
-                let (log, acked) = (model.log_of(partition), (event.event, event.at));
+                let log = model.log_of(partition);
+                let acked = (event.event, event.at);
                 for ids in id_ranges(values) {
                     self.records.push(UnplacedRecords {
                         partition: partition.clone(),
@@ -70,7 +71,8 @@ impl Unplaced {
                 values,
                 ..
             }) => {
-                let (log, end) = (model.log_of(partition)?, base + values.len() as Offset);
+                let log = model.log_of(partition)?;
+                let end = base + values.len() as Offset;
                 self.identified.entry(log).or_default().insert_range(*base, end);
                 // A consumer can receive records just before their producer has the response.
                 let delivered = self.delivered.get_mut(&log)?;
@@ -85,7 +87,9 @@ impl Unplaced {
                 for run in records
                     .chunk_by(|record, next| (record.0 + 1, record.1.0.wrapping_add(1)) == (next.0, next.1.0))
                 {
-                    let (offset, id, count) = (run[0].0, run[0].1.0 as i64, run.len() as i64);
+                    let offset = run[0].0;
+                    let id = run[0].1.0 as i64;
+                    let count = run.len() as i64;
                     if !identified.covers(offset, offset + count) {
                         identified.insert_range(offset, offset + count);
                         self.delivered.entry(log).or_default().push((offset, id..id.saturating_add(count)));
@@ -150,9 +154,8 @@ impl Ledger {
         self.in_log.extend(kept.ranges());
         found.extend(kept.ranges());
         found.extend(end.logs.values().flat_map(|log| log.runs(0..Offset::MAX)).map(|(_, ids)| ids));
-        let is_uncertain = Vec::from_iter(
-            model.all_logs().map(|(index, log)| unplaced.has_removed_unidentified(index, log)),
-        );
+        let is_uncertain: Vec<_> =
+            model.all_logs().map(|(index, log)| unplaced.has_removed_unidentified(index, log)).collect();
         for records in &unplaced.records {
             let log = records.log.or(model.log_of(&records.partition));
             // A producer drops the offset from the response of a topic that it knows to be deleted.

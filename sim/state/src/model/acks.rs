@@ -63,10 +63,12 @@ impl LogModel {
     pub fn acked_records(&self) -> impl Iterator<Item = (Offset, Value)> {
         let kept = self.acked.batches.iter().filter(|batch| {
             let end = batch.end();
-            match end <= self.committed.end() {
-                true if self.committed.is_anchored() => self.committed.has_hash_at(end, batch.hash),
-                true => !self.is_overwritten(batch),
-                false => self.is_deleted && !self.is_overwritten(batch),
+            if (end > self.committed.end()) {
+                self.is_deleted && !self.is_overwritten(batch)
+            } else if self.committed.is_anchored() {
+                self.committed.has_hash_at(end, batch.hash)
+            } else {
+                !self.is_overwritten(batch)
             }
         });
         kept.flat_map(|batch| (batch.base..).zip(batch.values.iter().copied()))

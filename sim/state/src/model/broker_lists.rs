@@ -52,7 +52,7 @@ impl BrokerList {
         let reason = match self {
             BrokerList::Bootstrap => {
                 let listed = model.config().bootstrap_lists.get(&client).into_iter().flatten();
-                let names = Vec::from_iter(listed.map(|broker| model.name(*broker).to_string()));
+                let names: Vec<_> = listed.map(|broker| model.name(*broker).to_string()).collect();
                 format!("its bootstrap.servers lists only {}", names.join(", "))
             }
             BrokerList::Known => {

@@ -155,7 +155,8 @@ impl HashChain {
             let span = last.span.saturating_add(next.span);
             let is_merged = is_adjacent && span < CONTROL;
             if is_merged {
-                (last.span, last.hash) = (span, next.hash);
+                last.span = span;
+                last.hash = next.hash;
             }
             is_merged
         });
@@ -172,7 +173,8 @@ impl HashChain {
     pub fn prune_below(&mut self, offset: Offset) {
         let removed = self.count_while(|link| link.end() <= offset);
         if let Some(last) = self.links.drain(..removed).next_back() {
-            (self.start, self.prefix_hash) = (last.end(), last.hash);
+            self.start = last.end();
+            self.prefix_hash = last.hash;
         }
     }
 
@@ -267,7 +269,8 @@ impl HashChain {
         self.links.extend(rest.copied());
         if let Some(link) = self.links.get_mut(first).filter(|link| link.base < other.merged_end) {
             let overlap = (end - link.base).max(0);
-            (link.base, link.span) = (link.base + overlap, link.span - overlap as u32);
+            link.base += overlap;
+            link.span -= overlap as u32;
             self.merged_end = other.merged_end.min(self.end());
         }
     }
@@ -333,7 +336,9 @@ mod tests {
     #[test]
     fn a_forgotten_prefix_still_counts_in_the_hash() {
         let batches = [(0, 0, 1), (2, 0, 2), (4, 1, 3), (6, 1, 4)];
-        let (whole, mut a, mut b) = (chain(&batches), chain(&batches), chain(&batches[..3]));
+        let whole = chain(&batches);
+        let mut a = chain(&batches);
+        let mut b = chain(&batches[..3]);
         a.prune_below(5);
         b.prune_below(5);
         assert_eq!((a.start(), a.end(), a.hash(), a.batch_count()), (4, 8, whole.hash(), 2));

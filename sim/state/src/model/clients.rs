@@ -139,7 +139,9 @@ impl Client {
     /// Removes a batch from the records in flight. Returns when its first record was sent.
     fn resolve(&mut self, partition: &TopicPartition, values: &[Value]) -> Option<Instant> {
         self.in_flight = self.in_flight.saturating_sub(values.len() as u64);
-        let (pending, first, last) = (self.pending.get_mut(partition)?, values.first()?, values.last()?);
+        let pending = self.pending.get_mut(partition)?;
+        let first = values.first()?;
+        let last = values.last()?;
         let batch = pending.partition_point(|(value, _)| value < first)
             ..pending.partition_point(|(value, _)| value <= last);
         let sent_at = pending.drain(batch).next().map(|(_, at)| at);
@@ -336,12 +338,14 @@ impl Model {
                 client.transaction_began = event.at;
             }
             HistoryEvent::TransactionEnded { is_committed: Some(true) } => {
-                (client.transactional_id_used, client.processing_time) =
-                    (client.transaction_began, Duration::ZERO)
+                client.transactional_id_used = client.transaction_began;
+                client.processing_time = Duration::ZERO;
             }
             HistoryEvent::Stream(StreamEvent::RoundStarted { since_poll }) => {
                 let polled_at = Instant::ZERO + (event.at - Instant::ZERO).saturating_sub(*since_poll);
-                (client.polled_at, client.is_processing, client.is_in_round) = (polled_at, true, true)
+                client.polled_at = polled_at;
+                client.is_processing = true;
+                client.is_in_round = true;
             }
             HistoryEvent::Stream(StreamEvent::RoundEnded { took, .. }) => {
                 client.set_processing_time(*took);
@@ -356,10 +360,11 @@ impl Model {
                 client.is_processing = false;
             }
             HistoryEvent::Polled { partition, records, .. } => {
-                (client.polled_at, client.is_processing) = (event.at, true);
+                client.polled_at = event.at;
+                client.is_processing = true;
                 let next = records.last().map_or(0, |(offset, _)| offset + 1);
                 let Some((log, read)) = self.read_mut(event, host, partition) else {
-                    return self.on_deleted_read(event, (host, partition), next, records.len());
+                    return self.on_deleted_read(event, host, partition, next, records.len());
                 };
                 *read = ReadProgress { position: Some(next), highest: read.highest.max(next) };
                 self.record_delivery(log, records);
@@ -367,7 +372,7 @@ impl Model {
             HistoryEvent::Positioned { partition, offset, .. } => {
                 match self.read_mut(event, host, partition) {
                     Some((_, read)) => read.position = Some(*offset),
-                    None => self.on_deleted_read(event, (host, partition), *offset, 0),
+                    None => self.on_deleted_read(event, host, partition, *offset, 0),
                 }
             }
             HistoryEvent::OffsetsCommitted { group, offsets } => {
@@ -397,13 +402,15 @@ impl Model {
     fn on_deleted_read(
         &mut self,
         event: &TraceEvent,
-        (host, partition): (HostId, &TopicPartition),
+        host: HostId,
+        partition: &TopicPartition,
         position: Offset,
         records: usize,
     ) {
         if matches!(self.event_view(event), EventView::DeletedTopic) {
             let reads = self.clients[host.0 as usize].deleted_reads.entry(partition.clone()).or_default();
-            (reads.records, reads.highest) = (reads.records + records as u64, reads.highest.max(position));
+            reads.records += records as u64;
+            reads.highest = reads.highest.max(position);
             if records > 0 {
                 reads.last_poll = Some((event.event, position));
             }

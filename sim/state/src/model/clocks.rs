@@ -26,10 +26,12 @@ pub(super) struct ClockError {
 
 impl ClockError {
     fn advanced_to(self, at: Instant) -> ClockError {
-        let (speed, usual) = (self.speed.unwrap_or(Milli::ONE).0, Milli::ONE.0);
+        let speed = self.speed.unwrap_or(Milli::ONE).0;
+        let usual = Milli::ONE.0;
         let drift =
             |rate: u64| Duration::from_micros((at.0 - self.at.0).saturating_mul(rate).div_ceil(usual));
-        let (gain, loss) = (drift(speed.saturating_sub(usual)), drift(usual.saturating_sub(speed)));
+        let gain = drift(speed.saturating_sub(usual));
+        let loss = drift(usual.saturating_sub(speed));
         ClockError { at, gain: self.gain + gain, loss: self.loss + loss, ..self }
     }
 
@@ -129,8 +131,8 @@ impl Model {
             .into_iter()
             .flat_map(|log| self.leaders_since(self.log(log), since));
         let clocks = hosts.flat_map(|host| self.clock_since(host, since));
-        let ahead_us =
-            Vec::from_iter(clocks.map(|clock| clock.gain.as_micros() as i64 - clock.loss.as_micros() as i64));
+        let ahead_us: Vec<_> =
+            clocks.map(|clock| clock.gain.as_micros() as i64 - clock.loss.as_micros() as i64).collect();
         let extremes = ahead_us.iter().min().zip(ahead_us.iter().max());
         Duration::from_micros(extremes.map_or(0, |(least, most)| most.abs_diff(*least)))
     }

@@ -125,12 +125,14 @@ impl Model {
         }
         let is_forced = self.elr_settings.has_min_isr_changed(&id.partition.topic, event.at);
         let lost_elr = self.was_elr_disabled();
-        let clearing_setting = match is_forced {
-            true => Some("min.insync.replicas"),
-            false => lost_elr.then_some(ELIGIBLE_LEADER_REPLICAS),
+        let clearing_setting = if is_forced {
+            Some("min.insync.replicas")
+        } else {
+            lost_elr.then_some(ELIGIBLE_LEADER_REPLICAS)
         };
         let log = &mut self.logs[index];
-        let (before, last_leader) = (log.update_registration(state.clone()), log.last_leader);
+        let before = log.update_registration(state.clone());
+        let last_leader = log.last_leader;
         log.changed_at = event.at;
         let had_no_leader = before.as_ref().is_some_and(|before| before.leader.is_none());
         log.has_changed_without_leader =
@@ -151,7 +153,8 @@ impl Model {
             }
         }
         if state.leader_epoch != log.newest_epoch {
-            (log.epoch_start, log.takeover.caught_up_at) = (None, None);
+            log.epoch_start = None;
+            log.takeover.caught_up_at = None;
         }
         log.newest_epoch = state.leader_epoch;
         if let Some(leader) = state.leader {
@@ -305,8 +308,9 @@ impl Model {
         self.unclean_shutdown(event, host, false);
         let wiped = self.logs.iter_mut().filter(|log| logs.contains(&log.id));
         for replica in wiped.filter_map(|log| log.replicas.get_mut(&host)) {
-            (replica.power_loss, replica.flushed, replica.was_wiped) =
-                (Some((event.event, event.at)), 0, true);
+            replica.power_loss = Some((event.event, event.at));
+            replica.flushed = 0;
+            replica.was_wiped = true;
         }
     }
 

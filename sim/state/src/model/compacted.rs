@@ -71,7 +71,8 @@ pub enum RecordStatus {
 
 /// Classifies each record. Iterates backwards, because a record's class depends on what follows it.
 fn classify_records(records: &[RecordSummary]) -> Vec<(RecordSummary, RecordStatus)> {
-    let (mut outcomes, mut keys) = (VecMap::<Option<ProducerId>, bool>::from([(None, true)]), VecSet::new());
+    let mut outcomes = VecMap::<Option<ProducerId>, bool>::from([(None, true)]);
+    let mut keys = VecSet::new();
     let mut status = |record: &RecordSummary| match (record.kind, outcomes.get(&record.transaction).copied())
     {
         (RecordKind::Marker { is_commit }, _) => {
@@ -119,7 +120,8 @@ impl LogModel {
     /// follow a gap. Returns the log end offset before the batch, including any gap that compaction accounts
     /// for.
     pub(super) fn append_original(&mut self, chain: &mut HashChain, batch: &BatchSummary) -> Offset {
-        let (base, end) = (batch.base_offset, batch.last_offset + 1);
+        let base = batch.base_offset;
+        let end = batch.last_offset + 1;
         let original = if base <= self.compacted.end { self.original_chain(batch) } else { None };
         let original = if chain.is_anchored() || chain.batch_count() == 0 { original } else { None };
         let Some(original) = original else {
@@ -142,9 +144,10 @@ impl LogModel {
             (false, _) => {}
         }
         let before = chain.end();
-        match is_gap && self.compacted.rewritten_batches.contains(&(base, batch.leader_epoch, batch.crc)) {
-            true => chain.extend_from(original, end),
-            false => _ = chain.push(batch),
+        if is_gap && self.compacted.rewritten_batches.contains(&(base, batch.leader_epoch, batch.crc)) {
+            chain.extend_from(original, end);
+        } else {
+            _ = chain.push(batch);
         }
         if is_gap && keeps_stale {
             // A leader that replicated a compacted log knows only the epochs of which a batch was left, and
@@ -218,7 +221,8 @@ impl Model {
     pub(super) fn on_cleaner_event(
         &mut self,
         event: &TraceEvent,
-        (index, host): (usize, HostId),
+        index: usize,
+        host: HostId,
         data: &Observation,
         step: &mut ModelStep,
     ) {
@@ -273,7 +277,8 @@ impl Model {
                 if self.config.has_external_clients
                     && (log.compacted.end == 0 || log.compacted.predates_run) =>
             {
-                (log.compacted.predates_run, log.compacted.end) = (true, log.compacted.end.max(log_end));
+                log.compacted.predates_run = true;
+                log.compacted.end = log.compacted.end.max(log_end);
                 for replica in log.replicas.values_mut() {
                     replica.chain.unanchor();
                 }

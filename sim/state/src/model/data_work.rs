@@ -56,8 +56,8 @@ impl Model {
         rate: i64,
     ) {
         let Some(follower) = self.host_of(follower) else { return };
-        let (throttled, now) =
-            (ThrottledFollower { log: self.index(log), follower, by, side, rate }, self.now);
+        let throttled = ThrottledFollower { log: self.index(log), follower, by, side, rate };
+        let now = self.now;
         let current =
             self.throttled.get(&throttled).copied().filter(|period| now - period.last <= THROTTLE_GAP);
         let period = current.unwrap_or(Period { first: now, last: now, first_lag: self.lag(&throttled) });

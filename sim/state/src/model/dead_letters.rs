@@ -52,7 +52,8 @@ impl Model {
 
     /// Counts the dead letters as written that a replica's high watermark has passed.
     pub(super) fn commit_dead_letters(&mut self, index: usize, host: HostId) {
-        let (shares, log) = (&mut self.shares, &self.logs[index]);
+        let shares = &mut self.shares;
+        let log = &self.logs[index];
         let is_committed = |letter: &mut DeadLetter| {
             let (own, offset, epoch) = letter.position;
             own == index

@@ -57,7 +57,8 @@ impl Model {
 
     /// Returns for how much of a period a client was using at least one dropped connection.
     pub fn time_on_dropped_connections(&self, client: HostId, (from, to): (Instant, Instant)) -> Duration {
-        let (mut counted_to, mut time) = (from, Duration::ZERO);
+        let mut counted_to = from;
+        let mut time = Duration::ZERO;
         for dropped in self.dropped_connections.iter().filter(|dropped| dropped.client == client) {
             let end = dropped.to.unwrap_or(to).min(to);
             time += end.saturating_since(dropped.from.max(counted_to));

@@ -114,7 +114,8 @@ impl Model {
 
     /// Returns whether a stream application has moved here, and MirrorMaker writes to its changelogs or repartition topics.
     pub fn has_mirrored_state(&self, application: &str) -> bool {
-        let (spec, group) = (&self.config.streams[application], &self.config.groups[application]);
+        let spec = &self.config.streams[application];
+        let group = &self.config.groups[application];
         let mut copies = spec.topology.topics.iter().filter(|topic| self.config.is_copy(&topic.name));
         self.group_moves.arrivals.contains_key(application)
             && copies.any(|topic| {

@@ -100,7 +100,9 @@ impl Copies {
     pub(super) fn update(&mut self, state: &PartitionSnapshot) {
         let min_isr = effective_min_isr(state).max(1);
         if state.isr.len() >= min_isr {
-            (self.guaranteed, self.elr_cleared_by, self.committed_under_old_min_isr) = (min_isr, None, None);
+            self.guaranteed = min_isr;
+            self.elr_cleared_by = None;
+            self.committed_under_old_min_isr = None;
         }
         self.guaranteed = self.guaranteed.min(min_isr);
         self.fewest_replicas = self.fewest_replicas.min(state.replicas.len());

@@ -28,7 +28,9 @@ impl Model {
         &mut self,
         index: usize,
         host: HostId,
-        (log_start, log_end, high_watermark): (Offset, Offset, Offset),
+        log_start: Offset,
+        log_end: Offset,
+        high_watermark: Offset,
         batches: &[BatchSummary],
         step: &mut ModelStep,
     ) {
@@ -72,9 +74,12 @@ impl Model {
             };
             return;
         }
-        (replica.start, replica.is_offline, replica.is_closed) = (log_start, false, false);
+        replica.start = log_start;
+        replica.is_offline = false;
+        replica.is_closed = false;
         replica.local_start = local_start;
-        let (before_end, flushed) = (replica.chain.end(), replica.flushed);
+        let before_end = replica.chain.end();
+        let flushed = replica.flushed;
         let power_loss = replica.power_loss.take();
         let unchanged_end = chain.divergence_offset(&replica.chain);
         // A truncation is durable only once it is synced. A power loss may bring back the truncated records,
@@ -96,12 +101,14 @@ impl Model {
             // Merge with what the replica lost earlier and has not re-fetched.
             let before =
                 replica.lost.as_ref().map_or((unchanged_end, before_end), |lost| (lost.from, lost.to));
-            let (from, to) = (before.0.min(unchanged_end), before.1.max(before_end));
+            let from = before.0.min(unchanged_end);
+            let to = before.1.max(before_end);
             replica.lost = Some(LostTail { from, to, event, at, is_last_in_sync: None });
         }
         // Whatever is there after a power loss or a clean shutdown is durable.
         replica.flushed = if power_loss.is_some() || was_orderly { log_end } else { flushed.min(log_end) };
-        (replica.high_watermark, replica.first_unstable_offset) = (high_watermark, None);
+        replica.high_watermark = high_watermark;
+        replica.first_unstable_offset = None;
         let before = std::mem::replace(&mut replica.chain, chain);
         if unchanged_end < before_end {
             log.keep_former_chains(former.into_iter().chain([before]));
@@ -123,7 +130,8 @@ impl Model {
             AppendRole::Leader(_) => log.progress.record_leader_append(event.at),
         }
         let mut chain = std::mem::take(&mut log.replica_mut(host).chain);
-        let (mut before, epoch) = (chain.end(), chain.last_epoch());
+        let mut before = chain.end();
+        let epoch = chain.last_epoch();
         if role == AppendRole::Follower {
             log.record_missed_markers(host, before, batch);
             let gap_from = before;
@@ -139,9 +147,11 @@ impl Model {
             chain.push(batch);
         }
         step.appended_at = Some((before, epoch));
-        let (hash, replica) = (chain.hash(), log.replica_mut(host));
+        let hash = chain.hash();
+        let replica = log.replica_mut(host);
         replica.chain = chain;
-        let (end, is_anchored) = (replica.chain.end(), replica.chain.is_anchored());
+        let end = replica.chain.end();
+        let is_anchored = replica.chain.is_anchored();
         replica.lost.take_if(|lost| end >= lost.to);
         match role {
             AppendRole::Leader(epoch) => {
@@ -155,7 +165,8 @@ impl Model {
                     step.other_leader = Some(appends.leader);
                     return;
                 }
-                let (base, producer_id) = (batch.base_offset, batch.producer_id);
+                let base = batch.base_offset;
+                let producer_id = batch.producer_id;
                 let above = appends.batches.partition_point(|appended| appended.end() <= base);
                 if let Some(known) = appends.batches.get(above) {
                     let is_resumed = appends.resumes_at.take() == Some(base);
@@ -227,9 +238,10 @@ impl Model {
     ) {
         let log = &mut self.logs[index];
         let is_metadata = log.id.is_metadata();
-        let is_current = match is_metadata {
-            true => view.leader_epoch >= log.newest_epoch,
-            false => view.leader_epoch == log.newest_epoch,
+        let is_current = if is_metadata {
+            view.leader_epoch >= log.newest_epoch
+        } else {
+            view.leader_epoch == log.newest_epoch
         };
         if !is_current {
             return self.on_stale_leader_high_watermark(index, host, to, view.leader_epoch, step);
@@ -279,7 +291,8 @@ impl Model {
         if chain.contains(committed) && (is_last || shared >= to) {
             committed.extend_from(chain, to);
         }
-        let (common, end) = (chain.divergence_offset(committed), chain.batch_boundary(to));
+        let common = chain.divergence_offset(committed);
+        let end = chain.batch_boundary(to);
         if common < end && chain.is_anchored() && committed.is_anchored() && !log.id.is_metadata() {
             step.fork = Some(log.fork(Fork { offsets: common..end, epoch }));
         }

@@ -10,7 +10,8 @@ impl Model {
     fn on_producer_expiry(&mut self, event: &TraceEvent, log: usize, host: HostId) {
         let clock_ms = self.max_wall_clock_ms(host);
         let expiry = &mut self.logs[log].replica_mut(host).producer_expiry;
-        (expiry.event, expiry.clock_ms) = (event.event, clock_ms);
+        expiry.event = event.event;
+        expiry.clock_ms = clock_ms;
     }
 
     pub(super) fn node(
@@ -23,13 +24,13 @@ impl Model {
         match observation {
             Observation::LogOpened { log, log_start, log_end, high_watermark, batches } => {
                 let index = self.event_log(log, step);
-                self.on_log_opened(index, host, (*log_start, *log_end, *high_watermark), batches, step);
+                self.on_log_opened(index, host, *log_start, *log_end, *high_watermark, batches, step);
                 self.on_producer_expiry(event, index, host);
                 self.on_log_start_advanced(event, index, host, *log_start, step);
             }
             Observation::LogCreated { log } => {
                 let index = self.event_log(log, step);
-                self.on_log_opened(index, host, (0, 0, 0), &[], step);
+                self.on_log_opened(index, host, 0, 0, 0, &[], step);
             }
             Observation::LogDeleted { log } => {
                 let index = self.event_log(log, step);
@@ -119,10 +120,12 @@ impl Model {
                 }
                 log.takeover.started_epoch = log.takeover.started_epoch.max(*leader_epoch);
                 if let Some(replica) = log.replicas.get_mut(&host) {
-                    (replica.led_until, replica.resigned_at) = (u64::MAX, None);
+                    replica.led_until = u64::MAX;
+                    replica.resigned_at = None;
                 }
                 if *leader_epoch == log.newest_epoch {
-                    (log.epoch_start, log.takeover.newest_leader) = (Some(*epoch_start), Some(host));
+                    log.epoch_start = Some(*epoch_start);
+                    log.takeover.newest_leader = Some(host);
                     log.update_caught_up_at(host, event.at);
                 }
                 self.logs[index].takeover.event = event.event;
@@ -146,7 +149,7 @@ impl Model {
             | Observation::Uncleanable { log, .. }
             | Observation::FoundCompacted { log, .. } => {
                 let index = self.event_log(log, step);
-                self.on_cleaner_event(event, (index, host), observation, step);
+                self.on_cleaner_event(event, index, host, observation, step);
             }
             Observation::OffsetCommitAccepted { group, partition, offset, member, .. } => {
                 self.commits.accepted(group, partition, *offset, event.event, !member.is_empty());

@@ -111,7 +111,8 @@ impl Model {
                 let Some(operation) = self.config.plan.operation(id) else { return };
                 let Some(group) = operation.group() else { return };
                 let to = if let Operation::ResetOffsets { to, .. } = operation { Some(*to) } else { None };
-                let (group, responsible) = (group.into(), ContributingEvent::fault(event, id, *n, what));
+                let group = group.into();
+                let responsible = ContributingEvent::fault(event, id, *n, what);
                 resets.requests.push(Arc::new(GroupRequest { group, to, responsible, offsets: Vec::new() }));
             }
             EventData::Client(HistoryEvent::External(ExternalEvent::AdminRequested { client, request })) => {
@@ -163,7 +164,8 @@ impl Model {
         offset: Option<Offset>,
         event: &TraceEvent,
     ) -> Option<OffsetMove> {
-        let (log, commits) = (self.log_of(&key.1)?, self.commits(key));
+        let log = self.log_of(&key.1)?;
+        let commits = self.commits(key);
         let acked = commits.iter().rposition(|commit| commit.acked_at.is_some());
         let previous = || commits[acked.unwrap_or(0)..].iter().map(|commit| commit.offset);
         let deleted = self.last_deletion(&key.1.topic).map(|(event, _)| event);
@@ -182,7 +184,8 @@ impl Model {
             Some(ResetTo::Latest | ResetTo::ByDuration(_)) => Offset::MAX,
         };
         let new = offset.unwrap_or(0);
-        let (skipped, repeated) = (lowest..new.min(furthest), new..highest);
+        let skipped = lowest..new.min(furthest);
+        let repeated = new..highest;
         Some(OffsetMove { request, log, event: event.event, offset, skipped, repeated })
     }
 }

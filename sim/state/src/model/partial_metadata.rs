@@ -61,7 +61,8 @@ pub(super) struct PartialMetadata {
 impl Model {
     /// Notes a partition's first state, which the ZooKeeper controller has written.
     pub(super) fn on_first_state(&mut self, event: &TraceEvent, change: &PartitionStep) {
-        let (id, cluster) = (self.logs[change.log].id.clone(), &self.cluster);
+        let id = self.logs[change.log].id.clone();
+        let cluster = &self.cluster;
         let is_live = |node: &NodeId| {
             cluster.broker(*node).is_some_and(|broker| !broker.is_fenced && !broker.is_shutting_down)
         };
@@ -86,8 +87,8 @@ impl Model {
             } => {
                 let is_stale =
                     self.node_of(host).is_some_and(|node| self.cluster.has_stale_registration(node));
-                let (incarnation, caches) =
-                    (self.cluster.incarnation(host), &mut self.zookeeper.partial_metadata.caches);
+                let incarnation = self.cluster.incarnation(host);
+                let caches = &mut self.zookeeper.partial_metadata.caches;
                 let cache = caches.entry(host).or_default();
                 if cache.incarnation != incarnation {
                     *cache = Cache { incarnation, ..Cache::default() };
@@ -112,7 +113,7 @@ impl Model {
     }
 
     fn update_all_partial_topics(&mut self, event: &TraceEvent) {
-        let hosts = Vec::from_iter(self.zookeeper.partial_metadata.caches.keys().copied());
+        let hosts: Vec<_> = self.zookeeper.partial_metadata.caches.keys().copied().collect();
         for host in hosts {
             self.update_partial_topics(event, host);
         }
@@ -137,7 +138,8 @@ impl Model {
 
     fn update_partial_topics(&mut self, event: &TraceEvent, host: HostId) {
         let Some(cache) = self.zookeeper.partial_metadata.caches.get(&host) else { return };
-        let (partial, name) = (self.partial_topics_of(cache), self.name(host));
+        let partial = self.partial_topics_of(cache);
+        let name = self.name(host);
         let PartialMetadata { caches, topics, .. } = &mut self.zookeeper.partial_metadata;
         caches.entry(host).or_default().partial = partial.keys().cloned().collect();
         for (topic, count) in partial {

@@ -43,7 +43,7 @@ impl Model {
     /// Notes a voter set that a node reports. A replaced voter that it lacks may be added again with its new disk.
     pub(super) fn on_voter_set(&mut self, offset: Offset, voters: &[NodeId]) {
         if offset > self.losses.recorded_voters.as_ref().map_or(-1, |(newest, _)| *newest) {
-            let hosts = Vec::from_iter(voters.iter().filter_map(|node| self.host_of(*node)));
+            let hosts: Vec<_> = voters.iter().filter_map(|node| self.host_of(*node)).collect();
             self.losses.replaced_voters.retain(|host, _| hosts.contains(host));
             self.losses.recorded_voters = Some((offset, voters.to_vec()));
         }

@@ -71,7 +71,8 @@ impl Replica {
     /// Records that the broker no longer acts as the leader, if it did.
     pub(super) fn resign(&mut self, event: &TraceEvent) {
         if self.led_until == u64::MAX {
-            (self.led_until, self.resigned_at) = (event.event, Some(event.at));
+            self.led_until = event.event;
+            self.resigned_at = Some(event.at);
         }
     }
 
@@ -348,7 +349,8 @@ impl LogModel {
     pub fn clear_elr(&mut self, setting: &'static str) {
         let in_sync = self.partition.as_ref().map_or(0, |state| state.isr.len());
         if (1..self.copies.guaranteed).contains(&in_sync) {
-            (self.copies.guaranteed, self.copies.elr_cleared_by) = (in_sync, Some(setting));
+            self.copies.guaranteed = in_sync;
+            self.copies.elr_cleared_by = Some(setting);
         }
     }
 
@@ -424,7 +426,8 @@ impl LogModel {
     pub fn damage(&mut self, host: HostId, from: Offset) {
         if let Some(replica) = self.replicas.get_mut(&host) {
             let from = if from <= replica.start { 0 } else { replica.chain.batch_boundary(from) };
-            (replica.flushed, replica.is_damaged) = (replica.flushed.min(from), true);
+            replica.flushed = replica.flushed.min(from);
+            replica.is_damaged = true;
         }
     }
 

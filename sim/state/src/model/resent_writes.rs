@@ -112,8 +112,8 @@ impl Model {
         partition_epoch: PartitionEpoch,
     ) {
         let Some(index) = self.log_of(partition) else { return };
-        let (log, session) =
-            (&self.logs[index], self.config.broker_session_timeout + self.nodes_clock_loss());
+        let log = &self.logs[index];
+        let session = self.config.broker_session_timeout + self.nodes_clock_loss();
         let disconnected_at = self.zookeeper.resent_writes.disconnected_at.get(&controller);
         if log.partition.as_ref().is_none_or(|state| state.partition_epoch != partition_epoch)
             || disconnected_at.is_none_or(|at| *at + session < log.changed_at)

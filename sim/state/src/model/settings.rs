@@ -119,7 +119,9 @@ impl Settings {
                 self.nodes.entry((host, Role::Controller)).or_default().set(own, self.changes.len());
             }
         }
-        for topic in Vec::from_iter(self.values.keys().filter_map(ConfigResource::topic).map(str::to_owned)) {
+        for topic in
+            self.values.keys().filter_map(ConfigResource::topic).map(str::to_owned).collect::<Vec<_>>()
+        {
             self.resolve_topic(&topic);
         }
     }
@@ -265,7 +267,8 @@ impl Model {
             self.now - at >= LOAD_TIME && self.now - at >= LOAD_TIME + self.clock_drift(host, at).1;
         if is_loaded && !self.cluster.is_zookeeper_broker(host) {
             let host = &mut self.hosts[host.0 as usize];
-            (host.applied_metadata, host.fetched_metadata) = (fetched, (end, self.now));
+            host.applied_metadata = fetched;
+            host.fetched_metadata = (end, self.now);
         }
     }
 

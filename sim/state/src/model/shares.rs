@@ -158,7 +158,8 @@ impl Load {
         match change {
             ShareChange::Acquired { member, records, lock_duration, .. } => {
                 for range in records {
-                    let (state, delivery_count) = (RecordState::Acquired, range.delivery_count);
+                    let state = RecordState::Acquired;
+                    let delivery_count = range.delivery_count;
                     let new =
                         InFlight { state, delivery_count, lock: lock(member, *lock_duration), write: None };
                     self.update(range.first_offset..range.last_offset + 1, step, |_| Some(new.clone()));
@@ -180,7 +181,8 @@ impl Load {
             }
             ShareChange::Written { write, error: None } => self.records.retain(|_, record| {
                 if record.write == Some(*write) {
-                    (record.write, record.lock) = (None, None);
+                    record.write = None;
+                    record.lock = None;
                 }
                 true
             }),
@@ -208,7 +210,8 @@ impl SharePartition {
         let mut step = ShareStep { max_start: self.max_start, ..ShareStep::default() };
         match change {
             ShareChange::Initialized { state_epoch, start_offset } => {
-                (self.state_epoch, self.max_start) = (Some(*state_epoch), self.max_start.max(*start_offset))
+                self.state_epoch = Some(*state_epoch);
+                self.max_start = self.max_start.max(*start_offset);
             }
             ShareChange::Loaded { leader_epoch, start_offset: start, batches, .. } => {
                 let mut load = Load {
@@ -231,11 +234,12 @@ impl SharePartition {
                 self.max_limit = self.max_limit.max(*delivery_limit)
             }
             ShareChange::Changed { write, records, .. } => {
-                let offsets = Vec::from_iter(
-                    records.iter().filter_map(|(trigger, batch)| self.complete(*trigger, batch)),
-                );
+                let offsets: Vec<_> =
+                    records.iter().filter_map(|(trigger, batch)| self.complete(*trigger, batch)).collect();
                 if let Some((write, load)) = write.zip(self.loads.get(&host)) {
-                    let (event, at, leader_epoch) = (event.event, event.at, load.leader_epoch);
+                    let at = event.at;
+                    let event = event.event;
+                    let leader_epoch = load.leader_epoch;
                     self.pending.insert((host, write), Acknowledgement { event, at, leader_epoch, offsets });
                 }
             }
@@ -271,8 +275,13 @@ impl SharePartition {
         let set = match trigger {
             Trigger::Accept => &mut self.accepted,
             Trigger::Reject => &mut self.rejected,
-            _ if trigger != Trigger::Gap && batch.delivery_count >= self.max_limit => &mut self.exhausted,
-            _ => return None,
+            _ => {
+                if trigger != Trigger::Gap && batch.delivery_count >= self.max_limit {
+                    &mut self.exhausted
+                } else {
+                    return None;
+                }
+            }
         };
         set.insert_range(offsets.start, offsets.end);
         if !matches!(trigger, Trigger::Accept | Trigger::Reject) {

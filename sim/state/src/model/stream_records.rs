@@ -81,7 +81,7 @@ impl StreamInput {
     /// Returns the records in the order in which they have changed the application's state. A thread that starts
     /// again below its first record has received the later ones first.
     pub fn in_applied_order(&self) -> Vec<&ReceivedRecord> {
-        let mut records = Vec::from_iter(&self.records);
+        let mut records: Vec<_> = self.records.iter().collect();
         sort_by_key(&mut records, |record| (record.applied_at, record.offset));
         records
     }

@@ -83,7 +83,8 @@ impl Model {
     /// Returns the last batch boundary up to `limit` below which every replica and every reader has the
     /// committed records.
     fn summarisable_end(&self, index: usize, limit: Offset) -> Option<Offset> {
-        let (log, config) = (&self.logs[index], &self.config);
+        let log = &self.logs[index];
+        let config = &self.config;
         let partition = &log.id.partition;
         // A client may send a record of a deleted topic again.
         if limit <= 0 || !log.committed.is_anchored() || config.plan.deletes_topic(&partition.topic) {
@@ -104,7 +105,8 @@ impl Model {
     }
 
     fn mergeable(&self, log: &LogModel) -> Mergeable {
-        let (config, topic) = (&self.config, &*log.id.partition.topic);
+        let config = &self.config;
+        let topic = &*log.id.partition.topic;
         if log.id.is_metadata() {
             return Mergeable::Deleted;
         }
@@ -128,14 +130,14 @@ impl Model {
                 || u128::try_from(settings.retention_ms).is_ok_and(|ms| ms <= oldest)
         };
         let is_requested = config.plan.operations().any(|operation| matches!(operation, Operation::DeleteRecords { partition, .. } if partition.topic == topic));
-        match is_set(&expires) || is_changed("retention") || is_requested {
-            false => Mergeable::All,
+        if !(is_set(&expires) || is_changed("retention") || is_requested) {
+            Mergeable::All
+        } else if writers().any(|producer| !producer.is_idempotent() || producer.resends) {
             // Without sequence numbers, duplicates are looked for at the end of the run, also among deleted
             // records.
-            true if writers().any(|producer| !producer.is_idempotent() || producer.resends) => {
-                Mergeable::None
-            }
-            true => Mergeable::Deleted,
+            Mergeable::None
+        } else {
+            Mergeable::Deleted
         }
     }
 }

@@ -152,7 +152,8 @@ impl Model {
             }
             TieredChange::PrefixLoaded { offsets, .. } => {
                 let replica = log.replica_mut(host);
-                (replica.start, replica.local_start) = (offsets.start, offsets.end);
+                replica.start = offsets.start;
+                replica.local_start = offsets.end;
                 replica.lost.take_if(|lost| offsets.end >= lost.to);
             }
             TieredChange::Disabled => self.record_evidence(

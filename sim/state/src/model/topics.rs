@@ -172,12 +172,11 @@ impl Topics {
                 self.newest.insert(topic.clone(), *topic_id);
                 self.is_creating = true;
                 let is_left_deleted = matches!(request(topic), Some((_, Operation::DeleteTopic { .. })));
-                match self.deleted.contains_key(topic)
-                    && is_left_deleted
-                    && plan.is_recreated_by_clients(topic)
+                if self.deleted.contains_key(topic) && is_left_deleted && plan.is_recreated_by_clients(topic)
                 {
-                    true => _ = self.auto_created.insert(topic.clone(), (at, *topic_id)),
-                    false => _ = self.auto_created.remove(topic),
+                    _ = self.auto_created.insert(topic.clone(), (at, *topic_id));
+                } else {
+                    _ = self.auto_created.remove(topic);
                 }
                 None
             }

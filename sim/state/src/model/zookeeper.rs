@@ -110,7 +110,8 @@ impl Model {
                     to.iter().filter(|node| !from.contains(node)).filter_map(|node| step.log.zip(Some(*node)))
                 {
                     let expansion = state.expansions.entry(key).or_default();
-                    (expansion.proposed, expansion.has_broker_epochs) = (event.event, !is_zookeeper_broker);
+                    expansion.proposed = event.event;
+                    expansion.has_broker_epochs = !is_zookeeper_broker;
                 }
             }
             Observation::MetadataCommitted { record, .. } if step.is_new_metadata => {
@@ -134,7 +135,8 @@ impl Model {
     }
 
     fn on_state_written(&mut self, change: &PartitionStep) {
-        let (log, mode) = (&mut self.logs[change.log], &mut self.zookeeper.mode);
+        let log = &mut self.logs[change.log];
+        let mode = &mut self.zookeeper.mode;
         let Some((before, state)) = change.before.as_ref().zip(log.partition.as_ref()) else { return };
         if state.leader_epoch > before.leader_epoch
             && !state.removing.is_empty()
@@ -142,7 +144,9 @@ impl Model {
         {
             mode.released.insert((change.log, state.leader_epoch), state.removing.clone());
         }
-        let (cluster, replicas, committed) = (&self.cluster, &log.replicas, &log.committed);
+        let cluster = &self.cluster;
+        let replicas = &log.replicas;
+        let committed = &log.committed;
         log.committed_without.retain(|host, _| {
             cluster.node_of(*host).is_some_and(|node| state.isr.contains(&node))
                 && !replicas.get(host).is_some_and(|replica| replica.chain.contains(committed))
@@ -252,7 +256,8 @@ impl Model {
         if !self.config.is_zookeeper_mode() {
             return None;
         }
-        let (state, node) = (&self.zookeeper.mode, self.node_of(host)?);
+        let state = &self.zookeeper.mode;
+        let node = self.node_of(host)?;
         let crash = log.replica(host)?.lost.as_ref()?.event;
         let expansion = state.expansions.get(&(self.index_of(&log.id)?, node)).copied().unwrap_or_default();
         let restart = state.noticed.get(&node).copied().filter(|noticed| *noticed > crash);
@@ -285,7 +290,8 @@ impl LogModel {
             return;
         };
         if appends.batches.last().is_some_and(|batch| batch.end() > end) {
-            (appends.resumes_at, self.has_rewritten_epoch) = (Some(end), true);
+            appends.resumes_at = Some(end);
+            self.has_rewritten_epoch = true;
             appends.rewritten_from = Some(appends.rewritten_from.map_or(end, |from| from.min(end)));
         }
     }

@@ -88,7 +88,8 @@ impl ClusterState {
                 self.progress_count += u64::from(instance.advances(event));
             }
             EventData::World(WorldEvent::Started { .. }) => {
-                (instance.has_finished, instance.error) = (false, None)
+                instance.has_finished = false;
+                instance.error = None;
             }
             EventData::World(WorldEvent::Stopped { kind: StopKind::Halt { reason } }) => {
                 instance.has_finished |= instance.planned.once;

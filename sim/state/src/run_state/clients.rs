@@ -63,7 +63,9 @@ impl ClusterState {
                 self.positions.forget(host, Some(topic));
             }
             HistoryEvent::Operated { fault, refused, message, .. } => {
-                let (fault, refused, message) = (fault.clone(), refused.clone(), message.clone());
+                let fault = fault.clone();
+                let refused = refused.clone();
+                let message = message.clone();
                 self.operator_results.push(OperatorResult { fault, refused, message });
             }
             HistoryEvent::Share(event) => return self.on_share_member_event(host, event),

@@ -101,7 +101,8 @@ impl GroupStates {
         match observation {
             Observation::GroupAssigned { group, generation, assignment } => {
                 let state = self.group(group);
-                (state.epoch, state.target_size) = (*generation, None);
+                state.epoch = *generation;
+                state.target_size = None;
                 state.members =
                     assignment.iter().map(|(id, own)| (id.clone(), (*generation, own.clone()))).collect();
             }
@@ -136,14 +137,16 @@ impl GroupStates {
         match observation {
             Observation::Appended { log, role: AppendRole::Leader(_), batch } => {
                 let end = self.end(&log.partition, batch.producer_id);
-                match batch.is_control {
-                    true => end.at_markers = [end.last, end.at_markers[0]],
-                    false => end.last = batch.last_offset + 1,
+                if batch.is_control {
+                    end.at_markers = [end.last, end.at_markers[0]];
+                } else {
+                    end.last = batch.last_offset + 1;
                 }
             }
             Observation::TransactionAborted { log, producer_id, .. } => {
                 let end = self.end(&log.partition, *producer_id);
-                (end.last, end.at_markers[0]) = (end.at_markers[1], end.at_markers[1]);
+                end.last = end.at_markers[1];
+                end.at_markers[0] = end.at_markers[1];
             }
             Observation::LogOpened { log, batches, .. } if !self.ends.contains_key(&log.partition) => {
                 let last = batches.iter().rfind(|batch| !batch.is_control);

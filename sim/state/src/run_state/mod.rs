@@ -396,9 +396,10 @@ impl ClusterState {
             MetadataEvent::PartitionChanged { log, state, .. } => {
                 let partition = Partition { log: log.clone(), state: state.clone() };
                 self.partitions.insert(log.partition.clone(), partition);
-                match state.has_no_eligible_leader(self.cluster.has_elr()) {
-                    true => self.mark_no_eligible_leader(&log.partition),
-                    false => self.expect_partition(&log.partition, state.replicas.len()),
+                if state.has_no_eligible_leader(self.cluster.has_elr()) {
+                    self.mark_no_eligible_leader(&log.partition);
+                } else {
+                    self.expect_partition(&log.partition, state.replicas.len());
                 }
                 self.forget_recovered();
             }

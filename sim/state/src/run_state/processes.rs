@@ -94,13 +94,21 @@ impl ClusterState {
 
     /// Describes what keeps a broker from ever copying a partition, if it stays out of service.
     pub fn why_unable_to_replicate(&self, host: HostId) -> Option<&'static str> {
+        if !self.is_out_of_service(host) {
+            return None;
+        }
         match self.cluster.state(host) {
-            _ if !self.is_out_of_service(host) => None,
             HostState::Down => Some("stays down"),
             HostState::Paused => Some("stays paused"),
-            _ if self.cluster.needs_restart(host) => Some("has an offline log directory"),
-            _ if self.cluster.is_fenced(self.node_of(host)?) == Some(true) => Some("stays fenced"),
-            _ => None,
+            _ => {
+                if self.cluster.needs_restart(host) {
+                    Some("has an offline log directory")
+                } else if self.cluster.is_fenced(self.node_of(host)?) == Some(true) {
+                    Some("stays fenced")
+                } else {
+                    None
+                }
+            }
         }
     }
 

@@ -50,6 +50,7 @@ impl Quorum {
     /// Forgets the epochs and the offsets of a quorum that a rollback has removed.
     pub(super) fn forget(&mut self) {
         self.known_voters.clear();
-        (self.epoch, self.voters.0) = (0, -1);
+        self.epoch = 0;
+        self.voters.0 = -1;
     }
 }

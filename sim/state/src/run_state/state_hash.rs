@@ -24,7 +24,7 @@ impl ClusterState {
             (self.cluster.is_fenced(node), self.cluster.has_stale_registration(node)).hash(hasher);
         }
         let hosts = self.cluster.nodes().map(|(_, host)| host);
-        VecSet::from_iter(hosts.filter(|host| self.cluster.is_shutting_down(*host))).hash(hasher);
+        hosts.filter(|host| self.cluster.is_shutting_down(*host)).collect::<VecSet<_>>().hash(hasher);
         self.absences.recovering.hash(hasher);
         self.cluster.controller().hash(hasher);
         self.quorum.voters().hash(hasher);
@@ -58,7 +58,7 @@ impl ClusterState {
     /// of each log, including internal ones, and what each client has sent, had acknowledged and read.
     pub fn hash_progress<H: Hasher>(&self, hasher: &mut H) {
         (&self.replicas, self.quorum.epoch).hash(hasher);
-        let transactions = Vec::from_iter(self.open_transactions.iter());
+        let transactions: Vec<_> = self.open_transactions.iter().collect();
         (
             &self.records.in_flight,
             &self.records.acked,

@@ -11,8 +11,9 @@ use crate::value::Value;
 
 /// Applies an operator to the values of its arguments. Returns `None` if it fails.
 pub(super) fn apply(call: &Call, values: &[Value]) -> Option<Value> {
-    let (first, has_null) = (&values[0], |n: usize| values[0].is_null() || values[n].is_null());
-    let order = |n: usize| compare((first, &call.types[0]), (&values[n], &call.types[n]));
+    let first = &values[0];
+    let has_null = |n: usize| values[0].is_null() || values[n].is_null();
+    let order = |n: usize| compare(first, &call.types[0], &values[n], &call.types[n]);
     // As in Java, NaN is neither below, equal to nor above a number.
     let has_nan = |n: usize| [first, &values[n]].contains(&&Value::double(f64::NAN));
     let holds =
@@ -68,23 +69,28 @@ fn calculate<T: bigdecimal::Num>(symbol: char, left: T, right: T) -> T {
 }
 
 /// Compares two values that are not null. Returns `None` if one is a string that is not the time that the other needs.
-fn compare((left, left_kind): (&Value, &Type), (right, right_kind): (&Value, &Type)) -> Option<Ordering> {
+fn compare(left: &Value, left_kind: &Type, right: &Value, right_kind: &Type) -> Option<Ordering> {
     let is_decimal = |kind: &Type| matches!(kind, Type::Decimal { .. });
-    Some(match (left_kind, right_kind) {
-        _ if left_kind == right_kind => left.cmp(right),
-        _ if is_decimal(left_kind) || is_decimal(right_kind) => left.decimal()?.cmp(&right.decimal()?),
-        (Type::Double, _) | (_, Type::Double) => left.number()?.total_cmp(&right.number()?),
-        (Type::String, _) => parse(left.text()?, right_kind)?.cmp(right),
-        (_, Type::String) => left.cmp(&parse(right.text()?, left_kind)?),
-        (Type::Date, _) => cast(left, left_kind, right_kind)?.cmp(right),
-        (_, Type::Date) => left.cmp(&cast(right, right_kind, left_kind)?),
-        _ => left.cmp(right),
+    Some(if left_kind == right_kind {
+        left.cmp(right)
+    } else if is_decimal(left_kind) || is_decimal(right_kind) {
+        left.decimal()?.cmp(&right.decimal()?)
+    } else {
+        match (left_kind, right_kind) {
+            (Type::Double, _) | (_, Type::Double) => left.number()?.total_cmp(&right.number()?),
+            (Type::String, _) => parse(left.text()?, right_kind)?.cmp(right),
+            (_, Type::String) => left.cmp(&parse(right.text()?, left_kind)?),
+            (Type::Date, _) => cast(left, left_kind, right_kind)?.cmp(right),
+            (_, Type::Date) => left.cmp(&cast(right, right_kind, left_kind)?),
+            _ => left.cmp(right),
+        }
     })
 }
 
 /// Returns whether the text matches, or `None` if the pattern ends with its escape character.
 fn is_like(text: &str, pattern: &str, escape: Option<char>) -> Option<bool> {
-    let (text, mut pattern) = (Vec::from_iter(text.chars()), pattern.chars());
+    let text: Vec<_> = text.chars().collect();
+    let mut pattern = pattern.chars();
     // The lengths of the text's prefixes that the pattern so far can match, in ascending order.
     let mut lengths = vec![0];
     while let Some(next) = pattern.next() {

@@ -31,10 +31,12 @@ impl Encoding {
 
     /// Deserializes a row. Returns `None` if the bytes do not match the columns.
     pub(super) fn read(self, columns: &[Column], bytes: &[u8]) -> Option<Value> {
-        let (text, first) =
-            (str::from_utf8(bytes).ok()?, columns.first().map_or(&Type::Null, |column| &column.kind));
+        let text = str::from_utf8(bytes).ok()?;
+        let first = columns.first().map_or(&Type::Null, |column| &column.kind);
+        if columns.is_empty() {
+            return Some(Value::row([]));
+        }
         match self {
-            _ if columns.is_empty() => Some(Value::row([])),
             Encoding::Json { is_wrapped: true } => json::read_object(text, columns),
             Encoding::Protobuf => json::read_object(text, columns).map(|row| with_defaults(&row, columns)),
             Encoding::Json { .. } => {
@@ -68,7 +70,7 @@ impl Encoding {
                 let texts = fields.iter().map(|field| {
                     if field.is_null() { String::new() } else { quoted(field_text(field), delimiter) }
                 });
-                Vec::from_iter(texts).join(&delimiter.to_string())
+                texts.into_iter().collect::<Vec<_>>().join(&delimiter.to_string())
             }
         };
         Some(text.into_bytes())
@@ -126,7 +128,8 @@ fn quoted(text: String, delimiter: char) -> String {
 
 /// Returns the fields of the first line. Returns `None` if its quotes are malformed.
 fn split(text: &str, delimiter: char) -> Option<Vec<String>> {
-    let (mut fields, mut rest) = (Vec::new(), text.chars().peekable());
+    let mut fields = Vec::new();
+    let mut rest = text.chars().peekable();
     let is_end = |next: &char| [delimiter, '\r', '\n'].contains(next);
     loop {
         let mut field = String::new();

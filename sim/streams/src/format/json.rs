@@ -61,7 +61,8 @@ pub fn unquoted(text: &str) -> String {
 
 /// Removes the white space between the tokens of valid JSON.
 pub(crate) fn compact(text: &str) -> String {
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let is_kept = |next: &char| {
         is_quoted ^= *next == '"' && !is_escaped;
         is_escaped = *next == '\\' && !is_escaped;
@@ -82,9 +83,9 @@ pub(crate) fn read(text: &str, kind: &Type) -> Option<Value> {
     match (text.as_bytes().first()?, kind) {
         (b'n', _) => Some(Value::Null),
         (b'[', Type::Array(element)) => list(element).map(Value::row),
-        (b'[', Type::String) => {
-            Some(format!("[{}]", Vec::from_iter(list(kind)?.iter().map(Value::to_string)).join(",")).into())
-        }
+        (b'[', Type::String) => Some(
+            format!("[{}]", list(kind)?.iter().map(Value::to_string).collect::<Vec<_>>().join(",")).into(),
+        ),
         (b'{', Type::Struct(fields)) => read_object(text, fields),
         (b'{', Type::Map(_, kind)) => {
             let entries =
@@ -114,9 +115,12 @@ pub(super) fn read_object(text: &str, columns: &[Column]) -> Option<Value> {
     let Some(members) = members(text) else { return (text.trim() == "null").then_some(Value::Null) };
     let field = |column: &Column| {
         let exact = members.iter().rfind(|(name, _)| *name == column.name);
-        let is_match = |name: &str| match name.is_ascii() {
-            true => name.bytes().map(|byte| byte.to_ascii_uppercase()).eq(column.name.bytes()),
-            false => name.chars().flat_map(char::to_uppercase).eq(column.name.chars()),
+        let is_match = |name: &str| {
+            if name.is_ascii() {
+                name.bytes().map(|byte| byte.to_ascii_uppercase()).eq(column.name.bytes())
+            } else {
+                name.chars().flat_map(char::to_uppercase).eq(column.name.chars())
+            }
         };
         let found = exact.or_else(|| members.iter().rfind(|(name, _)| is_match(name)));
         found.map_or(Some(Value::Null), |(_, text)| read(text, &column.kind))
@@ -132,13 +136,13 @@ pub(super) fn read_object(text: &str, columns: &[Column]) -> Option<Value> {
 
 /// Joins the JSON of elements to an array.
 pub(crate) fn array(elements: impl IntoIterator<Item = String>) -> String {
-    format!("[{}]", Vec::from_iter(elements).join(","))
+    format!("[{}]", elements.into_iter().collect::<Vec<_>>().join(","))
 }
 
 /// Joins names and the JSON of fields to an object.
 pub fn object(fields: impl IntoIterator<Item = (impl AsRef<str>, String)>) -> String {
     let fields = fields.into_iter().map(|(name, field)| quoted(name.as_ref()) + ":" + &field);
-    format!("{{{}}}", Vec::from_iter(fields).join(","))
+    format!("{{{}}}", fields.into_iter().collect::<Vec<_>>().join(","))
 }
 
 /// Returns a value as JSON. Times are numbers, and bytes are Base64.

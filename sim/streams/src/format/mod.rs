@@ -92,7 +92,9 @@ impl Codec {
     /// Deserializes a record. Returns `None` if it is malformed or has no valid timestamp. ksqlDB skips such
     /// records.
     pub fn decode(&self, raw: &RawRecord) -> Option<Record> {
-        let (key, value, timestamp) = (raw.key.as_deref(), raw.value.as_deref(), raw.timestamp);
+        let key = raw.key.as_deref();
+        let value = raw.value.as_deref();
+        let timestamp = raw.timestamp;
         match self {
             Codec::Declared(schema) => {
                 let key = key.map_or(Some(Key::default()), |key| schema.read_key(key))?;
@@ -195,8 +197,10 @@ impl Schema {
 
     /// Returns a row of value columns as JSON: an object, unless the format is JSON without one.
     pub fn value_json(&self, row: &Value) -> String {
+        if row.is_null() {
+            return "null".to_owned();
+        }
         match self.value_encoding {
-            _ if row.is_null() => "null".to_owned(),
             Encoding::Json { is_wrapped: false } => json::write(&row.field(0), &self.values[0].kind),
             _ => json::write_object(&self.values, row.fields()),
         }
@@ -206,7 +210,7 @@ impl Schema {
         if key.value.is_null() || self.keys.is_empty() {
             return None;
         }
-        let fields = Vec::from_iter(self.key_fields(key));
+        let fields: Vec<_> = self.key_fields(key).collect();
         let mut bytes = self.key_encoding.write(&self.keys, &fields)?;
         bytes.extend(key.window.iter().flat_map(|(start, end)| format!("@{start}/{end}").into_bytes()));
         Some(bytes)

@@ -52,7 +52,7 @@ fn distinct(all: &[Value], is_kept: impl Fn(&Value) -> bool) -> Value {
 }
 
 fn sorted(all: &[Value], direction: &str) -> Option<Value> {
-    let mut known = Vec::from_iter(all.iter().filter(|element| !element.is_null()).cloned());
+    let mut known: Vec<_> = all.iter().filter(|element| !element.is_null()).cloned().collect();
     known.sort_unstable();
     match direction.to_uppercase().as_str() {
         "ASC" | "ASCENDING" => {}
@@ -115,7 +115,8 @@ fn transform(a: &Arguments<'_>) -> Option<Value> {
 }
 
 fn series(a: &Arguments<'_>) -> Option<Value> {
-    let (first, distance) = (a.int(0)?, a.int(1)?.checked_sub(a.int(0)?)?);
+    let first = a.int(0)?;
+    let distance = a.int(1)?.checked_sub(a.int(0)?)?;
     let step = a
         .int_or(2, if distance > 0 { 1 } else { -1 })
         .filter(|step| step.signum() * distance.signum() >= 0)?;
@@ -125,6 +126,7 @@ fn series(a: &Arguments<'_>) -> Option<Value> {
 
 fn slice(a: &Arguments<'_>) -> Option<Value> {
     let all = a.items(0)?;
-    let (from, to) = (a.int(1).unwrap_or(1) - 1, a.int(2).unwrap_or(all.len() as i64));
+    let from = a.int(1).unwrap_or(1) - 1;
+    let to = a.int(2).unwrap_or(all.len() as i64);
     all.get(usize::try_from(from).ok()?..usize::try_from(to).ok()?).map(|part| Value::Row(part.into()))
 }

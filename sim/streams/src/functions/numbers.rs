@@ -85,7 +85,8 @@ fn logarithm(a: &Arguments<'_>) -> Option<f64> {
 /// Applies the haversine formula.
 fn distance(a: &Arguments<'_>) -> Option<f64> {
     let angle = |n, limit| a.number(n).filter(|degrees| degrees.abs() <= limit);
-    let (latitudes, longitudes) = ([angle(0, 90.0)?, angle(2, 90.0)?], [angle(1, 180.0)?, angle(3, 180.0)?]);
+    let latitudes = [angle(0, 90.0)?, angle(2, 90.0)?];
+    let longitudes = [angle(1, 180.0)?, angle(3, 180.0)?];
     let radius = match a.text_or(4, "").unwrap_or("").trim().to_lowercase().trim_end_matches('s') {
         "" | "km" | "kilometer" | "kilometre" => 6371.0,
         "mi" | "mile" => 3959.0,

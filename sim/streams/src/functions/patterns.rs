@@ -29,7 +29,8 @@ functions! {
 
 /// Returns an array with the wanted group of each match, or null if the pattern has no such group.
 fn matches(a: &Arguments<'_>) -> Option<Value> {
-    let (pattern, text) = (Regex::new(a.text(0)?).ok()?, a.text(1)?);
+    let pattern = Regex::new(a.text(0)?).ok()?;
+    let text = a.text(1)?;
     let group = usize::try_from(a.int_or(2, 0)?).ok()?;
     let groups = pattern.captures_iter(text).map(|found| found.get(group).map(|part| part.as_str()).into());
     let matches = if group < pattern.captures_len() { Some(Value::row(groups)) } else { None };
@@ -38,7 +39,8 @@ fn matches(a: &Arguments<'_>) -> Option<Value> {
 
 /// Replaces matches with Java's syntax, in which a group has one digit and a backslash escapes the next character.
 fn replace(a: &Arguments<'_>) -> Option<String> {
-    let (pattern, syntax) = (Regex::new(a.text(1)?).ok()?, Regex::new(r"\\(.)|\$(\d)").ok()?);
+    let pattern = Regex::new(a.text(1)?).ok()?;
+    let syntax = Regex::new(r"\\(.)|\$(\d)").ok()?;
     let replacement =
         syntax.replace_all(a.replacement(pattern.find_iter(a.text(0)?).count())?, |found: &Captures<'_>| {
             match found.get(1) {
@@ -51,7 +53,7 @@ fn replace(a: &Arguments<'_>) -> Option<String> {
 
 /// Splits text. A pattern that matches the empty string gives no empty parts at either end.
 fn split(text: &str, pattern: &Regex) -> Value {
-    let mut parts = Vec::from_iter(pattern.split(text));
+    let mut parts: Vec<_> = pattern.split(text).collect();
     if pattern.is_match("") {
         while parts.len() > 1 && parts.pop_if(|last| last.is_empty()).is_some() {}
         if parts.len() > 1 && pattern.find(text).is_some_and(|first| first.end() == 0) {

@@ -66,12 +66,13 @@ fn units(value: &Value) -> Option<Vec<u16>> {
 
 /// Converts [`units`] back to the type of the function's arguments. Half of a surrogate pair becomes `?`.
 fn of_units(a: &Arguments<'_>, units: &[u16]) -> Value {
-    match a.call.types.contains(&Type::Bytes) {
-        true => Vec::from_iter(units.iter().map(|unit| *unit as u8)).into(),
-        false => {
-            String::from_iter(char::decode_utf16(units.iter().copied()).map(|decoded| decoded.unwrap_or('?')))
-                .into()
-        }
+    if a.call.types.contains(&Type::Bytes) {
+        units.iter().map(|unit| *unit as u8).collect::<Vec<_>>().into()
+    } else {
+        char::decode_utf16(units.iter().copied())
+            .map(|decoded| decoded.unwrap_or('?'))
+            .collect::<String>()
+            .into()
     }
 }
 
@@ -129,7 +130,7 @@ fn encode(bytes: &[u8], encoding: &str) -> Option<String> {
 fn capitalized(text: &str) -> String {
     let word = |word: &str| {
         let mut letters = word.chars();
-        String::from_iter(letters.next().into_iter().flat_map(char::to_uppercase).chain(letters))
+        letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect::<String>()
     };
     text.trim_ascii_start()
         .to_lowercase()
@@ -139,21 +140,25 @@ fn capitalized(text: &str) -> String {
 }
 
 fn position(a: &Arguments<'_>) -> Option<usize> {
-    let (whole, part, from) = (units(&a[0])?, units(&a[1])?, a.int_or(2, 1)?);
+    let whole = units(&a[0])?;
+    let part = units(&a[1])?;
+    let from = a.int_or(2, 1)?;
     let earlier = usize::try_from(a.int_or(3, 1)? - 1).ok()?;
     let skipped = (from.unsigned_abs() as usize).checked_sub(1).filter(|skipped| *skipped < whole.len())?;
     let starts = 0..=whole.len().checked_sub(skipped + part.len())?;
     let is_match = |start: &usize| whole[*start..].starts_with(&part);
-    let start = match from < 0 {
-        true => starts.rev().filter(is_match).nth(earlier),
-        false => starts.map(|start| start + skipped).filter(is_match).nth(earlier),
+    let start = if from < 0 {
+        starts.rev().filter(is_match).nth(earlier)
+    } else {
+        starts.map(|start| start + skipped).filter(is_match).nth(earlier)
     };
     Some(start? + 1)
 }
 
 fn padded(a: &Arguments<'_>, is_left: bool) -> Option<Value> {
     let length = a.int(1).filter(|length| (0..=MAX_LENGTH).contains(length))? as usize;
-    let (mut content, padding) = (units(&a[0])?, units(&a[2]).filter(|padding| !padding.is_empty())?);
+    let mut content = units(&a[0])?;
+    let padding = units(&a[2]).filter(|padding| !padding.is_empty())?;
     content.truncate(length);
     let at = if is_left { 0 } else { content.len() };
     content.splice(at..at, padding.into_iter().cycle().take(length - content.len()));
@@ -162,7 +167,8 @@ fn padded(a: &Arguments<'_>, is_left: bool) -> Option<Value> {
 
 /// Masks the characters in the range that `part` gives for their number and for the function's count.
 fn masked(a: &Arguments<'_>, part: fn(usize, usize) -> Range<usize>) -> Option<String> {
-    let (text, first_mask) = (a.text(0)?, 2 - a.len() % 2);
+    let text = a.text(0)?;
+    let first_mask = 2 - a.len() % 2;
     let length = text.chars().count();
     let count = if first_mask == 2 { usize::try_from(a.int(1)?).ok()?.min(length) } else { 0 };
     let mask = |(n, character): (usize, char)| {
@@ -178,11 +184,13 @@ fn masked(a: &Arguments<'_>, part: fn(usize, usize) -> Range<usize>) -> Option<S
 }
 
 fn split(a: &Arguments<'_>) -> Option<Value> {
-    let (whole, delimiter) = (units(&a[0])?, units(&a[1])?);
+    let whole = units(&a[0])?;
+    let delimiter = units(&a[1])?;
     if delimiter.is_empty() && !whole.is_empty() {
         return Some(Value::row(whole.chunks(1).map(|unit| of_units(a, unit))));
     }
-    let (mut parts, mut rest) = (Vec::new(), &whole[..]);
+    let mut parts = Vec::new();
+    let mut rest = &whole[..];
     while let Some(at) = rest.windows(delimiter.len().max(1)).position(|window| *window == delimiter) {
         parts.push(of_units(a, &rest[..at]));
         rest = &rest[at + delimiter.len()..];
@@ -202,7 +210,8 @@ fn split_to_map(text: &str, between: &str, within: &str) -> Option<Value> {
 }
 
 fn substring(a: &Arguments<'_>) -> Option<Value> {
-    let (whole, from) = (units(&a[0])?, a.int(1)?);
+    let whole = units(&a[0])?;
+    let from = a.int(1)?;
     let length = whole.len() as i64;
     let start = if from < 0 { length + from } else { from - 1 }.clamp(0, length);
     let end = (start + a.int_or(2, length)?).clamp(start, length);

@@ -70,7 +70,9 @@ impl<'a> Groups<'a> {
             return self.add_unwindowed(partition.filter_map(|(_, record)| record));
         };
         let counts_nulls = matches!(windows, Windows::Hopping { .. } | Windows::Session { .. });
-        let (mut by_key, mut time, mut time_of_task) = (BTreeMap::<Key, Vec<Arrival>>::new(), -1, -1);
+        let mut by_key = BTreeMap::<Key, Vec<Arrival>>::new();
+        let mut time = -1;
+        let mut time_of_task = -1;
         let mut stream_times = BTreeSet::new();
         for (is_first, record) in partition {
             time_of_task = if is_first { -1 } else { time_of_task };
@@ -84,7 +86,8 @@ impl<'a> Groups<'a> {
                     time_of_task,
                     is_in_open_window: Cell::new(false),
                 });
-                (time, time_of_task) = (time.max(at), time_of_task.max(at));
+                time = time.max(at);
+                time_of_task = time_of_task.max(at);
                 if self.grouping.is_final {
                     stream_times.insert(time);
                 }
@@ -96,7 +99,7 @@ impl<'a> Groups<'a> {
             match windows {
                 Windows::Hopping { size, advance } => {
                     for arrival in &arrivals {
-                        self.add_to_hopping_windows(&key, arrival, (size, advance), &stream_times);
+                        self.add_to_hopping_windows(&key, arrival, size, advance, &stream_times);
                     }
                 }
                 Windows::Sliding { size } => {
@@ -109,7 +112,7 @@ impl<'a> Groups<'a> {
                     );
                 }
                 Windows::Session { gap } => {
-                    let times = Vec::from_iter(BTreeSet::from_iter(times()));
+                    let times: Vec<_> = times().collect::<BTreeSet<_>>().into_iter().collect();
                     let sessions = times
                         .chunk_by(|previous, next| next - previous <= gap)
                         .map(|run| (run[0], run[run.len() - 1]));
@@ -123,7 +126,8 @@ impl<'a> Groups<'a> {
     /// Returns the timestamps of the records that can have affected a group: those of its key within its window, and
     /// the one that closed the window if its result is final.
     pub fn timestamps_of(&self, key: &Key) -> BTreeSet<Millis> {
-        let of_key = |key: &Key| BTreeSet::from_iter(self.timestamps.get(key).into_iter().flatten().copied());
+        let of_key =
+            |key: &Key| self.timestamps.get(key).into_iter().flatten().copied().collect::<BTreeSet<_>>();
         let Some((windows, (start, end))) = self.grouping.windows.zip(key.window) else { return of_key(key) };
         let mut times = of_key(&key.value.clone().into());
         let (bounds, gap) = match windows {
@@ -153,7 +157,8 @@ impl<'a> Groups<'a> {
         &mut self,
         key: &Key,
         arrival: &Arrival,
-        (size, advance): (Millis, Millis),
+        size: Millis,
+        advance: Millis,
         stream_times: &BTreeSet<Millis>,
     ) {
         let last_time = stream_times.last().copied().unwrap_or(-1);

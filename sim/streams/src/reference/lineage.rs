@@ -56,12 +56,14 @@ impl Lineage {
     /// `is_surplus`: there are too many.
     pub(super) fn of_stream(
         topology: &Topology,
-        (relation, topic): (usize, TopicId),
+        relation: usize,
+        topic: TopicId,
         at: Millis,
         is_surplus: bool,
     ) -> Lineage {
-        let queries = Vec::from_iter(topology.script.queries.iter().filter(|query| query.into == relation));
-        let (mut first, mut last) = (at, at);
+        let queries: Vec<_> = topology.script.queries.iter().filter(|query| query.into == relation).collect();
+        let mut first = at;
+        let mut last = at;
         for join in queries.iter().flat_map(|query| &query.joins) {
             let Some(within) = join.within else { continue };
             first = first.saturating_sub(within.before.max(within.after));
@@ -114,8 +116,8 @@ fn versions_of_row(script: &Script, query: &Query, key: &Key, received: &Logs) -
             |row: &Record| rows::filter_and_rekey(query, row.clone()).is_some_and(|row| row.key == *key);
         keys = versions(query.from).filter(is_in_group).map(|row| row.key.value).collect();
     }
-    let lefts = Vec::from_iter(versions(query.from).filter(|row| keys.contains(&row.key.value)));
-    let mut timestamps = BTreeSet::from_iter(lefts.iter().map(|row| row.timestamp));
+    let lefts: Vec<_> = versions(query.from).filter(|row| keys.contains(&row.key.value)).collect();
+    let mut timestamps: BTreeSet<_> = lefts.iter().map(|row| row.timestamp).collect();
     for join in &query.joins {
         let joined = match &join.on[0] {
             Some(on) => lefts.iter().map(|row| on.eval(&row.key, &row.value)).collect(),

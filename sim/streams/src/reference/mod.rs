@@ -90,10 +90,10 @@ pub struct Comparison {
 /// Compares the output topic of a stream or table with the result of evaluating its queries directly over
 /// the records that the application has `received` and processed. `written` has its committed output.
 pub fn compare(topology: &Topology, received: &Logs, written: &Logs, relation: usize) -> Comparison {
-    let mut comparison = compare_with(topology, (received, written), relation, &[]);
-    let retained = retained_rows(topology, (received, written), relation);
+    let mut comparison = compare_with(topology, received, written, relation, &[]);
+    let retained = retained_rows(topology, received, written, relation);
     if !retained.is_empty() {
-        let others = compare_with(topology, (received, written), relation, &retained).differences;
+        let others = compare_with(topology, received, written, relation, &retained).differences;
         let explained = comparison
             .differences
             .iter_mut()
@@ -106,7 +106,7 @@ pub fn compare(topology: &Topology, received: &Logs, written: &Logs, relation: u
 }
 
 /// Returns the rows in the store of a table's inner foreign-key join whose keys should have none.
-fn retained_rows(topology: &Topology, (logs, written): (&Logs, &Logs), relation: usize) -> Vec<Record> {
+fn retained_rows(topology: &Topology, logs: &Logs, written: &Logs, relation: usize) -> Vec<Record> {
     let mut queries = topology.script.queries.iter().zip(&topology.table_stores);
     let Some((query, stores)) = queries.find(|(query, _)| query.into == relation) else { return Vec::new() };
     let is_inner = query.joins.first().is_some_and(|join| join.on[0].is_some() && !join.is_outer[0]);
@@ -126,13 +126,16 @@ fn retained_rows(topology: &Topology, (logs, written): (&Logs, &Logs), relation:
 /// Like [`compare`], but expects the first join to yield the `retained` rows too.
 fn compare_with(
     topology: &Topology,
-    (logs, written): (&Logs, &Logs),
+    logs: &Logs,
+    written: &Logs,
     relation: usize,
     retained: &[Record],
 ) -> Comparison {
     let mut comparer = Comparer { topology, logs, written, relation, retained, found: Comparison::default() };
-    let (script, mut events) = (&topology.script, Vec::new());
-    let (mut scattered, mut keeps_keys) = (BTreeSet::new(), true);
+    let script = &topology.script;
+    let mut events = Vec::new();
+    let mut scattered = BTreeSet::new();
+    let mut keeps_keys = true;
     for (query, aggregation) in
         script.queries.iter().zip(&topology.aggregations).filter(|(query, _)| query.into == relation)
     {
@@ -218,7 +221,8 @@ impl Occurrences {
     }
 
     fn difference(&self, topic: TopicId, subject: impl FnOnce() -> String) -> Option<Difference> {
-        let (found, due) = (self.found, self.found.clamp(self.should, self.may));
+        let found = self.found;
+        let due = self.found.clamp(self.should, self.may);
         let cause = (self.must..self.should).contains(&found).then_some(DifferenceCause::Late);
         if found == due {
             return None;
@@ -274,8 +278,8 @@ impl Comparer<'_> {
     /// Compares a stream with the expected records. Counts by record and also by timestamp: the options of a
     /// choice share a timestamp, so that count reveals when none or several of them were written.
     fn stream(&mut self, topic: TopicId, expected: Vec<Choice>) {
-        let (mut by_record, mut by_time) =
-            (BTreeMap::<_, Occurrences>::new(), BTreeMap::<_, Occurrences>::new());
+        let mut by_record = BTreeMap::<_, Occurrences>::new();
+        let mut by_time = BTreeMap::<_, Occurrences>::new();
         for Choice { options, requirement: need } in expected {
             let times: BTreeSet<_> = options.iter().map(|option| option.timestamp).collect();
             let of_each = |count: usize| if count == 1 { need } else { Requirement::May };
@@ -292,7 +296,7 @@ impl Comparer<'_> {
         }
         self.found.examined += by_record.len() as u64;
         let traced = |difference: Difference, at: Millis| Difference {
-            lineage: Lineage::of_stream(self.topology, (self.relation, topic), at, difference.surplus > 0),
+            lineage: Lineage::of_stream(self.topology, self.relation, topic, at, difference.surplus > 0),
             ..difference
         };
         for (Record { key, value, timestamp, .. }, occurrences) in by_record {
@@ -312,9 +316,11 @@ impl Comparer<'_> {
     }
 
     fn aggregation(&mut self, query: &Query, Aggregation { input, store }: Aggregation) {
-        let (script, logs) = (&self.topology.script, self.logs);
+        let script = &self.topology.script;
+        let logs = self.logs;
         let Some(grouping) = &query.grouping else { return };
-        let (from, mut groups) = (&script.relations[query.from], Groups::new(grouping));
+        let from = &script.relations[query.from];
+        let mut groups = Groups::new(grouping);
         if from.is_table {
             groups.add(
                 rows::expected_rows(script, query, logs, self.retained)
@@ -360,10 +366,8 @@ impl Comparer<'_> {
             RowDetails { surplus, cause: groups.cause(key, is_missing), lineage }
         });
         if groups.late > 0 {
-            let (what, cause) = (
-                format!("{} records arrived after the grace period", groups.late),
-                Some(DifferenceCause::Late),
-            );
+            let what = format!("{} records arrived after the grace period", groups.late);
+            let cause = Some(DifferenceCause::Late);
             self.found.differences.push(Difference {
                 topic: query.into,
                 surplus: -groups.late,
@@ -384,8 +388,10 @@ impl Comparer<'_> {
         expected: BTreeMap<Key, Value>,
         mut explain: impl FnMut(&Key, bool) -> RowDetails,
     ) {
-        let (relations, found) = (&self.topology.script.relations, table(self.written(query.into)));
-        let (reads_table, schema) = (relations[query.from].is_table, &relations[query.into].schema);
+        let relations = &self.topology.script.relations;
+        let found = table(self.written(query.into));
+        let reads_table = relations[query.from].is_table;
+        let schema = &relations[query.into].schema;
         for key in expected.keys().chain(found.keys()).collect::<BTreeSet<_>>() {
             self.found.examined += 1;
             let [due, has] = [&expected, &found].map(|rows| rows.get(key).unwrap_or(&Value::Null));

@@ -81,7 +81,7 @@ pub(super) fn joined_rows(
             all.collect()
         }
     };
-    let mut rows = Vec::from_iter(read(from).into_iter().map(|row| Choice::only(row, Requirement::Must)));
+    let mut rows: Vec<_> = read(from).into_iter().map(|row| Choice::only(row, Requirement::Must)).collect();
     for (n, join) in joins.iter().enumerate() {
         let right = read(join.with);
         let joined = Joined { join, is_table, rights: by_key(join, &right) };
@@ -105,7 +105,8 @@ pub(super) fn evaluate(columns: &[Expr], row: &Record) -> Vec<Value> {
 
 /// Returns copies of a row, each extended by the next element of every array, until all arrays have ended.
 fn exploded(arrays: &[Expr], row: &Record) -> Vec<Record> {
-    let (arrays, mut rows) = (evaluate(arrays, row), Vec::new());
+    let arrays = evaluate(arrays, row);
+    let mut rows = Vec::new();
     while !row.value.is_null() && arrays.iter().any(|array| rows.len() < array.fields().len()) {
         let mut fields = row.value.fields().to_vec();
         fields.extend(arrays.iter().map(|array| array.field(rows.len())));
@@ -210,7 +211,7 @@ impl Joined<'_> {
                 return Vec::new();
             }
             let rights = partners.iter().map(|right| &right.value).chain(none);
-            Vec::from_iter(rights.map(|right| self.row(&key, [&left.value, right], left.timestamp)))
+            rights.map(|right| self.row(&key, [&left.value, right], left.timestamp)).collect::<Vec<_>>()
         };
         let choice = |left: &Choice| Choice {
             options: left.options.iter().flat_map(versions).collect(),
@@ -229,7 +230,7 @@ impl Joined<'_> {
         rights: &[Record],
         JoinWindow { before, after, grace, .. }: JoinWindow,
     ) -> Vec<Choice> {
-        let lefts = Vec::from_iter(lefts.iter().flat_map(Choice::alternatives));
+        let lefts: Vec<_> = lefts.iter().flat_map(Choice::alternatives).collect();
         let left_end = lefts.iter().map(|(row, _)| row.timestamp).max().unwrap_or(0);
         let right_end = rights.iter().map(|row| row.timestamp).max().unwrap_or(0);
         // An unmatched record is optional: the join may wait for a match forever, or emit the record just before a match arrives.

@@ -59,15 +59,15 @@ impl Scope<'_, '_> {
         let takes_unit = signatures[0]
             .parameters(nodes.len())
             .is_some_and(|all| all.iter().any(|parameter| parameter.is("UNIT")));
-        let arguments = Vec::from_iter(
-            nodes.iter().enumerate().map(|(n, node)| self.argument(node, takes_unit && n == 0)),
-        );
-        let (arguments, errors) =
-            (arguments.into_iter().collect::<Option<Vec<_>>>()?, self.compiler.errors.len());
+        let arguments: Vec<_> =
+            nodes.iter().enumerate().map(|(n, node)| self.argument(node, takes_unit && n == 0)).collect();
+        let arguments = arguments.into_iter().collect::<Option<Vec<_>>>()?;
+        let errors = self.compiler.errors.len();
         for may_widen in [false, true] {
-            let mut found = Vec::from_iter(
-                signatures.iter().filter_map(|signature| self.apply(signature, &arguments, may_widen)),
-            );
+            let mut found: Vec<_> = signatures
+                .iter()
+                .filter_map(|signature| self.apply(signature, &arguments, may_widen))
+                .collect();
             if found.len() > 1 {
                 let message = format!("several signatures of `{}` accept these arguments", name.written);
                 return self.error(name.span, message, "use CAST to choose one");
@@ -79,7 +79,7 @@ impl Scope<'_, '_> {
         let kind = |argument: &Argument<'_>| {
             if let Argument::Value(typed) = argument { typed.kind.to_string() } else { "lambda".to_owned() }
         };
-        let given = Vec::from_iter(arguments.iter().map(kind)).join(", ");
+        let given = arguments.iter().map(kind).collect::<Vec<_>>().join(", ");
         let help = format!("its signatures are {}; use CAST to convert an argument", header.signatures);
         self.error(name.span, format!("`{}` does not accept arguments of type ({given})", name.written), help)
     }
@@ -112,7 +112,8 @@ impl Scope<'_, '_> {
         arguments: &[Argument<'_>],
         may_widen: bool,
     ) -> Option<(Vec<Typed>, Type)> {
-        let (mut variables, mut all) = (Variables::default(), Vec::new());
+        let mut variables = Variables::default();
+        let mut all = Vec::new();
         let parameters = signature.parameters(arguments.len())?;
         for (parameter, argument) in parameters.iter().zip(arguments) {
             let typed = match argument {
@@ -213,7 +214,8 @@ impl Scope<'_, '_> {
             Parser::of_statements(definition)[0].expression().expect("the table's definitions are valid");
         let definitions = ["X", "Y"].map(str::to_owned).into_iter().zip(arguments).collect();
         let outside = std::mem::replace(&mut self.definitions, definitions);
-        let (calls, known) = (self.aggregate_calls.len(), self.aggregates.as_ref()?.len());
+        let calls = self.aggregate_calls.len();
+        let known = self.aggregates.as_ref()?.len();
         let result = self.bind(&node);
         self.definitions = outside;
         self.aggregate_calls.truncate(calls);
@@ -256,15 +258,11 @@ impl Scope<'_, '_> {
                     .map(|(name, argument)| Column::new(name, argument.kind.clone()))
                     .collect(),
             );
-            (arguments, kind) = (
-                vec![Typed::call(Operator::Row, arguments, element.clone(), span)],
-                Type::Array(element.into()),
-            );
+            arguments = vec![Typed::call(Operator::Row, arguments, element.clone(), span)];
+            kind = Type::Array(element.into());
         }
-        let (wanted, all) = (
-            (aggregate, arguments.pop().map_or(EVERY_ROW, |argument| argument.expr)),
-            self.aggregates.as_mut()?,
-        );
+        let wanted = (aggregate, arguments.pop().map_or(EVERY_ROW, |argument| argument.expr));
+        let all = self.aggregates.as_mut()?;
         let n = all.iter().position(|(known, _)| *known == wanted).unwrap_or(all.len());
         if n == all.len() {
             all.push((wanted, span));

@@ -28,7 +28,8 @@ impl Scope<'_, '_> {
 
     /// Adds a relation's columns to the scope, and returns its records.
     pub(super) fn add(&mut self, relation: usize, source: &Source) -> Input {
-        let (Relation { schema, is_table, .. }, first) = (self.relation(relation).clone(), self.fields.len());
+        let Relation { schema, is_table, .. } = self.relation(relation).clone();
+        let first = self.fields.len();
         let pseudo = PSEUDO_COLUMNS.map(|(name, kind)| Column::new(name, kind));
         let pseudo = &pseudo[..if schema.has_position { pseudo.len() } else { 1 }];
         for (columns, role) in
@@ -40,9 +41,10 @@ impl Scope<'_, '_> {
                 role,
             }));
         }
-        let key = Vec::from_iter(
-            (first..).zip(schema.keys).map(|(n, column)| KeyPart { column, forms: vec![Expr::Column(n)] }),
-        );
+        let key: Vec<_> = (first..)
+            .zip(schema.keys)
+            .map(|(n, column)| KeyPart { column, forms: vec![Expr::Column(n)] })
+            .collect();
         let equal_to_key = if let [only] = &key[..] { only.forms.clone() } else { Vec::new() };
         Input { is_table, key, joins: Vec::new(), equal_to_key, synthetic_key: None }
     }
@@ -55,7 +57,8 @@ impl Scope<'_, '_> {
         with: usize,
         earlier: &[usize],
     ) -> Option<()> {
-        let (left_width, right) = (self.fields.len(), self.add(with, &clause.with));
+        let left_width = self.fields.len();
+        let right = self.add(with, &clause.with);
         self.check_relations(left, clause, with, earlier);
         let sides = self.join_operands(clause, left_width)?;
         let mut on = [(&*left, &sides[0]), (&right, &sides[1])].map(|(input, side)| {
@@ -84,7 +87,8 @@ impl Scope<'_, '_> {
     }
 
     fn check_relations(&mut self, left: &Input, clause: &JoinClause, with: usize, earlier: &[usize]) {
-        let (is_table, has_window) = (self.relation(with).is_table, clause.within.is_some());
+        let is_table = self.relation(with).is_table;
+        let has_window = clause.within.is_some();
         let has = |condition: fn(&Relation) -> bool| {
             earlier.iter().chain([&with]).any(|relation| condition(self.relation(*relation)))
         };
@@ -124,8 +128,8 @@ impl Scope<'_, '_> {
     }
 
     fn check_keys(&mut self, left: &Input, clause: &JoinClause, join: &Join, first: usize) {
-        let (is_foreign, is_table) =
-            (left.is_table && join.on[0].is_some(), self.relation(join.with).is_table);
+        let is_foreign = left.is_table && join.on[0].is_some();
+        let is_table = self.relation(join.with).is_table;
         let is_one_way = is_foreign || !left.is_table && is_table;
         let counts = self.relation(first).partitions.zip(self.relation(join.with).partitions);
         let is_mismatch = left.joins.iter().chain([join]).all(|join| join.on == [None, None])
@@ -164,10 +168,11 @@ impl Scope<'_, '_> {
         let added = [&left, &right].map(|side| side.expr.clone()).into_iter();
         input
             .equal_to_key
-            .extend(Vec::from_iter(added.filter(|expr| !is_full && !input.equal_to_key.contains(expr))));
-        let mut forms =
-            Vec::from_iter(input.equal_to_key.iter().filter(|expr| matches!(expr, Expr::Column(_))).cloned());
-        let (kind, span) = (left.kind.clone(), left.span);
+            .extend(added.filter(|expr| !is_full && !input.equal_to_key.contains(expr)).collect::<Vec<_>>());
+        let mut forms: Vec<_> =
+            input.equal_to_key.iter().filter(|expr| matches!(expr, Expr::Column(_))).cloned().collect();
+        let kind = left.kind.clone();
+        let span = left.span;
         input.synthetic_key = if forms.is_empty() {
             let time = self
                 .fields
@@ -221,8 +226,8 @@ impl Scope<'_, '_> {
 
     /// Checks that ksqlDB could keep the state of a persistent query, for which it uses the value format of its sources.
     pub(super) fn check_state_format(&mut self, relations: &[usize], is_grouped: bool, span: Span) {
-        let encodings =
-            Vec::from_iter(relations.iter().map(|relation| self.relation(*relation).schema.value_encoding));
+        let encodings: Vec<_> =
+            relations.iter().map(|relation| self.relation(*relation).schema.value_encoding).collect();
         let help = "copy it first, with CREATE STREAM ... WITH (value_format='JSON') AS SELECT";
         let is_kafka = (is_grouped || relations.len() > 1) && encodings.contains(&Encoding::Kafka);
         self.compiler.check(

@@ -39,7 +39,7 @@ impl Scope<'_, '_> {
     }
 
     fn result_type(&mut self, operator: Operator, operands: &mut [Typed], span: Span) -> Option<Type> {
-        let kinds = Vec::from_iter(operands.iter().map(|operand| operand.kind.clone()));
+        let kinds: Vec<_> = operands.iter().map(|operand| operand.kind.clone()).collect();
         let kind = match (operator, &kinds[..]) {
             (Operator::Arithmetic(symbol), [left, right]) => arithmetic_type(symbol, left, right),
             (Operator::Compare(_) | Operator::IsDistinct | Operator::Between, _) => {
@@ -67,7 +67,7 @@ impl Scope<'_, '_> {
             }
             _ => None,
         };
-        let kinds = Vec::from_iter(kinds.iter().map(Type::to_string)).join(" and ");
+        let kinds = kinds.iter().map(Type::to_string).collect::<Vec<_>>().join(" and ");
         kind.or_else(|| self.error(span, format!("this operator does not accept {kinds}"), USE_CAST))
     }
 
@@ -75,23 +75,29 @@ impl Scope<'_, '_> {
         use Ordering::{Equal, Greater, Less};
         let is_equality =
             matches!(operator, Operator::IsDistinct | Operator::Compare([Equal, Equal] | [Less, Greater]));
-        let (first, is_day) = (&kinds[0], |kind: &Type| matches!(kind, Type::Date | Type::Timestamp));
+        let first = &kinds[0];
+        let is_day = |kind: &Type| matches!(kind, Type::Date | Type::Timestamp);
         let is_valid = |other: &Type| match (first, other) {
             (Type::Null, _) => false,
             (Type::String, time) | (time, Type::String) if time.is_time() => true,
-            _ if first.is_number() && other.is_number() || is_day(first) && is_day(other) => true,
             _ => {
-                std::mem::discriminant(first) == std::mem::discriminant(other)
-                    && (is_equality || !first.is_nested() && *first != Type::Boolean)
+                if first.is_number() && other.is_number() || is_day(first) && is_day(other) {
+                    true
+                } else {
+                    std::mem::discriminant(first) == std::mem::discriminant(other)
+                        && (is_equality || !first.is_nested() && *first != Type::Boolean)
+                }
             }
         };
         let Some(other) = kinds[1..].iter().find(|other| !is_valid(other)) else {
             return Some(Type::Boolean);
         };
-        let help = match [first, other].contains(&&Type::Null) {
-            true => "write IS NULL or IS NOT NULL",
-            false if first == other => "values of this type can only be tested for equality",
-            false => USE_CAST,
+        let help = if [first, other].contains(&&Type::Null) {
+            "write IS NULL or IS NOT NULL"
+        } else if first == other {
+            "values of this type can only be tested for equality"
+        } else {
+            USE_CAST
         };
         self.error(span, format!("{first} cannot be compared with {other} in this way"), help)
     }
@@ -113,7 +119,8 @@ impl Scope<'_, '_> {
                         "write any beginning of '2020-05-26T23:59:58.000+0200'",
                     );
                 };
-                (operand.expr, operand.kind) = (Expr::Literal(at.into()), Type::Bigint);
+                operand.expr = Expr::Literal(at.into());
+                operand.kind = Type::Bigint;
             }
         }
         Some(())
@@ -140,22 +147,24 @@ impl Scope<'_, '_> {
     }
 
     fn explicit_cast(&mut self, inner: Typed, to: &Type, span: Span) -> Option<Typed> {
-        match inner.kind.can_cast(to) {
-            true => Some(Typed::call(Operator::Cast, vec![inner], to.clone(), span)),
-            false => self.error(
+        if inner.kind.can_cast(to) {
+            Some(Typed::call(Operator::Cast, vec![inner], to.clone(), span))
+        } else {
+            self.error(
                 span,
                 format!("{} cannot be cast to {to}", inner.kind),
                 "see docs/guides/streams.md for the casts",
-            ),
+            )
         }
     }
 
     fn signed(&mut self, sign: char, inner: Typed, span: Span) -> Option<Typed> {
-        let (zero, kind) =
-            (Typed { expr: Expr::Literal(Value::Int(0)), kind: Type::Int, span }, inner.kind.clone());
-        match kind.is_number() {
-            true => Some(Typed::call(Operator::Arithmetic(sign), vec![zero, inner], kind, span)),
-            false => self.error(span, format!("a sign needs a number, not {kind}"), USE_CAST),
+        let zero = Typed { expr: Expr::Literal(Value::Int(0)), kind: Type::Int, span };
+        let kind = inner.kind.clone();
+        if kind.is_number() {
+            Some(Typed::call(Operator::Arithmetic(sign), vec![zero, inner], kind, span))
+        } else {
+            self.error(span, format!("a sign needs a number, not {kind}"), USE_CAST)
         }
     }
 
@@ -221,7 +230,8 @@ fn arithmetic_type(symbol: char, left: &Type, right: &Type) -> Option<Type> {
         return Some(Type::String);
     }
     let Type::Decimal { precision, scale } = left.wider(right)? else { return left.wider(right) };
-    let ((whole, places), (other_whole, other_places)) = (left.digits()?, right.digits()?);
+    let (whole, places) = left.digits()?;
+    let (other_whole, other_places) = right.digits()?;
     let (whole, scale) = match symbol {
         '*' => (whole + other_whole + 1, places + other_places),
         '/' => (whole + other_places, (places + other_whole + other_places + 1).max(6)),

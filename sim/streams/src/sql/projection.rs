@@ -40,9 +40,11 @@ impl Scope<'_, '_> {
     /// Returns the first name with this stem that neither a source column nor `generated` has.
     pub(super) fn unused_name(&self, stem: &str, generated: &[String]) -> String {
         let names = self.fields.iter().map(|field| &field.column.name).chain(generated);
-        let used = Vec::from_iter(
-            names.map(|name| numbered(name)).filter(|(other, _)| *other == stem).map(|(_, number)| number),
-        );
+        let used: Vec<_> = names
+            .map(|name| numbered(name))
+            .filter(|(other, _)| *other == stem)
+            .map(|(_, number)| number)
+            .collect();
         match (0..).find(|number| !used.contains(number)) {
             Some(0) if stem != "KSQL_COL" => stem.to_owned(),
             number => format!("{stem}_{}", number.unwrap_or_default()),
@@ -84,7 +86,10 @@ impl Scope<'_, '_> {
                 Some(vec![(name, typed)])
             }
         };
-        Vec::from_iter(items.iter().map(&mut columns))
+        items
+            .iter()
+            .map(&mut columns)
+            .collect::<Vec<_>>()
             .into_iter()
             .collect::<Option<Vec<_>>>()
             .map(|all| all.concat())
@@ -100,7 +105,12 @@ impl Scope<'_, '_> {
         let fields = self.fields_of(of)?;
         let column = |n: &usize| (self.prefixed_name(*n), self.field(*n, span));
         let with_role = |role: Role| {
-            Vec::from_iter(fields.iter().filter(|n| self.fields[**n].role == role).map(column)).into_iter()
+            fields
+                .iter()
+                .filter(|n| self.fields[**n].role == role)
+                .map(column)
+                .collect::<Vec<_>>()
+                .into_iter()
         };
         let definitions = if of.is_none() { &self.definitions[..] } else { &[] };
         let synthetic = definitions.iter().cloned();
@@ -110,11 +120,12 @@ impl Scope<'_, '_> {
             .into_iter()
             .map(|(name, expr)| (name.to_owned(), Typed { expr, kind: Type::Bigint, span }));
         let Some(new_key) = new_key else {
-            return Some(match self.is_join() {
-                true => synthetic
+            return Some(if self.is_join() {
+                synthetic
                     .chain(fields.iter().filter(|n| self.fields[**n].role != Role::Pseudo).map(column))
-                    .collect(),
-                false => with_role(Role::Key).chain(bounds).chain(with_role(Role::Value)).collect(),
+                    .collect()
+            } else {
+                with_role(Role::Key).chain(bounds).chain(with_role(Role::Value)).collect()
             });
         };
         let keys = new_key.iter().map(|KeyPart { column: own, forms }| match forms[0] {

@@ -59,7 +59,8 @@ impl<'a> Properties<'a> {
     /// Returns the encoding of `KEY` or of `VALUE`, which has these columns.
     fn encoding(&self, part: &str, columns: &[Column], default: Encoding) -> Result<Encoding, Invalid> {
         self.allow(&format!("{part}_FORMAT"), self.get("FORMAT").is_none(), "FORMAT already sets it")?;
-        let (property, format) = (self.format_property(part), self.format(part).unwrap_or_default());
+        let property = self.format_property(part);
+        let format = self.format(part).unwrap_or_default();
         let mut encoding = self.parse(&property, encoding_named)?.unwrap_or(default);
         self.allow(&property, format != "NONE" || columns.is_empty(), "NONE is for a key without columns")?;
         for name in [format!("{part}_SCHEMA_FULL_NAME"), format!("{part}_AVRO_SCHEMA_FULL_NAME")] {
@@ -106,15 +107,20 @@ impl<'a> Properties<'a> {
         self.allow("KEY_FORMAT", is_needed, "the result has no key")?;
         schema.key_encoding = self.encoding("KEY", &schema.keys, schema.key_encoding)?;
         schema.value_encoding = self.encoding("VALUE", &schema.values, schema.value_encoding)?;
-        let wraps = self.parse("WRAP_SINGLE_VALUE", |text| match text.to_lowercase().parse() {
-            _ if schema.values.len() != 1 => Err("it needs exactly one value column".to_owned()),
-            Ok(true) if matches!(schema.value_encoding, Encoding::Kafka | Encoding::Delimited(_)) => {
-                Err("this format cannot wrap a value".to_owned())
+        let wraps = self.parse("WRAP_SINGLE_VALUE", |text| {
+            if schema.values.len() != 1 {
+                Err("it needs exactly one value column".to_owned())
+            } else {
+                match text.to_lowercase().parse() {
+                    Ok(true) if matches!(schema.value_encoding, Encoding::Kafka | Encoding::Delimited(_)) => {
+                        Err("this format cannot wrap a value".to_owned())
+                    }
+                    Ok(false) if schema.value_encoding == Encoding::Protobuf => {
+                        Err("this format always wraps a value".to_owned())
+                    }
+                    parsed => parsed.map_err(|_| "write true or false".to_owned()),
+                }
             }
-            Ok(false) if schema.value_encoding == Encoding::Protobuf => {
-                Err("this format always wraps a value".to_owned())
-            }
-            parsed => parsed.map_err(|_| "write true or false".to_owned()),
         })?;
         for (encoding, wraps) in [
             (&mut schema.key_encoding, schema.keys.len() > 1),

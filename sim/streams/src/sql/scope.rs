@@ -42,8 +42,10 @@ impl Typed {
     /// Converts the expression to a type. A literal remains one.
     pub fn cast(self, kind: &Type) -> Typed {
         let span = self.span;
+        if self.kind == *kind {
+            return self;
+        }
         match &self.expr {
-            _ if self.kind == *kind => self,
             Expr::Literal(value) => {
                 Typed { expr: Expr::Literal(cast(value, &self.kind, kind).into()), kind: kind.clone(), span }
             }
@@ -122,7 +124,7 @@ impl<'a, 'b> Scope<'a, 'b> {
 
     /// Resolves and type-checks all of these expressions.
     pub fn bind_all<'n>(&mut self, nodes: impl IntoIterator<Item = &'n Node>) -> Option<Vec<Typed>> {
-        Vec::from_iter(nodes.into_iter().map(|node| self.bind(node))).into_iter().collect()
+        nodes.into_iter().map(|node| self.bind(node)).collect::<Vec<_>>().into_iter().collect()
     }
 
     /// Resolves and type-checks an expression.
@@ -159,8 +161,8 @@ impl<'a, 'b> Scope<'a, 'b> {
             return Some(Typed { expr: Expr::Variable(n), kind: self.variables[n].kind.clone(), span });
         }
         let candidates = self.fields_of(of)?;
-        let found =
-            Vec::from_iter(candidates.iter().copied().filter(|n| self.fields[*n].column.name == *name));
+        let found: Vec<_> =
+            candidates.iter().copied().filter(|n| self.fields[*n].column.name == *name).collect();
         let bound = WINDOW_BOUNDS.into_iter().find(|(known, _)| known == name && self.has_windows);
         match (&found[..], bound) {
             (&[n], _) => Some(self.field(n, span)),
@@ -178,9 +180,8 @@ impl<'a, 'b> Scope<'a, 'b> {
 
     /// Returns the indices of the fields of the relation with this alias, or of all relations.
     pub fn fields_of(&mut self, of: Option<&Name>) -> Option<Vec<usize>> {
-        let found = Vec::from_iter(
-            (0..self.fields.len()).filter(|n| of.is_none_or(|of| of.text == self.fields[*n].alias)),
-        );
+        let found: Vec<_> =
+            (0..self.fields.len()).filter(|n| of.is_none_or(|of| of.text == self.fields[*n].alias)).collect();
         if !found.is_empty() {
             return Some(found);
         }

@@ -33,10 +33,13 @@ impl Compiler<'_> {
     /// Analyses a `SELECT`. One that `is_persistent` must select its key. Returns `None` after an error that leaves its columns unknown.
     pub(super) fn select(&mut self, select: &Select, is_persistent: bool) -> Option<AnalyzedSelect> {
         let sources = [&select.from].into_iter().chain(select.joins.iter().map(|join| &join.with));
-        let relations = Vec::from_iter(sources.map(|source| self.input(source)))
+        let relations = sources
+            .map(|source| self.input(source))
+            .collect::<Vec<_>>()
             .into_iter()
             .collect::<Option<Vec<_>>>()?;
-        let (from, into) = (relations[0], self.script.relations.len());
+        let from = relations[0];
+        let into = self.script.relations.len();
         let is_persistent = is_persistent && !self.implied.contains(&self.script.relations[from]);
         let is_windowed = self.script.relations[from].schema.is_windowed;
         let mut scope = Scope { has_windows: is_windowed, ..Scope::new(self) };
@@ -177,7 +180,7 @@ impl Scope<'_, '_> {
         input: &mut Input,
         is_windowed: bool,
     ) -> Option<Option<Vec<Expr>>> {
-        let nodes = Vec::from_iter(select.group_by.iter().chain(&select.partition_by));
+        let nodes: Vec<_> = select.group_by.iter().chain(&select.partition_by).collect();
         self.definitions
             .extend(input.synthetic_key.take().map(|key| (input.key[0].column.name.clone(), key)));
         let mut by = self.bind_all(nodes.iter().copied())?;
@@ -210,7 +213,7 @@ impl Scope<'_, '_> {
         if is_same && is_plain && (!is_windowed || select.group_by.is_empty()) {
             return Some(None);
         }
-        let mut by = Vec::from_iter(by.into_iter().map(|typed| typed.expr));
+        let mut by: Vec<_> = by.into_iter().map(|typed| typed.expr).collect();
         if is_plain && select.group_by.is_empty() {
             // A record without a value still has its key.
             for expr in &mut by {
@@ -272,8 +275,8 @@ impl Scope<'_, '_> {
         let having = having.map(|having| self.of_group(having, &input.key));
         let windows = select.windows.map(|(clause, _)| clause.windows);
         let aggregates = self.aggregates.take().unwrap_or_default();
-        let (is_session, has_none) =
-            (matches!(windows, Some(Windows::Session { .. })), self.aggregate_calls.is_empty());
+        let is_session = matches!(windows, Some(Windows::Session { .. }));
+        let has_none = self.aggregate_calls.is_empty();
         self.compiler.check(
             select.group_by[0].span,
             [(has_none, "GROUP BY needs an aggregate", "add one, such as COUNT(*)")],

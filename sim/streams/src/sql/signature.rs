@@ -62,7 +62,8 @@ impl Signature {
             .iter()
             .filter(|parameter| !parameter.is_optional && !parameter.is_repeated)
             .count();
-        let (mut extra, mut all) = (count.checked_sub(required)?, Vec::new());
+        let mut extra = count.checked_sub(required)?;
+        let mut all = Vec::new();
         for parameter in &self.parameters {
             let added = if parameter.is_repeated { extra } else { extra.min(parameter.is_optional.into()) };
             all.extend(std::iter::repeat_n(

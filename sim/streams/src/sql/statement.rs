@@ -60,12 +60,11 @@ impl Compiler<'_> {
                 }
             },
             TypeName::Named(name, _) => {
-                let known = Vec::from_iter(
-                    Type::NAMED
-                        .map(|(name, kind)| Column::new(name, kind))
-                        .into_iter()
-                        .chain(self.types.clone()),
-                );
+                let known: Vec<_> = Type::NAMED
+                    .map(|(name, kind)| Column::new(name, kind))
+                    .into_iter()
+                    .chain(self.types.clone())
+                    .collect();
                 let Some(found) = known.iter().find(|candidate| candidate.name == name.text) else {
                     let help = suggest(
                         &name.text,
@@ -120,7 +119,9 @@ impl Compiler<'_> {
     }
 
     fn declare(&mut self, head: &CreateHeader, columns: &[ColumnDef]) -> Option<()> {
-        let (mut keys, mut values, mut is_complete) = (Vec::new(), Vec::new(), true);
+        let mut keys = Vec::new();
+        let mut values = Vec::new();
+        let mut is_complete = true;
         for (n, ColumnDef { name, kind, key }) in columns.iter().enumerate() {
             let constraint = if head.is_table {
                 "the key of a table is a PRIMARY KEY"
@@ -179,8 +180,8 @@ impl Compiler<'_> {
         }
         let source = &self.script.relations[query.from];
         if is_persistent && !self.implied.contains(source) {
-            (schema.key_encoding, schema.value_encoding) =
-                (source.schema.key_encoding, source.schema.value_encoding);
+            schema.key_encoding = source.schema.key_encoding;
+            schema.value_encoding = source.schema.value_encoding;
         }
         self.create(head, schema, false);
         self.script.queries.push(query);
@@ -212,7 +213,7 @@ impl Compiler<'_> {
         let target = &self.script.relations[into];
         let [has, gets] = [&target.schema, &selected.schema].map(|schema| {
             let keys = schema.keys.iter().map(|column| format!("{column} KEY"));
-            Vec::from_iter(keys.chain(schema.values.iter().map(Column::to_string))).join(", ")
+            keys.chain(schema.values.iter().map(Column::to_string)).collect::<Vec<_>>().join(", ")
         });
         let rules = [
             (
@@ -244,7 +245,8 @@ impl Compiler<'_> {
 
     /// Returns whether a query reads a relation, directly or through other queries.
     fn reads(&self, query: &Query, relation: usize) -> bool {
-        let (mut waiting, mut seen) = (Vec::from_iter(query.inputs()), BTreeSet::new());
+        let mut waiting: Vec<_> = query.inputs().collect();
+        let mut seen = BTreeSet::new();
         while let Some(next) = waiting.pop() {
             if seen.insert(next) {
                 waiting.extend(
@@ -257,7 +259,8 @@ impl Compiler<'_> {
 
     fn create(&mut self, head: &CreateHeader, schema: Schema, is_declared: bool) {
         let Name { text: identifier, written: name, span } = head.name.clone();
-        let (schema, is_table) = (Schema { has_position: self.uses_position, ..schema }, head.is_table);
+        let schema = Schema { has_position: self.uses_position, ..schema };
+        let is_table = head.is_table;
         let mut relation = Relation {
             topic: name.clone(),
             name,

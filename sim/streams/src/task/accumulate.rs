@@ -19,7 +19,8 @@ pub(super) fn add_row(grouping: &Grouping, group: &Value, row: &Value) -> Value 
 /// Returns the aggregates of a table's group after subtracting one of its rows.
 pub(super) fn subtract_row(grouping: &Grouping, group: &Value, row: &Value) -> Value {
     Value::row(grouping.aggregates.iter().enumerate().map(|(n, (aggregate, argument))| {
-        let (so_far, old) = (group.field(n), argument.eval(&Key::default(), row));
+        let so_far = group.field(n);
+        let old = argument.eval(&Key::default(), row);
         match aggregate {
             Aggregate::Count => sum(&so_far, &Value::Int((!old.is_null()).into()), -1),
             Aggregate::Sum => sum(&so_far, &old, -1),
@@ -36,15 +37,19 @@ pub(super) fn subtract_row(grouping: &Grouping, group: &Value, row: &Value) -> V
 /// Returns the aggregates of two sessions together. The first may be null.
 pub(super) fn merge(grouping: &Grouping, earlier: &Value, later: &Value) -> Value {
     Value::row(grouping.aggregates.iter().enumerate().map(|(n, (aggregate, _))| {
-        let (so_far, next) = (earlier.field(n), later.field(n));
-        match aggregate {
-            _ if earlier.is_null() => next,
-            Aggregate::Count | Aggregate::Sum => sum(&so_far, &next, 1),
-            Aggregate::Min | Aggregate::Max => add(*aggregate, so_far, next),
-            Aggregate::Histogram => next
-                .entries()
-                .fold(so_far, |all, (value, count)| count_in(&all, value, count.int().unwrap_or(0))),
-            _ => next.fields().iter().fold(so_far, |all, element| add(*aggregate, all, element.clone())),
+        let so_far = earlier.field(n);
+        let next = later.field(n);
+        if earlier.is_null() {
+            next
+        } else {
+            match aggregate {
+                Aggregate::Count | Aggregate::Sum => sum(&so_far, &next, 1),
+                Aggregate::Min | Aggregate::Max => add(*aggregate, so_far, next),
+                Aggregate::Histogram => next
+                    .entries()
+                    .fold(so_far, |all, (value, count)| count_in(&all, value, count.int().unwrap_or(0))),
+                _ => next.fields().iter().fold(so_far, |all, element| add(*aggregate, all, element.clone())),
+            }
         }
     }))
 }
@@ -104,7 +109,7 @@ fn sum(so_far: &Value, next: &Value, sign: i64) -> Value {
 
 /// Changes the count of a value in a histogram, and removes it at 0.
 fn count_in(histogram: &Value, value: Value, change: i64) -> Value {
-    let mut counts = BTreeMap::from_iter(histogram.entries());
+    let mut counts: BTreeMap<_, _> = histogram.entries().collect();
     let count = counts.remove(&value).and_then(|count| count.int()).unwrap_or(0) + change;
     if count > 0 {
         counts.insert(value, count.into());

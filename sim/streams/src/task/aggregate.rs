@@ -12,9 +12,7 @@ impl ProcessorContext<'_> {
     pub(super) fn aggregate(&mut self, store: TopicId, grouping: &Grouping, record: &Record) {
         match grouping.windows {
             None => self.unwindowed(store, grouping, record),
-            Some(Windows::Hopping { size, advance }) => {
-                self.hopping(store, grouping, (size, advance), record)
-            }
+            Some(Windows::Hopping { size, advance }) => self.hopping(store, grouping, size, advance, record),
             Some(Windows::Session { gap }) => self.session(store, grouping, gap, record),
             Some(Windows::Sliding { .. }) if record.value.is_null() => {}
             Some(Windows::Sliding { size }) => {
@@ -42,7 +40,8 @@ impl ProcessorContext<'_> {
         &mut self,
         store: TopicId,
         grouping: &Grouping,
-        (size, advance): (Millis, Millis),
+        size: Millis,
+        advance: Millis,
         record: &Record,
     ) {
         let closed_to = self.advance_stream_time(store, record.timestamp) - grouping.grace;
@@ -50,7 +49,8 @@ impl ProcessorContext<'_> {
         for start in
             (first..=record.timestamp).step_by(advance as usize).filter(|start| start + size > closed_to)
         {
-            let (key, rows) = (record.key.with_window((start, start + size)), self.store(store));
+            let key = record.key.with_window((start, start + size));
+            let rows = self.store(store);
             let is_kept = start >= rows.retention_start(size + grouping.grace);
             let (group, timestamp) = if is_kept { rows.get(&key) } else { Default::default() };
             let group = add_row(grouping, &group, &record.value);
@@ -59,7 +59,8 @@ impl ProcessorContext<'_> {
     }
 
     fn session(&mut self, store: TopicId, grouping: &Grouping, gap: Millis, record: &Record) {
-        let (at, retention) = (record.timestamp, gap + grouping.grace);
+        let at = record.timestamp;
+        let retention = gap + grouping.grace;
         let open_from = self.advance_stream_time(store, at) - retention;
         let rows = self.store(store);
         let mut near = rows.windows(&record.key, 0, at + gap);

@@ -32,8 +32,10 @@ impl ProcessorContext<'_> {
             return;
         }
         let named = |row: &Value| if row.is_null() { Value::Null } else { by.eval(&record.key, row) };
-        let (from, to) = (named(&record.old), named(&record.value));
-        let (leaves, arrives) = (!from.is_null() && from != to, is_outer || !to.is_null());
+        let from = named(&record.old);
+        let to = named(&record.value);
+        let leaves = !from.is_null() && from != to;
+        let arrives = is_outer || !to.is_null();
         let mut send = |key: Value, instruction: Instruction| {
             let message = [Value::Int(instruction as i64), record.key.value.clone(), version(&record.value)];
             self.forward(Record::new(key, Value::row(message), record.timestamp));

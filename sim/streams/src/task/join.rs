@@ -79,7 +79,8 @@ fn unmatched_key(timestamp: Millis, side: usize, key: &Key) -> Key {
 
 impl StreamJoin<'_> {
     pub fn process(&self, context: &mut ProcessorContext<'_>, record: Record) {
-        let (at, own) = (record.timestamp, self.stores[self.side]);
+        let at = record.timestamp;
+        let own = self.stores[self.side];
         let time = context.advance_stream_time(self.stores[0], at);
         if record.key.value.is_null() || record.value.is_null() {
             return self.emit_unmatched(self.side, record, context);
@@ -103,8 +104,9 @@ impl StreamJoin<'_> {
 
     /// Emits the joins of a record with its matches on the other side, and returns whether there were any.
     fn emit_matches(&self, record: &Record, context: &mut ProcessorContext<'_>) -> bool {
-        let (at, other, JoinWindow { before, after, grace, .. }) =
-            (record.timestamp, 1 - self.side, self.within);
+        let at = record.timestamp;
+        let other = 1 - self.side;
+        let JoinWindow { before, after, grace, .. } = self.within;
         let others = context.store(self.stores[other]);
         let from = others.retention_start(before + after + grace).max(at - self.window_after(other));
         let partners = others.windows(&record.key, from, at + self.window_after(self.side));
@@ -140,9 +142,11 @@ impl StreamJoin<'_> {
         if last.waits_for.is_some_and(|at| is_open(self.side, at)) || context.now < last.not_before {
             return;
         }
-        let (mut waits_for, mut has_open) = (None, [false; 2]);
+        let mut waits_for = None;
+        let mut has_open = [false; 2];
         'all: for list in context.store(store).rows_from(Key::default()).collect::<Vec<_>>() {
-            let (at, side) = (list.timestamp, usize::from(list.key.value.field(1) == Value::Bool(false)));
+            let at = list.timestamp;
+            let side = usize::from(list.key.value.field(1) == Value::Bool(false));
             waits_for = Some(at);
             for row in list.value.fields() {
                 match (has_open, is_open(side, at)) {

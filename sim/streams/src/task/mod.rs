@@ -61,7 +61,8 @@ impl Task {
         &mut self,
         topology: &Topology,
         global_stores: &GlobalStores,
-        (topic, position): (TopicId, Position),
+        topic: TopicId,
+        position: Position,
         mut record: Record,
         now: Millis,
     ) {
@@ -97,7 +98,8 @@ impl Task {
         else {
             return Vec::new();
         };
-        let (key, mut results) = (pull.key(&topology.script), Task::default());
+        let key = pull.key(&topology.script);
+        let mut results = Task::default();
         let rows = rows.rows_from(key.clone().unwrap_or_default().into());
         for row in rows.take_while(|row| key.as_ref().is_none_or(|key| row.key.value == *key)) {
             ProcessorContext {
@@ -166,7 +168,9 @@ impl ProcessorContext<'_> {
     }
 
     fn forward(&mut self, record: Record) {
-        let (topology, global_stores, now) = (self.topology, self.global_stores, self.now);
+        let topology = self.topology;
+        let global_stores = self.global_stores;
+        let now = self.now;
         let children = &topology.nodes[self.node].children;
         for (&node, record) in children.iter().zip(std::iter::repeat_n(record, children.len())) {
             ProcessorContext { topology, global_stores, task: self.task, node, now }.process(record);
@@ -176,7 +180,8 @@ impl ProcessorContext<'_> {
     /// Filters a record. A table row that passed before and no longer does is deleted (`KTableFilter`).
     fn filter(&mut self, condition: &Expr, record: Record) {
         let passed = |row: Value| if condition.is_true(&record.key, &row) { row } else { Value::Null };
-        let (value, old) = (passed(record.value), passed(record.old));
+        let value = passed(record.value);
+        let old = passed(record.old);
         if !value.is_null() || !old.is_null() {
             self.forward(Record { value, old, ..record });
         }
@@ -185,7 +190,8 @@ impl ProcessorContext<'_> {
     /// Re-keys a record. A table row that changes its group is first removed from the old one
     /// (`KTableRepartitionMap`, KIP-904).
     fn select_key(&mut self, by: &[Expr], keeps_null: bool, mut record: Record) {
-        let (from, to) = (group_key(by, &record.key, &record.old), group_key(by, &record.key, &record.value));
+        let from = group_key(by, &record.key, &record.old);
+        let to = group_key(by, &record.key, &record.value);
         if from != to {
             let old = std::mem::take(&mut record.old);
             if !from.is_null() {

@@ -38,7 +38,8 @@ impl Sliding<'_> {
     }
 
     fn process_regular(&self, near: &NearbyWindows, context: &mut ProcessorContext<'_>) {
-        let (at, left_start) = (self.record.timestamp, self.record.timestamp - self.size);
+        let at = self.record.timestamp;
+        let left_start = self.record.timestamp - self.size;
         let around = || near.iter().rev().filter(|((start, _), _)| (left_start..=at).contains(start));
         for ((start, _), group) in around() {
             self.add_to_window(*start, Some(group), context);
@@ -64,7 +65,8 @@ impl Sliding<'_> {
     /// Handles a record with a timestamp below `size`. No window starts before 0, so such records share one
     /// left window.
     fn process_early(&self, near: &NearbyWindows, context: &mut ProcessorContext<'_>) {
-        let (at, shared) = (self.record.timestamp, starting(near, 0));
+        let at = self.record.timestamp;
+        let shared = starting(near, 0);
         let around = || near.iter().filter(|((start, _), _)| (1..=at).contains(start));
         for ((start, _), group) in around() {
             self.add_to_window(*start, Some(group), context);

@@ -12,7 +12,8 @@ fn script(case: &Json) -> String {
     let query = case["sql"].as_str().unwrap().rsplit("...;").next().unwrap().replace("FROM rows", "FROM in");
     // A persistent query would have to select its key.
     let query = query.split_once(" AS SELECT").map_or(query.clone(), |(_, rest)| format!("SELECT{rest}"));
-    let (words, key) = (case["topology"].to_string(), if query.contains(".id") { "id" } else { "k" });
+    let words = case["topology"].to_string();
+    let key = if query.contains(".id") { "id" } else { "k" };
     let topics: std::collections::BTreeSet<_> =
         case["input"].as_array().unwrap().iter().map(|record| record["topic"].as_str().unwrap()).collect();
     let declared = topics.iter().map(|topic| {
@@ -39,11 +40,13 @@ fn raw(input: &Json) -> RawRecord {
 
 fn outputs(case: &Json) -> Vec<Json> {
     let topology = crate::topology(&script(case));
-    let (mut driver, mut all) = (Driver::new(&topology), Vec::new());
+    let mut driver = Driver::new(&topology);
+    let mut all = Vec::new();
     for input in case["input"].as_array().unwrap() {
         let written = driver.pipe(topology.find(input["topic"].as_str().unwrap()).unwrap(), raw(input));
         for (_, record) in written.iter().filter(|(topic, _)| topic + 1 == topology.script.relations.len()) {
-            let (key, value) = (to_json(&record.key.value), record.value.fields().last().map(to_json));
+            let key = to_json(&record.key.value);
+            let value = record.value.fields().last().map(to_json);
             let mut output =
                 json!({ "after": input["n"], "key": key, "value": value, "timestamp": record.timestamp });
             if let Some(window) = record.key.window {
@@ -63,7 +66,8 @@ fn every_output_record_matches_kafka_streams() {
     assert!(!files.is_empty());
     let wrong = files.iter().filter_map(|path| {
         let case: Json = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
-        let (ours, theirs) = (outputs(&case), case["output"].as_array().unwrap());
+        let ours = outputs(&case);
+        let theirs = case["output"].as_array().unwrap();
         let n = (0..=ours.len()).find(|n| ours.get(*n) != theirs.get(*n))?;
         Some(format!("{}: ours {}, Kafka's {}\n", path.display(), json!(ours.get(n)), json!(theirs.get(n))))
     });

@@ -220,10 +220,10 @@ fn rows(sql: &str) -> Vec<String> {
         .pipe(0, RawRecord { key: Some("a".into()), value: Some(RECORD.into()), timestamp: 5 });
     let row = |row: &kafkasim_streams::Value| {
         let fields = row.fields().iter().zip(&relation.schema.values);
-        Vec::from_iter(
-            fields.map(|(field, column)| kafkasim_streams::format::json::write(field, &column.kind)),
-        )
-        .join(",")
+        fields
+            .map(|(field, column)| kafkasim_streams::format::json::write(field, &column.kind))
+            .collect::<Vec<_>>()
+            .join(",")
     };
     written.iter().filter(|(topic, _)| *topic == last).map(|(_, record)| row(&record.value)).collect()
 }
@@ -238,7 +238,7 @@ fn expressions_have_their_values() {
             None
         }
     });
-    assert_eq!(String::from_iter(wrong), "");
+    assert_eq!(wrong.into_iter().collect::<String>(), "");
 }
 
 #[test]
@@ -255,6 +255,10 @@ fn every_function_has_an_example() {
     let calls = FUNCTIONS.iter().chain(AGGREGATES).flat_map(|(select, _)| {
         select.split(|character: char| !character.is_alphanumeric() && character != '_')
     });
-    let (calls, all) = (Vec::from_iter(calls), sections().into_iter().flat_map(|(_, functions)| functions));
-    assert_eq!(Vec::from_iter(all.map(|header| header.name).filter(|name| !calls.contains(name))), [""; 0]);
+    let calls: Vec<_> = calls.into_iter().collect();
+    let all = sections().into_iter().flat_map(|(_, functions)| functions);
+    assert_eq!(
+        all.map(|header| header.name).filter(|name| !calls.contains(name)).collect::<Vec<_>>(),
+        [""; 0]
+    );
 }

@@ -6,7 +6,8 @@ use kafkasim_streams::format::RawRecord;
 /// Pipes records, each as its topic, key and value, and returns those of the topic `o` as `key value`.
 fn output(sql: &str, input: &[(&str, &str, &str)]) -> Vec<String> {
     let topology = crate::topology(sql);
-    let (mut driver, sink) = (Driver::new(&topology), topology.find("o").unwrap());
+    let mut driver = Driver::new(&topology);
+    let sink = topology.find("o").unwrap();
     let bytes = |text: &str| (text != "-").then(|| text.into());
     let text =
         |bytes: Option<Vec<u8>>| bytes.map_or("-".to_owned(), |bytes| String::from_utf8(bytes).unwrap());
@@ -102,7 +103,7 @@ fn each_format_reads_and_writes_its_own_bytes() {
             format!("CREATE STREAM v ({columns}) WITH ({properties}); CREATE STREAM o AS SELECT * FROM v");
         assert_eq!(
             output(&sql, &[("v", "-", value)]),
-            Vec::from_iter(expected.map(|value| format!("- {value}"))),
+            expected.map(|value| format!("- {value}")).into_iter().collect::<Vec<_>>(),
             "{sql}"
         );
     }

@@ -62,9 +62,11 @@ fn sample(rng: &mut ChaCha8Rng, timestamp: i64) -> Record {
 /// Returns all topics after processing 300 records, each up to `disorder` seconds out of order. The task is
 /// occasionally restored from its changelogs.
 fn run(topology: &Topology, seed: u64, disorder: i64) -> Logs {
-    let (rng, cache_bytes) = (&mut ChaCha8Rng::seed_from_u64(seed), seed % 3 * 500);
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+    let cache_bytes = seed % 3 * 500;
     let mut logs: Logs = vec![vec![Vec::new()]; topology.topics.len()];
-    let (mut task, mut begun) = (Task::new(cache_bytes), BTreeSet::new());
+    let mut task = Task::new(cache_bytes);
+    let mut begun = BTreeSet::new();
     for n in 1..=300 {
         let timestamp = (n / 3 + rng.gen_range(0..=disorder)) * 1_000 + rng.gen_range(0..2);
         let mut waiting = VecDeque::from([(rng.gen_range(0..RESULT), sample(rng, timestamp))]);
@@ -78,7 +80,7 @@ fn run(topology: &Topology, seed: u64, disorder: i64) -> Logs {
                 is_from_application: true,
                 follows_task_start: begun.insert(topic),
             });
-            task.process(topology, &GlobalStores::new(), (topic, position), record, n * 300);
+            task.process(topology, &GlobalStores::new(), topic, position, record, n * 300);
             if n % 30 == 0 {
                 task.flush(topology, n * 300);
             }
@@ -161,7 +163,8 @@ fn a_list_may_have_another_order_only_for_a_table_or_a_session_and_never_other_e
         let query = format!("COLLECT_{function}(k) FROM {source} GROUP BY n * 0");
         let topology = topology(&query);
         let mut logs = run(&topology, 1, 0);
-        let (store, before) = (topology.aggregations[0].unwrap().store, differences(&topology, &logs));
+        let store = topology.aggregations[0].unwrap().store;
+        let before = differences(&topology, &logs);
         for topic in [store, RESULT] {
             for Entry { record, .. } in
                 logs[topic][0].iter_mut().filter(|entry| !entry.record.value.is_null())
@@ -195,10 +198,10 @@ fn the_lineage_of_a_window_has_only_the_records_of_its_key_and_bounds() {
     remove_key(&mut logs, RESULT, &key);
     let (start, end) = key.window.unwrap();
     let input = logs[0][0].iter().map(|entry| &entry.record).filter(|record| record.key.value == key.value);
-    let expected =
-        BTreeSet::from_iter(input.map(|record| record.timestamp).filter(|at| (start..end).contains(at)));
+    let expected: BTreeSet<_> =
+        input.map(|record| record.timestamp).filter(|at| (start..end).contains(at)).collect();
     let lineage = differences(&topology, &logs).remove(0).lineage;
-    assert_eq!(lineage.timestamps, Vec::from_iter(expected.into_iter().map(|at| at..=at)));
+    assert_eq!(lineage.timestamps, expected.into_iter().map(|at| at..=at).collect::<Vec<_>>());
 }
 
 /// Removes all records of a key from a topic.
@@ -211,7 +214,7 @@ fn only_a_window_that_has_expired_may_lack_its_final_result() {
     let topology = topology("k, COUNT(*) FROM a WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY k EMIT FINAL");
     let mut logs = run(&topology, 3, 0);
     let causes = |logs: &Logs| {
-        BTreeSet::from_iter(differences(&topology, logs).iter().map(|difference| difference.cause))
+        differences(&topology, logs).iter().map(|difference| difference.cause).collect::<BTreeSet<_>>()
     };
     assert_eq!(causes(&logs), [Some(DifferenceCause::Expired)].into());
     let emitted = logs[RESULT][0][0].record.key.clone();
@@ -228,8 +231,9 @@ fn a_row_that_a_foreign_key_join_retains_explains_only_its_own_results() {
         logs[topic][0].iter().rfind(|entry| entry.record.key == *key).unwrap().clone()
     };
     let key = table(logs[joined][0].iter().map(|entry| entry.record.clone())).into_keys().next().unwrap();
-    let causes =
-        |logs: &Logs| Vec::from_iter(differences(&topology, logs).iter().map(|difference| difference.cause));
+    let causes = |logs: &Logs| {
+        differences(&topology, logs).iter().map(|difference| difference.cause).collect::<Vec<_>>()
+    };
     // The left row is deleted, and the join misses that.
     let mut deletion = last(&logs, 2, &key);
     deletion.record.value = Value::Null;
@@ -251,7 +255,9 @@ fn a_store_gives_a_pull_query_the_rows_of_its_changelog() {
         let topology = crate::topology(&format!(
             "{SOURCES} CREATE TABLE r AS SELECT {query}; SELECT * FROM r WHERE {condition}"
         ));
-        let (logs, pull, mut task) = (run(&topology, 0, 0), &topology.script.pulls[0], Task::new(0));
+        let logs = run(&topology, 0, 0);
+        let pull = &topology.script.pulls[0];
+        let mut task = Task::new(0);
         let store = topology.queried_store(pull).unwrap();
         let history = StoreHistory::new(
             logs[store][0].iter().map(|entry| (entry.position.offset, entry.record.clone())),

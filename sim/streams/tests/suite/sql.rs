@@ -140,8 +140,8 @@ fn what_ksqldb_refuses_is_refused() {
 
 #[test]
 fn what_is_missing_is_refused_by_name() {
-    let (deep, long) =
-        (format!("SELECT {}n FROM s", "(".repeat(5_000)), format!("SELECT n{} FROM s", " + n".repeat(5_000)));
+    let deep = format!("SELECT {}n FROM s", "(".repeat(5_000));
+    let long = format!("SELECT n{} FROM s", " + n".repeat(5_000));
     for (sql, expected) in [
         ("DROP STREAM s", "[DROP] DROP is not supported"),
         ("CREATE STREAM o (h BYTES HEADER('id'))", "[HEADER] HEADER is not supported"),
@@ -196,7 +196,7 @@ fn a_final_result_is_lost_if_its_window_leaves_the_retention_as_it_closes() {
         });
         let starts =
             written.filter(|(topic, _)| *topic == 2).filter_map(|(_, result)| Some(result.key.window?.0));
-        assert_eq!(Vec::from_iter(starts), expected);
+        assert_eq!(starts.into_iter().collect::<Vec<_>>(), expected);
     }
 }
 

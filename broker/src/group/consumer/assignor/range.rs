@@ -13,8 +13,10 @@ pub fn assign(members: &[MemberSpec<'_>]) -> Vec<Assignment> {
         sort_by_key(&mut topic.subscribers, |member| {
             (members[*member].instance_id.is_none(), members[*member].instance_id)
         });
-        let (count, mut free) = (topic.subscribers.len(), 0..topic.partitions);
-        let (smaller, larger) = (free.len() / count, free.len() % count);
+        let count = topic.subscribers.len();
+        let mut free = 0..topic.partitions;
+        let smaller = free.len() / count;
+        let larger = free.len() % count;
         for (index, member) in topic.subscribers.iter().enumerate() {
             let range = free.by_ref().take(smaller + usize::from(index < larger));
             assignments[*member].extend(range.map(|partition| (topic.id, partition)));

@@ -68,7 +68,8 @@ fn check_range((subscriptions, topics): &Group, assignments: &[Assignment]) -> R
         let subscribers = (0..assignments.len()).filter(|member| subscriptions[*member] & (1 << topic) != 0);
         let counts: Vec<usize> =
             subscribers.map(|member| of_topic(&assignments[member], id(topic)).count()).collect();
-        let (least, most) = (counts.iter().min(), counts.iter().max());
+        let least = counts.iter().min();
+        let most = counts.iter().max();
         prop_assert!(most.copied().unwrap_or(0) <= least.copied().unwrap_or(0) + 1, "{counts:?}");
     }
     Ok(())

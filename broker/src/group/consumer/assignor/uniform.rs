@@ -47,11 +47,12 @@ impl<'a> AssignmentBuilder<'a> {
             let is_subscribed = |(topic, partition): &PartitionKey| {
                 member.topics.get(topic).is_some_and(|partitions| partition < partitions)
             };
-            match member.target.iter().all(is_subscribed) {
-                true => Cow::Borrowed(member.target),
-                false => Cow::Owned(
+            if member.target.iter().all(is_subscribed) {
+                Cow::Borrowed(member.target)
+            } else {
+                Cow::Owned(
                     member.target.iter().filter(|partition| is_subscribed(partition)).copied().collect(),
-                ),
+                )
             }
         };
         let assignments: Vec<MemberTarget<'a>> = members.iter().map(retained).collect();
@@ -94,13 +95,15 @@ impl<'a> AssignmentBuilder<'a> {
     /// many partitions, and otherwise to the last members. Each member keeps its lowest partitions and is
     /// filled up with consecutive free ones. Source: `UniformHomogeneousAssignmentBuilder`.
     fn fill_quotas(&mut self, topics: &[Topic]) {
-        let (count, total) =
-            (self.assignments.len(), topics.iter().map(|topic| topic.partitions as usize).sum::<usize>());
+        let count = self.assignments.len();
+        let total = topics.iter().map(|topic| topic.partitions as usize).sum::<usize>();
         let mut free: Vec<_> = topics.iter().flat_map(|topic| self.free(topic)).collect();
-        let (mut larger, mut quotas) = (total % count, vec![total / count; count]);
+        let mut larger = total % count;
+        let mut quotas = vec![total / count; count];
         for (member, quota) in quotas.iter_mut().enumerate() {
             if larger > 0 && (self.sizes[member] > *quota || count - member <= larger) {
-                (*quota, larger) = (*quota + 1, larger - 1);
+                *quota += 1;
+                larger -= 1;
             }
             let surplus: Vec<_> = self.assignments[member].iter().skip(*quota).copied().collect();
             for partition in surplus.iter().rev() {

@@ -139,9 +139,10 @@ impl Cluster {
 
     /// Creates or overwrites a znode.
     pub fn put(&mut self, path: &str, data: Bytes) -> &mut Cluster {
-        let op = match self.tree.contains_key(path) {
-            true => Op::SetData { path: path.to_owned(), data, version: ANY_VERSION },
-            false => Op::Create { path: path.to_owned(), data, mode: CreateMode::Persistent },
+        let op = if self.tree.contains_key(path) {
+            Op::SetData { path: path.to_owned(), data, version: ANY_VERSION }
+        } else {
+            Op::Create { path: path.to_owned(), data, mode: CreateMode::Persistent }
         };
         self.commit(vec![op], 0).unwrap();
         self
@@ -206,7 +207,9 @@ impl Cluster {
     }
 
     fn step(&mut self, id: i32) -> bool {
-        let (mut out, now, zk) = (Outbox::default(), self.now, self.sessions[&id].zk.clone());
+        let mut out = Outbox::default();
+        let now = self.now;
+        let zk = self.sessions[&id].zk.clone();
         self.controller(id).poll(now, &mut out);
         let mut is_busy = !out.list.is_empty();
         for outgoing in out.list {
@@ -270,7 +273,8 @@ impl Cluster {
         if self.resend.take_if(|path| ops.iter().any(|op| path_of(op) == path)).is_some() {
             self.commit(ops.clone(), session)?;
         }
-        let (mut tree, mut results) = (self.tree.clone(), Vec::new());
+        let mut tree = self.tree.clone();
+        let mut results = Vec::new();
         self.zxid += 1;
         for (index, op) in ops.iter().enumerate() {
             results.push(

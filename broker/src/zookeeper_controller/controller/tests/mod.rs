@@ -62,7 +62,8 @@ fn error_of(response: Response) -> Option<ErrorCode> {
 }
 
 fn alter_isr(cluster: &mut Cluster, isr: &[i32]) -> Option<ErrorCode> {
-    let (controller, request) = (cluster.run().active()[0], proposal(cluster, isr));
+    let controller = cluster.run().active()[0];
+    let request = proposal(cluster, isr);
     error_of(cluster.call(controller, request))
 }
 
@@ -176,7 +177,8 @@ fn an_unclean_election_follows_a_request_or_a_config_change_at_once() {
     assert_eq!((elect(&mut cluster, 1), cluster.states().as_str()), (None, "2/3/2(recovering)"));
     assert_eq!((alter_isr(cluster.register(1), &[2, 1]), cluster.states().as_str()), (None, "2/3/21"));
     for (resource, name) in [(ResourceType::Topic, TOPIC), (ResourceType::Broker, "")] {
-        let (mut cluster, mut image) = (without_leader(), MetadataImage::default());
+        let mut cluster = without_leader();
+        let mut image = MetadataImage::default();
         let config =
             EntityConfig { config: [("unclean.leader.election.enable".into(), "true".into())].into() };
         if resource == ResourceType::Topic {
@@ -266,7 +268,8 @@ fn alter_partition_checks_its_epochs_in_order() {
     ] {
         let mut request = proposal(&cluster, isr);
         let data = &mut request.topics[0].partitions[0];
-        (data.leader_epoch, data.partition_epoch) = (leader_epoch, partition_epoch);
+        data.leader_epoch = leader_epoch;
+        data.partition_epoch = partition_epoch;
         assert_eq!(
             error_of(cluster.call(FIRST, request)),
             expected,
@@ -290,7 +293,8 @@ fn a_stale_controller_cannot_write_and_resigns() {
 
 #[test]
 fn a_state_from_a_later_controller_epoch_is_never_changed() {
-    let (mut cluster, path) = (three_replicas(), znodes::partition_state(&partition()));
+    let mut cluster = three_replicas();
+    let path = znodes::partition_state(&partition());
     let state = PartitionState { controller_epoch: 11, ..cluster.get(&path).unwrap().0 };
     assert_eq!(cluster.put(&path, znodes::encode(&state)).kill(1).states(), "1/0/123");
 }
@@ -344,7 +348,8 @@ fn requests_are_retried_in_order_until_the_broker_is_gone() {
 
 #[test]
 fn an_expired_session_rejects_the_queued_requests() {
-    let (mut cluster, mut out) = (three_replicas(), Outbox::default());
+    let mut cluster = three_replicas();
+    let mut out = Outbox::default();
     let request = proposal(&cluster, &[1, 2]);
     cluster.submit(FIRST, request).controller(FIRST).on_session_expired(&mut out);
     let Outgoing::Reply { response, .. } = out.list.remove(0) else { panic!("no response") };

@@ -85,7 +85,7 @@ fn a_record_arrives_as_it_was_sent_in_a_created_topic() {
         assert_eq!((message.partition(), message.offset()), (delivery.partition, 0));
         assert_eq!((message.key(), message.payload()), (Some(&b"k"[..]), None));
         assert_eq!(message.timestamp(), Timestamp::CreateTime(1_767_225_600_123));
-        let headers = Vec::from_iter(message.headers().unwrap().iter());
+        let headers: Vec<_> = message.headers().unwrap().iter().collect();
         assert_eq!(headers, [Header { key: "trace", value: Some(&b"7"[..]) }]);
     })
     .run();
@@ -184,7 +184,8 @@ fn a_commit_in_the_rebalance_callback_reaches_the_next_owner() {
             let producer: FutureProducer = config(&app).create().unwrap();
             write(&producer, 0, "a").await.unwrap();
             write(&producer, 1, "a").await.unwrap();
-            let (listener, config) = (Listener::default(), member(&app).set(name, value).clone());
+            let listener = Listener::default();
+            let config = member(&app).set(name, value).clone();
             let first: StreamConsumer<Listener> = config.create_with_context(listener.clone()).unwrap();
             first.subscribe(&["own"]).unwrap();
             assert_eq!(read(&first).await, "aa");
@@ -225,9 +226,10 @@ fn only_committed_transactions_are_read_and_an_old_producer_is_fenced() {
         for (value, is_committed) in [("a", true), ("b", false), ("c", true)] {
             old.begin_transaction().unwrap();
             write(&old, 0, value).await.unwrap();
-            match is_committed {
-                true => old.commit_transaction_and_wait(TIMEOUT).await.unwrap(),
-                false => old.abort_transaction_and_wait(TIMEOUT).await.unwrap(),
+            if is_committed {
+                old.commit_transaction_and_wait(TIMEOUT).await.unwrap()
+            } else {
+                old.abort_transaction_and_wait(TIMEOUT).await.unwrap()
             }
         }
         old.begin_transaction().unwrap();

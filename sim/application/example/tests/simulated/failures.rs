@@ -16,7 +16,7 @@ use crate::support::config;
 #[track_caller]
 fn fails_with(test: Test, words: &str) -> Failure {
     let failure = test.try_run().expect_err("the test must fail");
-    let text = Vec::from_iter(failure.to_string().split_whitespace().map(str::to_owned)).join(" ");
+    let text = failure.to_string().split_whitespace().map(str::to_owned).collect::<Vec<_>>().join(" ");
     assert!(text.contains(words), "{failure}");
     failure
 }

@@ -21,7 +21,8 @@ pub fn with_fault(test: Test, action: &str) -> Test {
 
 async fn sleep_on_time() {
     for ms in [1, 10, 60, 5_000] {
-        let (start, time) = (Instant::now(), Duration::from_millis(ms));
+        let start = Instant::now();
+        let time = Duration::from_millis(ms);
         sleep(time).await;
         let allowed = (time / 4).min(Duration::from_millis(25)) + Duration::from_millis(3);
         assert!((time..=time + allowed).contains(&start.elapsed()), "{time:?} took {:?}", start.elapsed());

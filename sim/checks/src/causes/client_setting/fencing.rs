@@ -54,8 +54,9 @@ impl Fencings {
         is_abort: bool,
         Observed { event, model, .. }: Observed<'_>,
     ) {
-        let (id, sender, is_awaited) =
-            (&request.transactional_id, model.name(request.sender), model.is_awaited(request));
+        let id = &request.transactional_id;
+        let sender = model.name(request.sender);
+        let is_awaited = model.is_awaited(request);
         for host in model.config().producers_with_id(id).map(|producer| producer.host) {
             let own = self.0.entry(host).or_default();
             let by = if host != request.sender {
@@ -64,7 +65,8 @@ impl Fencings {
                 // Every attempt of a bump gets the same epoch (KIP-360).
                 continue;
             } else if is_awaited {
-                (own.has_epoch, own.fencing) = (true, None);
+                own.has_epoch = true;
+                own.fencing = None;
                 continue;
             } else if request.sent_at < model.client(host).started_at {
                 FencedBy::EarlierProcess

@@ -77,18 +77,26 @@ fn on_offset_reset(
     observed: Observed<'_>,
     taints: &mut Taints,
 ) {
-    let (Observed { event, model, .. }, (group, partition)) = (observed, key);
+    let Observed { event, model, .. } = observed;
+    let (group, partition) = key;
     let Some(setting) = model.config().groups[&**group].skipping_reset_policy.clone() else { return };
-    let (from, last) = (context.committed(key, model), model.commits(key).last());
+    let from = context.committed(key, model);
+    let last = model.commits(key).last();
     let expiry = last.and_then(|last| {
         taints.at(&Subject::Commits(group.clone(), Some(partition.clone())), last.event as i64)
     });
     let declared = model.config().plan.topic(&partition.topic).map(|topic| topic.partitions as i32);
     let occasion = match expiry.map(|taint| &taint.cause) {
         Some(Cause::StateExpired(Expiry::Offsets { minutes })) => ResetOccasion::Expiry { minutes: *minutes },
-        _ if reason == PositionReason::Reset => ResetOccasion::OutOfRange,
-        _ if declared.is_some_and(|count| partition.partition >= count) => ResetOccasion::AddedPartition,
-        _ => ResetOccasion::NoCommit,
+        _ => {
+            if reason == PositionReason::Reset {
+                ResetOccasion::OutOfRange
+            } else if declared.is_some_and(|count| partition.partition >= count) {
+                ResetOccasion::AddedPartition
+            } else {
+                ResetOccasion::NoCommit
+            }
+        }
     };
     let is_group_deleted = expiry.is_some_and(|taint| matches!(taint.cause, Cause::OffsetsReset(_)));
     let description = match reason {

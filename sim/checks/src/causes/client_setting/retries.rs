@@ -23,7 +23,8 @@ impl Detector for Retries {
             // If each send is retried on its own, the library is the cause of any reordering.
             let is_ordered =
                 writer.retries_in_order || writer.limits.library.behaviour().retry_unit == RetryUnit::Send;
-            let (may_duplicate, may_reorder) = (is_retry, !(is_retry && is_ordered));
+            let may_duplicate = is_retry;
+            let may_reorder = !(is_retry && is_ordered);
             let cause =
                 Cause::ClientSetting(ClientSetting::NotIdempotent { reason, may_duplicate, may_reorder });
             let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);

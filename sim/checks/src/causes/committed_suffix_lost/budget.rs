@@ -45,7 +45,8 @@ pub fn unclean_election_allowance(
     log: &LogModel,
     model: &Model,
 ) -> Option<LossAllowance> {
-    let (topic, state) = (&log.id.partition.topic, log.partition.as_ref()?);
+    let topic = &log.id.partition.topic;
+    let state = log.partition.as_ref()?;
     let leader = state.leader?;
     if !model.may_elect_unclean(topic) {
         return None;
@@ -148,7 +149,8 @@ impl Crashes {
 
 fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) -> Option<LossAllowance> {
     let own = log.replica(host)?.lost.as_ref().filter(|lost| lost.contains(from))?;
-    let (node, has_elr) = (model.node_of(host)?, model.cluster().has_elr());
+    let node = model.node_of(host)?;
+    let has_elr = model.cluster().has_elr();
     let Crashes { mut lossy, unclean, has_unregistered } = Crashes::of(log, from, model);
     // No replica was in sync or eligible, so the last known leader leads again (KIP-966).
     let is_last_resort = log.unclean_election.as_ref().is_some_and(|election| election.leader == node);
@@ -161,18 +163,27 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
         (0, _) if disks == lossy.len() && were_disks_replaced_in_turn(log, model) => {
             CrashPattern::WipedInTurn
         }
-        _ if log.copies.elr_cleared_by.is_some() => CrashPattern::ClearedElr,
-        _ if is_reduced(log, model) => CrashPattern::Reduced { failed },
-        _ => CrashPattern::Copies { log: model.index_of(&log.id)?, failed },
+        _ => {
+            if log.copies.elr_cleared_by.is_some() {
+                CrashPattern::ClearedElr
+            } else if is_reduced(log, model) {
+                CrashPattern::Reduced { failed }
+            } else {
+                CrashPattern::Copies { log: model.index_of(&log.id)?, failed }
+            }
+        }
     };
     let reason = if !has_elr && own.is_last_in_sync.unwrap_or_else(|| log.is_last_candidate(node)) {
         LossReason::LastInSync { has_lost_disk: has_new_disk(log, host, model), crashes }
     } else if lossy.len() >= log.copies.guaranteed || log.copies.stale_elr.contains(&node) {
-        let medium = match disks {
-            _ if damaged > 0 => StorageFailure::SyncedData,
-            0 => StorageFailure::Power,
-            all if all == lossy.len() => StorageFailure::Disk,
-            _ => StorageFailure::DiskOrPower,
+        let medium = if damaged > 0 {
+            StorageFailure::SyncedData
+        } else {
+            match disks {
+                0 => StorageFailure::Power,
+                all if all == lossy.len() => StorageFailure::Disk,
+                _ => StorageFailure::DiskOrPower,
+            }
         };
         // A replica that failed in the same way counts too, even if it has not started yet.
         let unopened = log.replicas.iter().filter(|(host, replica)| {
@@ -226,9 +237,11 @@ fn if_no_disk_is_left(log: &LogModel, crashes: CrashPattern, model: &Model) -> O
 /// Returns whether a replica lost its disk while another had not copied the log to its own new disk yet.
 fn were_disks_replaced_in_turn(log: &LogModel, model: &Model) -> bool {
     let replaced = log.replicas.iter().filter(|(host, _)| has_new_disk(log, **host, model));
-    let times = Vec::from_iter(replaced.filter_map(|(_, replica)| {
-        replica.power_loss.map(|(_, at)| at).or(replica.lost.as_ref().map(|lost| lost.at))
-    }));
+    let times: Vec<_> = replaced
+        .filter_map(|(_, replica)| {
+            replica.power_loss.map(|(_, at)| at).or(replica.lost.as_ref().map(|lost| lost.at))
+        })
+        .collect();
     times.iter().min().zip(times.iter().max()).is_some_and(|(first, last)| *last - *first >= SUCCESSIVE)
 }
 
@@ -245,7 +258,8 @@ fn copies(log: &LogModel, model: &Model) -> CopyLimit {
 fn is_reduced(log: &LogModel, model: &Model) -> bool {
     let Some(partition) = &log.partition else { return false };
     let Some(topic) = model.config().plan.topic(&log.id.partition.topic) else { return false };
-    let (replicas, wanted) = (partition.replicas.len(), usize::try_from(partition.min_isr).unwrap_or(0));
+    let replicas = partition.replicas.len();
+    let wanted = usize::try_from(partition.min_isr).unwrap_or(0);
     replicas < wanted
         && replicas < topic.replication_factor as usize
         && !model.is_auto_created(&log.id.partition.topic)

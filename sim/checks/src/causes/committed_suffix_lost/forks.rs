@@ -77,23 +77,22 @@ impl Forks {
         if !self.branches.is_empty() {
             self.track_returned_branches(observed);
         }
-        match &event.data {
-            _ if step.started_serving.is_some() => {
-                for (log, _) in model.logs() {
-                    self.allow_replicas(log, event.event, model, taints);
-                }
+        if step.started_serving.is_some() {
+            for (log, _) in model.logs() {
+                self.allow_replicas(log, event.event, model, taints);
             }
-            EventData::Node(
+        } else {
+            if let EventData::Node(
                 Observation::MetadataCommitted { .. }
                 | Observation::IsrCommitted { .. }
                 | Observation::Truncated { .. }
                 | Observation::LogOpened { .. },
-            ) => {
+            ) = &event.data
+            {
                 if let Some(log) = step.log {
                     self.allow_replicas(log, event.event, model, taints);
                 }
             }
-            _ => {}
         }
         if !self.branches.is_empty() {
             self.update_branches(observed, taints);
@@ -153,7 +152,8 @@ impl Forks {
         let leader_changes = self.leader_changes.entry(log).or_default();
         let allowance = match &step.takeover {
             Some(_) => {
-                let (epoch, allowance) = (model.log(log).newest_epoch, of_leader?);
+                let epoch = model.log(log).newest_epoch;
+                let allowance = of_leader?;
                 leader_changes.push(LeaderChange { epoch, allowance: allowance.clone(), is_pending: false });
                 allowance
             }
@@ -168,7 +168,9 @@ impl Forks {
         let id = taints.add(taint(allowance.clone(), scope, event.event))?;
         let branches = self.branches.entry(log).or_default();
         if branches.iter().all(|branch| branch.taint != id) {
-            let (offsets, holders, lacking) = (fork.offsets.clone(), Vec::new(), Vec::new());
+            let offsets = fork.offsets.clone();
+            let holders = Vec::new();
+            let lacking = Vec::new();
             branches.push(Branch { taint: id, truncated: None, offsets, allowance, holders, lacking });
         }
         Some(id)
@@ -229,11 +231,13 @@ impl Forks {
             let holders = log.replicas.iter().filter(|(_, replica)| has_branch(replica, log, &taint.scope));
             branch.holders = holders.map(|(host, _)| *host).collect();
             if !branch.holders.is_empty() {
-                (branch.truncated, taint.closed) = (None, None);
+                branch.truncated = None;
+                taint.closed = None;
                 taint.closed_for.clear();
                 continue;
             }
-            let (truncated, end) = (*branch.truncated.get_or_insert(event.at), taint.scope.range.end);
+            let truncated = *branch.truncated.get_or_insert(event.at);
+            let end = taint.scope.range.end;
             if let Some(observer) = observer_past_branch(event, truncated, model) {
                 taint.closed_for.entry(observer).or_insert(event.event);
             }

@@ -118,12 +118,12 @@ impl Behaviour for LossReason {
     }
 
     fn text(&self) -> String {
-        match *self {
-            _ if self.crashes() == Some(CrashPattern::WipedInTurn) => {
-                "the replicas' disks were wiped one after another, before the previous broker had \
+        if self.crashes() == Some(CrashPattern::WipedInTurn) {
+            return "the replicas' disks were wiped one after another, before the previous broker had \
                  caught up"
-                    .to_owned()
-            }
+                .to_owned();
+        }
+        match *self {
             LossReason::RequestedElection { .. } => {
                 "an unclean leader election requested by an operator".to_owned()
             }

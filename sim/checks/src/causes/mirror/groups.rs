@@ -8,7 +8,8 @@ use super::{FlowCauses, MirrorCause};
 
 impl FlowCauses<'_> {
     pub(super) fn of_group(&mut self, id: &Arc<str>, group: &MovableGroup) {
-        let (sites, copied) = (self.sites, self.copied);
+        let sites = self.sites;
+        let copied = self.copied;
         let (flow, Some(failover)) = (copied.flow.map(|flow| &sites.flows[flow]), sites.failovers.first())
         else {
             return;
@@ -39,7 +40,8 @@ impl FlowCauses<'_> {
 
     /// Records what is below a position that the group has not got from a translation.
     fn of_positions(&mut self, id: &Arc<str>, group: &MovableGroup, flow: Option<&Flow>) {
-        let (sites, copied) = (self.sites, self.copied);
+        let sites = self.sites;
+        let copied = self.copied;
         let is_below = |record: &Record, jump: &Jump| {
             let places =
                 [Some((record.log, record.offset)), copied.target.zip(record.copies.last().copied())];
@@ -47,12 +49,15 @@ impl FlowCauses<'_> {
         };
         for jump in &group.resets {
             let Some(policy) = group.reset_policy.clone() else { break };
-            let why = match flow {
-                _ if sites.plans[0].share_groups.contains_key(&**id) => MissingOffset::ShareGroup,
-                Some(flow) if Some(jump.log) == copied.target => {
-                    sites.why_no_offset(flow, id, &copied.partition, jump.event.at)
+            let why = if sites.plans[0].share_groups.contains_key(&**id) {
+                MissingOffset::ShareGroup
+            } else {
+                match flow {
+                    Some(flow) if Some(jump.log) == copied.target => {
+                        sites.why_no_offset(flow, id, &copied.partition, jump.event.at)
+                    }
+                    _ => MissingOffset::OwnTopic,
                 }
-                _ => MissingOffset::OwnTopic,
             };
             self.add_at(
                 MirrorCause::NoOffset { group: id.clone(), policy, why },
@@ -77,12 +82,17 @@ impl FlowCauses<'_> {
     /// Records the copies that precede the copy in an older record's offset sync: a lost one, or a repeated one.
     fn of_translations(&mut self, flow: &Flow, history: &FlowPartition) {
         let sites = self.sites;
-        let lost = Vec::from_iter(history.copies.iter().filter(|copy| {
-            sites.log(copy.log).is_deleted
-                || !sites.log(copy.log).has_kept(copy.record.downstream, copy.record.value)
-        }));
+        let lost: Vec<_> = history
+            .copies
+            .iter()
+            .filter(|copy| {
+                sites.log(copy.log).is_deleted
+                    || !sites.log(copy.log).has_kept(copy.record.downstream, copy.record.value)
+            })
+            .collect();
         for run in lost.chunk_by(|copy, next| copy.record.downstream < next.record.downstream) {
-            let (first, last) = (run[0], run[run.len() - 1].record.downstream);
+            let first = run[0];
+            let last = run[run.len() - 1].record.downstream;
             let at = sites.log(first.log).truncated_at(last, first.at).unwrap_or(first.at);
             self.add(self.target_lost(flow), None, |_, record| {
                 if first.record.upstream > record.offset || *record.copies.last()? > last {

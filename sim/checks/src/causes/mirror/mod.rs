@@ -117,7 +117,8 @@ impl FlowCauses<'_> {
     /// Records what the source has deleted before the task that went past it could read it. A replaced task may still
     /// copy it late.
     fn of_deletions(&mut self, flow: &Flow, history: &FlowPartition) {
-        let (sites, position) = (self.sites, self.copied.position());
+        let sites = self.sites;
+        let position = self.copied.position();
         let reset = history.passes.iter().rfind(|pass| pass.reset_to.is_some());
         self.add(MirrorCause::SourceDeleted, reset.map(|pass| &pass.began), |n, record| {
             let removed = sites.log(record.log).removed_at(record.offset)?;
@@ -145,10 +146,12 @@ impl FlowCauses<'_> {
 
     /// Records the offsets of the source that have had two records, or whose transaction has had two markers.
     fn of_reused_offsets(&mut self) {
-        let (sites, records) = (self.sites, &self.copied.records);
+        let sites = self.sites;
+        let records = &self.copied.records;
         let old =
             records.iter().filter(|record| sites.log(record.log).is_deleted && record.first_read.is_some());
-        let (old_end, last_log) = (old.map(|record| record.offset + 1).max(), records[records.len() - 1].log);
+        let old_end = old.map(|record| record.offset + 1).max();
+        let last_log = records[records.len() - 1].log;
         let recreated =
             if records[0].log != last_log { sites.log(records[0].log).history.deleted_at } else { None };
         // A replaced task may still read what its successor has skipped.
@@ -164,7 +167,8 @@ impl FlowCauses<'_> {
             }
         });
         self.add(MirrorCause::SourceRewritten { is_recreated: false }, None, |_, record| {
-            let (log, offset) = (sites.log(record.log), record.offset);
+            let log = sites.log(record.log);
+            let offset = record.offset;
             let loss = *log.history.losses.first()?;
             if log.is_aborted(offset) && log.has_lost_marker(offset) {
                 Some(loss)
@@ -195,7 +199,8 @@ impl FlowCauses<'_> {
 
     /// Returns the cause for what the target has lost.
     fn target_lost(&self, flow: &Flow) -> MirrorCause {
-        let (sites, to) = (self.sites, flow.planned.to);
+        let sites = self.sites;
+        let to = flow.planned.to;
         let copy = flow.copy_of(&self.copied.partition).unwrap_or(self.copied.partition.clone());
         let is_deleted = sites.logs_of(to, &copy).any(|log| log.is_deleted);
         MirrorCause::TargetLost { is_deleted }
@@ -226,7 +231,8 @@ impl FlowCauses<'_> {
 
     /// Records the configs with which a flow skips or drops records, or copies aborted ones.
     fn of_settings(&mut self, flow: &Flow, history: &FlowPartition) {
-        let (config, start) = (flow.config(), Instant::ZERO);
+        let config = flow.config();
+        let start = Instant::ZERO;
         if let Some(policy) = config.consumer.skipping_reset_policy() {
             self.add(MirrorCause::Setting(format!("consumer.{policy}")), None, |_, record| {
                 if record.first_read.is_some() || record.offset >= history.reset_end {
@@ -304,8 +310,10 @@ impl FlowCauses<'_> {
 
     /// Records why the records beyond the position of the flow were not copied.
     fn of_lag(&mut self, flow: &Flow, history: &FlowPartition) {
-        let (sites, position, from, to) =
-            (self.sites, self.copied.position(), flow.planned.from, flow.planned.to);
+        let sites = self.sites;
+        let position = self.copied.position();
+        let from = flow.planned.from;
+        let to = flow.planned.to;
         if let Some(loss) = sites.lost.get(&from) {
             let cause = MirrorCause::SiteLost {
                 site: sites.name(from).to_owned(),
@@ -318,14 +326,21 @@ impl FlowCauses<'_> {
         }
         let lacks_topics = history.copies.is_empty()
             && [from, to].iter().any(|cluster| sites.clusters[*cluster].lacks_broker);
-        let reason =
+        let reason = if sites.has_no_node(flow) {
+            "none of its nodes is running"
+        } else {
             match [from, to, 0].into_iter().find_map(|cluster| sites.clusters[cluster].impairment.as_deref())
             {
-                _ if sites.has_no_node(flow) => "none of its nodes is running",
                 Some(reason) => reason,
-                _ if lacks_topics => "too few brokers are left to create its topics",
-                _ => return,
-            };
+                _ => {
+                    if lacks_topics {
+                        "too few brokers are left to create its topics"
+                    } else {
+                        return;
+                    }
+                }
+            }
+        };
         let cause = MirrorCause::Blocked(format!("{} cannot copy them: {reason}", flow.name));
         self.add(cause, None, |n, _| (n >= position).then_some(Instant::NEVER));
     }

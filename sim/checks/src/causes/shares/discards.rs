@@ -93,7 +93,7 @@ impl Discards {
                 {
                     let failures = self.partitions.get_or_insert_with(key, Failures::default);
                     if *trigger != Trigger::Reject && batch.delivery_count >= *limit {
-                        failures.add_exhausted(key, batch_offsets(batch), (*trigger, *limit), observed);
+                        failures.add_exhausted(key, batch_offsets(batch), *trigger, *limit, observed);
                     }
                     if observed.model.cluster().feature(SHARE_VERSION) < Some(2) {
                         failures.dropped.extend(dropped(batch_offsets(batch), None));
@@ -139,7 +139,8 @@ fn taint(
     what: &str,
     observed: Observed<'_>,
 ) -> Taint {
-    let (partition, last) = (&observed.model.log(key.1).id.partition, offsets.end - 1);
+    let partition = &observed.model.log(key.1).id.partition;
+    let last = offsets.end - 1;
     let description =
         format!("{what} offsets {} to {last} of {partition} in share group {}", offsets.start, key.0);
     Taint::at_event(cause, reads(key).over(offsets), observed.event, description)
@@ -151,26 +152,32 @@ impl Failures {
         &mut self,
         key: &ShareKey,
         offsets: Range<Offset>,
-        (trigger, limit): (Trigger, i16),
+        trigger: Trigger,
+        limit: i16,
         observed: Observed<'_>,
     ) {
         let partition = &observed.model.shares().partitions[key];
-        let reasons = Vec::from_iter(offsets.map(|offset| {
-            let attempts = match trigger {
-                _ if partition.poison.contains(offset) => FailedAttempts::Poison,
-                _ if self.with_poison.contains(offset) => FailedAttempts::WithPoison,
-                _ if self.hidden.contains(offset) && !partition.polled.contains(offset) => {
+        let reasons: Vec<_> = offsets
+            .map(|offset| {
+                let attempts = if partition.poison.contains(offset) {
+                    FailedAttempts::Poison
+                } else if self.with_poison.contains(offset) {
+                    FailedAttempts::WithPoison
+                } else if self.hidden.contains(offset) && !partition.polled.contains(offset) {
                     FailedAttempts::Hidden
-                }
-                Trigger::Expiry | Trigger::FailedWrite => FailedAttempts::Expired,
-                Trigger::SessionClosed => FailedAttempts::Closed,
-                _ => FailedAttempts::Released,
-            };
-            (offset, attempts)
-        }));
+                } else {
+                    match trigger {
+                        Trigger::Expiry | Trigger::FailedWrite => FailedAttempts::Expired,
+                        Trigger::SessionClosed => FailedAttempts::Closed,
+                        _ => FailedAttempts::Released,
+                    }
+                };
+                (offset, attempts)
+            })
+            .collect();
         for run in reasons.chunk_by(|previous, next| previous.1 == next.1) {
-            let (cause, offsets) =
-                (ShareCause::DeliveryLimit { limit, attempts: run[0].1 }, run[0].0..run[run.len() - 1].0 + 1);
+            let cause = ShareCause::DeliveryLimit { limit, attempts: run[0].1 };
+            let offsets = run[0].0..run[run.len() - 1].0 + 1;
             self.exhausted.push(taint(cause, key, offsets, "the delivery limit is reached by", observed));
         }
     }

@@ -39,7 +39,8 @@ fn an_unclean_election_that_loses_nothing_explains_nothing() {
 
 /// Two replicas lose offsets 2 and 3 with their power. One may lead in its old epoch, and the third truncates.
 fn truncated_in_old_epoch(has_leader: bool, to: i64) -> Finding {
-    let (mut trace, kept) = (TraceBuilder::started(config()), batch(0, 2, 0, 1));
+    let mut trace = TraceBuilder::started(config());
+    let kept = batch(0, 2, 0, 1);
     trace.write(0, &[1, 2], kept).write(0, &[1, 2], batch(2, 2, 0, 2)).commit(0, 0, 0, 4);
     trace.crash(0, CrashMode::Power).crash(2, CrashMode::Power).open(0, 1, &[kept]).open(2, 1, &[kept]);
     trace.elect(Some(0), 1, &[0, 1]);
@@ -76,11 +77,13 @@ fn copied_twice(is_before: bool) -> Finding {
         2,
     );
     trace.coordinate(0).transform_input(0..1, 0).commit_input(1).coordinate(1);
-    let (group, offsets) = ("copy".into(), vec![(partition(), Some(0))]);
+    let group = "copy".into();
+    let offsets = vec![(partition(), Some(0))];
     let stale = HistoryEvent::OffsetsFetched { group, by: NodeId(0), sent_at: Instant::ZERO, offsets };
-    match is_before {
-        true => trace.transform_input(0..1, 1).client(PRODUCER, stale),
-        false => trace.client(PRODUCER, stale).transform_input(0..1, 1),
+    if is_before {
+        trace.transform_input(0..1, 1).client(PRODUCER, stale);
+    } else {
+        trace.client(PRODUCER, stale).transform_input(0..1, 1);
     };
     trace.poll_output(0, values(0..2));
     trace.verdict("exactly-once")
@@ -111,7 +114,7 @@ fn every_permitted_reason_is_kept_and_counted() {
 
 #[test]
 fn every_cause_is_described() {
-    let mut kinds = Vec::from_iter(crate::Cause::situations().iter().map(|row| row.kind));
+    let mut kinds: Vec<_> = crate::Cause::situations().iter().map(|row| row.kind).collect();
     kinds.dedup();
     assert_eq!(kinds, CauseKind::ALL);
 }

@@ -146,7 +146,9 @@ fn stale_authority(case: Case) -> Finding {
 fn sequence_reset(case: Case) -> Finding {
     let mut trace = TraceBuilder::started(config());
     trace.send(values(0..2)).ack(0, values(0..1)).poll(0, values(0..2));
-    let (partition, first, by) = (partition(), values(1..2)[0], NodeId(1));
+    let partition = partition();
+    let first = values(1..2)[0];
+    let by = NodeId(1);
     trace.client(PRODUCER, HistoryEvent::OutOfSequence { partition, first, identity: (7, 0, 1), by });
     match case {
         Inside => trace.poll(2, values(1..2)),

@@ -34,7 +34,7 @@ impl TraceBuilder {
 fn uploaded(corrected: Option<Correction>, is_tiered: bool) -> TraceBuilder {
     let mut config = config().with_unclean_elections();
     config.tiered_storage =
-        Some(TieredStorage { corrected: Vec::from_iter(corrected), ..TieredStorage::default() });
+        Some(TieredStorage { corrected: corrected.into_iter().collect(), ..TieredStorage::default() });
     let own = &mut config.plan.topics[0].config;
     own.insert("remote.log.delete.on.disable".into(), "true".into());
     if is_tiered {

@@ -30,15 +30,17 @@ impl PartitionLag {
     }
 
     fn update(&mut self, log: &LogModel) {
-        let (chain, end) = (&log.committed, log.committed.end());
+        let chain = &log.committed;
+        let end = log.committed.end();
         let start = if log.is_deleted { end } else { self.committed.max(log.start).min(end) };
         let (old_start, old_end) = std::mem::replace(&mut self.counted, (start, end));
         let has_advanced =
             chain.start() <= old_start && (old_start..old_end).contains(&start) && old_end <= end;
-        self.records = match has_advanced {
-            true => (self.records + chain.count_data_records(old_end, end))
-                .saturating_sub(chain.count_data_records(old_start, start)),
-            false => chain.count_data_records(start, end),
+        self.records = if has_advanced {
+            (self.records + chain.count_data_records(old_end, end))
+                .saturating_sub(chain.count_data_records(old_start, start))
+        } else {
+            chain.count_data_records(start, end)
         };
     }
 }
@@ -74,7 +76,8 @@ impl GroupLag {
     /// Records that the reader has no partitions from now on.
     pub fn clear(&mut self, now: Instant) {
         self.sample_until(now);
-        (self.records, self.measured) = (0, 0);
+        self.records = 0;
+        self.measured = 0;
     }
 
     /// Takes the samples that are due up to `now`.

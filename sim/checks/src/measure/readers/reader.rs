@@ -126,8 +126,10 @@ impl MeasuredReader {
 
     /// Records that the reader starts on this cluster, or returns to it. MirrorMaker may have committed offsets for it.
     pub(super) fn arrive(&mut self, planned: PlannedReader, model: &Model) {
-        (self.planned, self.started, self.is_away, self.has_progressed) =
-            (planned, model.now(), false, false);
+        self.planned = planned;
+        self.started = model.now();
+        self.is_away = false;
+        self.has_progressed = false;
         for (index, log) in model.logs() {
             if !self.reads(index, model) {
                 continue;
@@ -147,7 +149,8 @@ impl MeasuredReader {
         for stall in self.waits(model.now()) {
             self.record(stall);
         }
-        (self.is_away, self.positions) = (true, VecMap::new());
+        self.is_away = true;
+        self.positions = VecMap::new();
         self.lag.clear(model.now());
     }
 
@@ -171,10 +174,13 @@ impl MeasuredReader {
 
     /// Records that a share group has finished these offsets. Any new one is progress, whatever waits before it.
     pub(super) fn finish_records(&mut self, index: usize, offsets: Range<Offset>, model: &Model) {
-        let (log, is_read_committed) = (model.log(index), self.planned.is_read_committed);
+        let log = model.log(index);
+        let is_read_committed = self.planned.is_read_committed;
         let Some(position) = self.position(index, model) else { return };
-        let (next, end) = (position.processed.next, log.committed.end());
-        let (from, to) = (offsets.start.max(next), offsets.end.min(end));
+        let next = position.processed.next;
+        let end = log.committed.end();
+        let from = offsets.start.max(next);
+        let to = offsets.end.min(end);
         if position.finished.gaps(from, to).is_empty() {
             return;
         }
@@ -185,7 +191,8 @@ impl MeasuredReader {
         let ahead = position.finished.overlaps(first, end).into_iter();
         position.lag.finished_ahead =
             ahead.map(|(from, to)| log.committed.count_data_records(from, to)).sum();
-        (position.processed.next, position.lag.committed) = (first, first);
+        position.processed.next = first;
+        position.lag.committed = first;
         if let Some(wait) = position.processed.wait.take() {
             self.on_progress(
                 Stalled { kind: StallKind::Processing, log: index, wait, to: model.now() },
@@ -223,7 +230,8 @@ impl MeasuredReader {
     /// Updates a partition's lag, and starts timing the records that await processing or an offset commit. Call it
     /// after the log or the reader's position has changed.
     pub(super) fn refresh(&mut self, index: usize, model: &Model) {
-        let (log, now) = (model.log(index), model.now());
+        let log = model.log(index);
+        let now = model.now();
         let Some(position) = self.position(index, model) else { return };
         position.processed.expect(log, log.committed.end(), now);
         let Some(position) = self.positions.get_mut(&index) else { return };
@@ -305,7 +313,8 @@ impl MeasuredReader {
     /// Ends the waits whose records were aborted, compacted or deleted. Only those of deleted records were stalls.
     pub(super) fn cancel_waits(&mut self, model: &Model) {
         for stall in self.waits(model.now()) {
-            let (log, position) = (model.log(stall.log), self.positions.entry(stall.log).or_default());
+            let log = model.log(stall.log);
+            let position = self.positions.entry(stall.log).or_default();
             let end =
                 if stall.kind == StallKind::Commit { position.processed.next } else { log.committed.end() };
             let cursor = position.cursor(stall.kind);
@@ -326,7 +335,7 @@ impl MeasuredReader {
         self.lag.sample_until(now);
         let mut open = self.waits(now);
         open.retain(|stall| stall.kind == StallKind::Processing && stall.length() >= MIN_STALL);
-        let mut stalls = Vec::from_iter(self.longest.map(|stall| stall.reported(true, model)));
+        let mut stalls: Vec<_> = self.longest.map(|stall| stall.reported(true, model)).into_iter().collect();
         stalls.extend(
             open.iter().min_by_key(|stall| stall.wait.since).map(|stall| stall.reported(false, model)),
         );

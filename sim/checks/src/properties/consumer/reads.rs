@@ -43,7 +43,8 @@ struct Position {
 
 /// Reports the committed records of `offsets` that a consumer's position has passed without delivering them.
 fn report_skipped(
-    (reader, log): (HostId, usize),
+    reader: HostId,
+    log: usize,
     offsets: Range<Offset>,
     since: u64,
     model: &Model,
@@ -100,7 +101,7 @@ impl ReadsMonotonic {
             } else if offset > next
                 && let Some(log) = model.log_of(partition)
             {
-                report_skipped((host, log), next..offset, since, model, findings);
+                report_skipped(host, log, next..offset, since, model, findings);
             }
             next = offset + 1;
         }
@@ -110,8 +111,10 @@ impl ReadsMonotonic {
     fn on_position_change(
         &mut self,
         event: &TraceEvent,
-        (host, partition): (HostId, &TopicPartition),
-        (offset, reason): (Offset, PositionReason),
+        host: HostId,
+        partition: &TopicPartition,
+        offset: Offset,
+        reason: PositionReason,
         model: &Model,
         findings: &mut Findings,
     ) {
@@ -131,7 +134,8 @@ impl ReadsMonotonic {
         {
             findings.evaluations += 1;
             report_skipped(
-                (host, index),
+                host,
+                index,
                 log.start.max(model.deleted_topic_end(partition))..offset,
                 0,
                 model,
@@ -172,7 +176,7 @@ impl Check for ReadsMonotonic {
                 self.on_poll(event, (host, partition), records, model, findings)
             }
             EventData::Client(HistoryEvent::Positioned { partition, offset, reason }) => {
-                self.on_position_change(event, (host, partition), (*offset, *reason), model, findings);
+                self.on_position_change(event, host, partition, *offset, *reason, model, findings);
             }
             // Stale metadata can also switch the consumer back to the deleted topic.
             EventData::Client(HistoryEvent::TopicReplaced { topic, .. }) => {
@@ -234,7 +238,8 @@ impl HighWatermarkVisible {
         let seen = self.seen.entry((host, model.key_of(partition))).or_default();
         let poll = model.client(host).deleted_reads.get(partition).and_then(|reads| reads.last_poll);
         if poll != seen.deleted_poll {
-            (seen.deleted_poll, seen.resume_offset) = (poll, poll.map(|(_, position)| position));
+            seen.deleted_poll = poll;
+            seen.resume_offset = poll.map(|(_, position)| position);
         }
         seen
     }
@@ -257,7 +262,8 @@ impl HighWatermarkVisible {
             ..ClientView::default()
         };
         if last >= *max_high_watermark {
-            let (name, partition) = (model.name(host), &id.partition);
+            let name = model.name(host);
+            let partition = &id.partition;
             let summary = format!(
                 "{name} read {partition} up to offset {last}, but only offsets below {max_high_watermark} were ever committed"
             );
@@ -282,10 +288,11 @@ impl HighWatermarkVisible {
         let known = self.seen(host, &id.partition, model);
         let (seen, since) = known.end;
         if end >= seen {
-            (known.end, known.has_restarted) = ((end, event.event), false);
+            known.end = (end, event.event);
+            known.has_restarted = false;
             return None;
         }
-        let mut anomaly = rewind((host, log), end..seen, seen, model).since(since);
+        let mut anomaly = rewind(host, log, end..seen, seen, model).since(since);
         if known.has_restarted {
             anomaly.scopes.push(Subject::Response(host).whole());
         }
@@ -308,8 +315,9 @@ impl HighWatermarkVisible {
     ) -> Option<Anomaly> {
         let partition = &model.log(log).id.partition;
         let known = self.seen(host, partition, model);
-        let (position, resume_offset, (seen, since)) =
-            (known.position.replace(end), known.resume_offset.take(), known.end);
+        let position = known.position.replace(end);
+        let resume_offset = known.resume_offset.take();
+        let (seen, since) = known.end;
         let is_of_deleted_topic =
             resume_offset.is_some_and(|offset| offset <= model.deleted_topic_end(partition));
         if end >= seen || is_of_deleted_topic {
@@ -317,7 +325,8 @@ impl HighWatermarkVisible {
         }
         known.end = (end, event.event);
         let anomaly = rewind(
-            (host, log),
+            host,
+            log,
             end..position.map_or(seen, |position| position.clamp(end + 1, seen)),
             seen,
             model,
@@ -351,8 +360,10 @@ fn check_end_is_committed(
 
 /// Returns the anomaly of a client that learns that `offsets` do not exist, after it saw every offset below
 /// `seen`.
-fn rewind((host, log): (HostId, usize), offsets: Range<Offset>, seen: Offset, model: &Model) -> Anomaly {
-    let (name, partition, end) = (model.name(host), &model.log(log).id.partition, offsets.start);
+fn rewind(host: HostId, log: usize, offsets: Range<Offset>, seen: Offset, model: &Model) -> Anomaly {
+    let name = model.name(host);
+    let partition = &model.log(log).id.partition;
+    let end = offsets.start;
     let summary = format!(
         "{name} received end offset {end} for {partition}, expected at least {seen}, which it had seen before"
     );
@@ -602,7 +613,8 @@ mod tests {
             for (committed, expected) in [(5, Outcome::Held), (6, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
-                let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(7));
+                let topic = "orders".to_owned();
+                let topic_id = TopicId::from_u128(7);
                 trace.create(&topic, topic_id, 3);
                 trace.client(CONSUMER, HistoryEvent::TopicFound { topic, topic_id }).poll(0, values(1..4));
                 trace
@@ -617,7 +629,8 @@ mod tests {
             for (is_led_back, expected) in [(true, Outcome::Held), (false, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
-                let (old, new) = (TopicId::from_u128(6), TopicId::from_u128(7));
+                let old = TopicId::from_u128(6);
+                let new = TopicId::from_u128(7);
                 let means = |topic_id| HistoryEvent::TopicReplaced { topic: "orders".to_owned(), topic_id };
                 trace.create("orders", new, 3).client(CONSUMER, means(new)).poll(0, values(7..9));
                 if is_led_back {
@@ -633,7 +646,8 @@ mod tests {
             for (end, expected) in [(5, Outcome::Held), (6, Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.write(0, &[1, 2], batch(0, 5, 0, 1)).commit(0, 0, 0, 5).delete_topic();
-                let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(7));
+                let topic = "orders".to_owned();
+                let topic_id = TopicId::from_u128(7);
                 trace
                     .create(&topic, topic_id, 3)
                     .client(CONSUMER, HistoryEvent::TopicFound { topic, topic_id });

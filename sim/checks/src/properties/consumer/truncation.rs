@@ -122,7 +122,9 @@ impl TruncationNoticed {
         index: usize,
         model: &Model,
     ) -> Anomaly {
-        let (log, name, next) = (model.log(index), model.name(host), position.next);
+        let log = model.log(index);
+        let name = model.name(host);
+        let next = position.next;
         let summary = format!(
             "{name} continued at offset {first} of {} without detecting that the records it read below offset {next} were truncated",
             log.id.partition

@@ -55,11 +55,12 @@ pub fn aborted_reads(_: &EndOfRun, model: &Model, findings: &mut Findings) {
         for (from, to) in aborted.into_iter().flat_map(|(from, to)| delivered.overlaps(from, to)) {
             let place = describe(&model.log(log).id.partition, &(from..to));
             let summary = format!("{place}: delivered to client {client}, but their transaction was aborted");
-            let scopes = match is_read_committed {
-                true => [Subject::Transactions(log), Subject::Branch(log)]
+            let scopes = if is_read_committed {
+                [Subject::Transactions(log), Subject::Branch(log)]
                     .map(|subject| subject.over(from..to))
-                    .to_vec(),
-                false => vec![Subject::Client(reads.host).whole()],
+                    .to_vec()
+            } else {
+                vec![Subject::Client(reads.host).whole()]
             };
             let anomaly = Anomaly::new(AnomalyKind::AbortedRead, scopes, summary).at(log, from..to);
             findings.anomaly(anomaly.with_record_count((to - from) as u64).since(0));
@@ -161,7 +162,8 @@ impl GroupInLog<'_> {
 
     fn report_unfetched(&self, offsets: Range<Offset>, findings: &mut Findings) {
         let first_kept = self.model.log(self.log).start.clamp(offsets.start, offsets.end);
-        let (deleted, kept) = (offsets.start..first_kept, first_kept..offsets.end);
+        let deleted = offsets.start..first_kept;
+        let kept = first_kept..offsets.end;
         let anomaly = |kind, offsets: &Range<Offset>| {
             let own = Subject::Reads(self.log, ReaderClass::Group(self.id.clone()));
             let scopes = [Subject::Log(self.log), Subject::Branch(self.log), own]

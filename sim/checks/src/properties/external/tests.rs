@@ -144,7 +144,8 @@ fn fetch(
     delivered: Range<Offset>,
     is_read_committed: bool,
 ) {
-    let (client, partition) = (Arc::<str>::from("app"), partition());
+    let client = Arc::<str>::from("app");
+    let partition = partition();
     external(
         trace,
         ExternalEvent::Positioned {
@@ -153,7 +154,8 @@ fn fetch(
             offset: offsets.start,
         },
     );
-    let (delivered, epochs) = (vec![delivered], vec![(offsets.clone(), trace.registration().leader_epoch)]);
+    let delivered = vec![delivered];
+    let epochs = vec![(offsets.clone(), trace.registration().leader_epoch)];
     let fetched = FetchedRecords { partition, offsets, delivered, epochs, records: 1, is_read_committed };
     external(trace, ExternalEvent::Fetched { client, fetched: Box::new(fetched) });
 }
@@ -260,7 +262,8 @@ fn mixed_group(fetched: Offset, processed: Offset) -> TraceBuilder {
     let mut trace = TraceBuilder::started(CheckerConfig { has_external_clients: true, ..group_config() });
     trace.write(0, &[1, 2], batch(0, 10, 0, 1)).commit(0, 0, 0, 10);
     trace.assigned(1, &["a"]).positioned(0).poll(0, values(0..3)).commit_acked(3);
-    let (client, group) = (|| Arc::from("app"), || Arc::from(GROUP));
+    let client = || Arc::from("app");
+    let group = || Arc::from(GROUP);
     external(&mut trace, ExternalEvent::Joining { client: client(), group: group(), is_static: false });
     let offsets = vec![(partition(), Some(3))];
     external(&mut trace, ExternalEvent::OffsetsFetched { client: client(), group: group(), offsets });
@@ -332,7 +335,8 @@ fn an_aborted_record_that_is_processed_has_been_read() {
 
 #[test]
 fn one_successful_send_of_a_record_is_enough() {
-    let (failed, succeeded) = (Some("MessageTimedOut"), None);
+    let failed = Some("MessageTimedOut");
+    let succeeded = None;
     for (sends, expected) in [
         (vec![("a", failed), ("a", failed), ("b", failed)], (Violated, 2)),
         (vec![("a", failed), ("b", succeeded)], (Violated, 1)),
@@ -354,14 +358,17 @@ fn write(trace: &mut TraceBuilder, batch: SentBatch, base: Offset, is_acknowledg
     let batch = Arc::new(batch);
     external(trace, ExternalEvent::Sent(batch.clone()));
     append(trace, &batch, base, &[1, 2]);
-    match is_acknowledged {
-        true => external(trace, ExternalEvent::Acked { batch, base_offset: base }),
-        false => external(trace, ExternalEvent::Failed { batch, error: None }),
+    if is_acknowledged {
+        external(trace, ExternalEvent::Acked { batch, base_offset: base });
+    } else {
+        external(trace, ExternalEvent::Failed { batch, error: None });
     }
 }
 
 fn report_send(trace: &mut TraceBuilder, number: i64, sequence: Option<u64>, error: Option<&str>) {
-    let (producer, topic, error) = ("app".into(), "orders".into(), error.map(str::to_owned));
+    let producer = "app".into();
+    let topic = "orders".into();
+    let error = error.map(str::to_owned);
     let send = ReportedSend { producer, topic, content: content(number), sequence, error };
     external(trace, ExternalEvent::SendReported(Arc::new(send)));
 }
@@ -392,7 +399,8 @@ fn the_number_of_reports_decides_whether_equal_records_are_duplicates() {
         (equal(), 1, 0),
         (SentBatch { connection: 1, ..equal() }, 1, 1),
     ] {
-        let (mut trace, case) = (started(), format!("{reports} reports of {second:?}"));
+        let mut trace = started();
+        let case = format!("{reports} reports of {second:?}");
         write(&mut trace, unsent(Acks::All, false, 0..1), 0, false);
         write(&mut trace, second, 1, true);
         for _ in 0..reports {

@@ -12,7 +12,8 @@ use crate::{Findings, Violation};
 
 /// Returns an anomaly of records whose cause, if there is one, lies with their producer.
 fn anomaly(kind: AnomalyKind, affected: &Affected, problem: &str) -> Anomaly {
-    let (producer, offsets) = (&affected.producer, affected.offsets());
+    let producer = &affected.producer;
+    let offsets = affected.offsets();
     let place =
         offsets.as_ref().map_or(producer.partition.to_string(), |at| describe(&producer.partition, at));
     let summary =
@@ -25,8 +26,9 @@ fn anomaly(kind: AnomalyKind, affected: &Affected, problem: &str) -> Anomaly {
 
 /// Returns an anomaly of the entry of `ReportedSends::unwritten` at this index.
 fn of_reports(kind: AnomalyKind, (index, sends): (usize, &UnwrittenSends), problem: &str) -> Anomaly {
-    let (producer, topic, count) =
-        (&sends.first.producer, &sends.first.topic, counted(sends.count, "record"));
+    let producer = &sends.first.producer;
+    let topic = &sends.first.topic;
+    let count = counted(sends.count, "record");
     let summary = format!("topic {topic}: producer {producer} reports {count} as {problem}");
     let result = if kind == AnomalyKind::Failed { "failed" } else { "lost" };
     let first = ContributingEvent::at(
@@ -65,7 +67,8 @@ pub fn lost(_: &EndOfRun, model: &Model, findings: &mut Findings) {
             anomaly.scopes = scopes_in_log(lost, model);
         }
         let what = if lost.producer.acks == Acks::None { "sent" } else { "acknowledged" };
-        let (client, partition) = (&lost.producer.client, &lost.producer.partition);
+        let client = &lost.producer.client;
+        let partition = &lost.producer.partition;
         let description = format!("the first lost record of {client} in {partition} is {what}");
         findings.anomaly(anomaly.with_evidence([ContributingEvent::at(event, at, description)]));
     }
@@ -110,7 +113,8 @@ pub fn reordered(_: &EndOfRun, model: &Model, findings: &mut Findings) {
 /// `[[application]]` has failed to send and has not retried successfully. No cause explains those, because the
 /// application decides whether to retry. Source: ours.
 pub fn failed_sends(end: &EndOfRun, model: &Model, findings: &mut Findings) {
-    let (sends, reported) = (&model.external().sends, &model.external().writes.reported);
+    let sends = &model.external().sends;
+    let reported = &model.external().writes.reported;
     findings.evaluations += sends.count() + reported.count();
     findings.examined += sends.count() + reported.count();
     for failed in reported.unwritten.iter().enumerate().filter(|(_, sends)| sends.first.error.is_some()) {

@@ -100,7 +100,8 @@ impl GroupOwners {
     fn record_generation(
         &mut self,
         group: &Arc<str>,
-        (number, event): (i32, u64),
+        number: i32,
+        event: u64,
         members: Vec<Arc<str>>,
     ) -> Option<(i32, u64)> {
         let mut last = self.generations.remove(group);
@@ -135,7 +136,8 @@ fn find_double_assignment(assignment: &[(Arc<str>, Vec<TopicPartition>)]) -> Opt
     owned.into_iter().filter(|(_, owned)| !covers_topic_once(owned)).find_map(|(topic, mut owned)| {
         owned.sort_unstable();
         let twice = owned.windows(2).find(|pair| pair[0].0 == pair[1].0)?;
-        let ((number, left), (_, right)) = (twice[0], twice[1]);
+        let (number, left) = twice[0];
+        let (_, right) = twice[1];
         let partition = TopicPartition::new(topic, number);
         Some(format!("{partition} is assigned to both {} and {}", assignment[left].0, assignment[right].0))
     })
@@ -156,7 +158,7 @@ fn duplicate_static_member(
         };
         group.members.iter().filter(has_prefix).max_by_key(|host| model.name(**host).len())
     };
-    let owners = Vec::from_iter(assignment.iter().filter_map(|(member, _)| owner(member)));
+    let owners: Vec<_> = assignment.iter().filter_map(|(member, _)| owner(member)).collect();
     group.members.iter().find_map(|host| {
         let occurrences = owners.iter().filter(|owner| **owner == host).count();
         if occurrences <= 1 {
@@ -207,7 +209,7 @@ impl Check for GroupOwners {
             return;
         }
         findings.count_comparison(assignment.iter().map(|(_, assigned)| assigned.len() as u64).sum::<u64>());
-        let last = self.record_generation(group, (*generation, event.event), members);
+        let last = self.record_generation(group, *generation, event.event, members);
         if let Some((last, reported)) = last.filter(|(last, _)| last >= generation) {
             findings.anomaly(membership_rewind(
                 group,
@@ -247,7 +249,8 @@ pub struct GroupEpochs {
 /// Returns what is wrong with the epoch of a member whose previous epoch, if any, was `before`. A negative
 /// epoch means that a static member has left temporarily.
 fn check_member_epoch(member: &MemberSnapshot, before: Option<i32>, group_epoch: i32) -> Option<String> {
-    let (id, epoch) = (&member.member, member.epoch?);
+    let id = &member.member;
+    let epoch = member.epoch?;
     if epoch > group_epoch {
         return Some(format!("member {id} has epoch {epoch}, which is above the group epoch"));
     }
@@ -527,7 +530,8 @@ mod tests {
 
         #[test]
         fn only_an_unknown_member_shows_that_a_group_restarted_before_a_coordinator_change() {
-            let (held, violated) = (Outcome::Held, Outcome::Violated);
+            let held = Outcome::Held;
+            let violated = Outcome::Violated;
             for (next, found, wanted) in
                 [(1, "c", held), (1, "a", violated), (0, "c", held), (0, "a", violated)]
             {

@@ -26,7 +26,9 @@ fn imbalance(assignment: &[(Arc<str>, Vec<TopicPartition>)], group: &GroupSpec) 
             group.all_subscribe_to(&partition.topic) || few.iter().any(|own| own.topic == partition.topic)
         };
         assignment.iter().filter(|(_, many)| few.len() + 1 < many.len()).find_map(|(owner, many)| {
-            let (partition, many, few) = (many.iter().find(may_take)?, many.len(), few.len());
+            let partition = many.iter().find(may_take)?;
+            let many = many.len();
+            let few = few.len();
             Some(format!(
                 "{owner} is assigned {many} partitions and {taker} only {few}, although {taker} could take \
                  {partition}; expected a difference of at most 1"

@@ -44,11 +44,13 @@ fn check_acked(key: &GroupPartition, offset: Offset, model: &Model, findings: &m
 fn check_fetched(
     client: HostId,
     key: &GroupPartition,
-    (offset, requested_at): (Option<Offset>, Instant),
+    offset: Option<Offset>,
+    requested_at: Instant,
     model: &Model,
     findings: &mut Findings,
 ) {
-    let ((group, partition), commits) = (key, model.commits(key));
+    let (group, partition) = key;
+    let commits = model.commits(key);
     let report = |kind, scopes: Vec<Scope>, description: String| {
         Anomaly::new(kind, scopes, format!("group {group}, {partition}: OffsetFetch returned {description}"))
             .in_offsets_of(group)
@@ -100,7 +102,7 @@ impl Check for CommittedOffsetsDurable {
                 for (partition, offset) in offsets {
                     let key = (group.clone(), partition.clone());
                     findings.count_comparison(1);
-                    check_fetched(host, &key, (*offset, *requested_at), model, findings);
+                    check_fetched(host, &key, *offset, *requested_at, model, findings);
                 }
             }
             (EventData::Client(HistoryEvent::OffsetsCommitted { group, offsets }), _) => {
@@ -174,7 +176,7 @@ impl Check for CommitsBehindReads {
         let external = model.log_of(partition).and_then(|log| model.external().reads.position_of(log, group));
         let reached = &external.unwrap_or(0).max(*reached);
         findings.evaluations += 1;
-        if offset > reached && !has_no_readable_records(group, partition, (*reached, *offset), model) {
+        if offset > reached && !has_no_readable_records(group, partition, *reached, *offset, model) {
             let summary = format!(
                 "group {group} committed offset {offset} for {partition}, but its members have read only up to offset {reached}"
             );
@@ -199,7 +201,8 @@ impl Check for CommitsBehindReads {
 fn has_no_readable_records(
     group: &str,
     partition: &TopicPartition,
-    (from, to): (Offset, Offset),
+    from: Offset,
+    to: Offset,
     model: &Model,
 ) -> bool {
     let is_read_committed = model.config().groups.get(group).is_some_and(|group| group.is_read_committed);
@@ -374,7 +377,8 @@ mod tests {
                     wanted
                 );
                 // The retention of a consumer group's offsets is measured from their commit time.
-                let (out, back) = ([("a", None, &[][..])], [("a", Some(3), &[][..])]);
+                let out = [("a", None, &[][..])];
+                let back = [("a", Some(3), &[][..])];
                 assert_eq!(
                     after(|trace| trace
                         .wait(ms - 1_000)
@@ -389,8 +393,9 @@ mod tests {
 
         #[test]
         fn off_4_an_expired_offset_of_one_partition_does_not_explain_another() {
-            let (group, member, partition) =
-                (GROUP.into(), "a".into(), broker::ids::TopicPartition::new("orders", 1));
+            let group = GROUP.into();
+            let member = "a".into();
+            let partition = broker::ids::TopicPartition::new("orders", 1);
             let old = broker::trace::Observation::OffsetCommitAccepted {
                 group,
                 partition,

@@ -42,7 +42,9 @@ impl TraceBuilder {
 
     /// Makes this broker take over as the leader of the offsets topic's partition.
     pub fn become_coordinator(&mut self, host: u32, epoch: i32, epoch_start: Offset) -> &mut TraceBuilder {
-        let (log, leader_epoch, partition_epoch) = (offsets(), epoch, epoch);
+        let log = offsets();
+        let leader_epoch = epoch;
+        let partition_epoch = epoch;
         self.node(host, Observation::BecameLeader { log, leader_epoch, partition_epoch, epoch_start })
     }
 
@@ -62,11 +64,13 @@ impl TraceBuilder {
 
     /// Makes broker 0, the coordinator in epoch 0, append a record and commit it.
     pub fn persist_group(&mut self) -> &mut TraceBuilder {
-        let (log, batch) = (offsets(), batch(0, 1, 0, 1));
+        let log = offsets();
+        let batch = batch(0, 1, 0, 1);
         self.node(0, Observation::Appended { log, role: AppendRole::Leader(0), batch });
         let isr = vec![NodeId(0)];
         let view = LeaderView { leader_epoch: 0, isr: isr.clone(), maximal_isr: isr, min_isr: 1 };
-        let (log, leader) = (offsets(), Some(view));
+        let log = offsets();
+        let leader = Some(view);
         self.node(0, Observation::HighWatermark { log, from: 0, to: 1, log_start: 0, log_end: 1, leader })
     }
 
@@ -133,7 +137,9 @@ impl TraceBuilder {
 
     /// Makes a coordinator accept an offset commit.
     pub fn accepted(&mut self, member: &str, generation: i32, offset: Offset) -> &mut TraceBuilder {
-        let (group, member, partition) = (GROUP.into(), Arc::from(member), partition());
+        let group = GROUP.into();
+        let member = Arc::from(member);
+        let partition = partition();
         self.node(0, Observation::OffsetCommitAccepted { group, partition, offset, member, generation })
     }
 
@@ -151,7 +157,8 @@ impl TraceBuilder {
     /// Gives the member broker 0's response to an OffsetFetch request sent at `sent_at`.
     pub fn offset_fetched(&mut self, requested_at: Instant, offset: Option<Offset>) -> &mut TraceBuilder {
         let offsets = vec![(partition(), offset)];
-        let (group, by) = (GROUP.into(), NodeId(0));
+        let group = GROUP.into();
+        let by = NodeId(0);
         self.client(CONSUMER, HistoryEvent::OffsetsFetched { group, by, sent_at: requested_at, offsets })
     }
 
@@ -166,7 +173,8 @@ impl TraceBuilder {
 
     /// Deletes and re-creates the topic. The member learns of it if `is_known`.
     pub fn replace_topic(&mut self, is_known: bool) -> &mut TraceBuilder {
-        let (topic, topic_id) = ("orders".to_owned(), TopicId::from_u128(9));
+        let topic = "orders".to_owned();
+        let topic_id = TopicId::from_u128(9);
         self.fire_admin_fault(DELETE_TOPIC)
             .delete_topic()
             .commit_metadata(MetadataEvent::TopicCreated { topic: topic.clone(), topic_id });

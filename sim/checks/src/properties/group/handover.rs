@@ -28,7 +28,8 @@ impl GroupHandsOver {
     /// Compares a member's commit with what it has consumed. `occasion` completes "committed offset N of P".
     fn compare(
         &self,
-        (host, offsets): (HostId, &[(TopicPartition, Offset)]),
+        host: HostId,
+        offsets: &[(TopicPartition, Offset)],
         occasion: &str,
         event: &TraceEvent,
         model: &Model,
@@ -63,7 +64,7 @@ impl Check for GroupHandsOver {
                 self.read.insert((host, model.key_of(partition)), *end);
             }
             EventData::Client(HistoryEvent::AutoCommitStarted { offsets }) => {
-                self.compare((host, offsets), "automatically", event, model, findings)
+                self.compare(host, offsets, "automatically", event, model, findings)
             }
             EventData::Client(HistoryEvent::Polled { partition, records, .. }) if !stores_offsets => {
                 if let Some((last, _)) = records.last() {
@@ -90,7 +91,7 @@ impl Check for GroupHandsOver {
                     && let Some((at, offsets)) = self.acked_commits.get(&host)
                     && *at == event.at
                 {
-                    self.compare((host, offsets), "and revoked it", event, model, findings);
+                    self.compare(host, offsets, "and revoked it", event, model, findings);
                 }
                 self.read.retain(|(reader, _), _| *reader != host);
             }
@@ -217,7 +218,9 @@ mod tests {
                 if reads_on {
                     trace.poll(9, values(9..10));
                 }
-                let (group, is_lost, is_saved) = (GROUP.into(), false, true);
+                let group = GROUP.into();
+                let is_lost = false;
+                let is_saved = true;
                 trace.wait(1).commit_acked(4).at_same_time();
                 trace.client(CONSUMER, HistoryEvent::GroupRevoked { group, is_lost, is_saved });
                 assert_eq!(trace.outcome("group-hands-over"), wanted, "{reads_on}");

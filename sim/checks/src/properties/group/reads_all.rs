@@ -23,19 +23,25 @@ pub struct GroupReadsAll;
 impl GroupReadsAll {
     /// Reports what a group has not received of one log.
     fn check(
-        (group, log, read): (&str, usize, &ReaderProgress),
+        group: &str,
+        log: usize,
+        read: &ReaderProgress,
         end: &EndOfRun,
         model: &Model,
         findings: &mut Findings,
     ) {
-        let (partition, committed) = (&model.log(log).id.partition, model.log(log).committed.end());
+        let partition = &model.log(log).id.partition;
+        let committed = model.log(log).committed.end();
         let spec = &model.config().groups[group];
-        let (is_read_committed, state) = (spec.is_read_committed, model.log(log));
+        let is_read_committed = spec.is_read_committed;
+        let state = model.log(log);
         // `failover-reads-all` covers what a moved group had not passed.
-        let to = match model.group_moves.departures.contains_key(group) {
-            true => committed.min(read.advanced_to),
-            false if end.is_final() => committed,
-            false => committed.min(state.start.max(read.advanced_to)),
+        let to = if model.group_moves.departures.contains_key(group) {
+            committed.min(read.advanced_to)
+        } else if end.is_final() {
+            committed
+        } else {
+            committed.min(state.start.max(read.advanced_to))
         };
         let from = read.start;
         findings.evaluations += u64::from(read.has_started || from < to);
@@ -50,15 +56,16 @@ impl GroupReadsAll {
                 findings.anomalies.extend(compacted_before_read(group, log, gap.clone(), model));
             }
             let Some(first) = state.first_readable(gap.start, gap.end, is_read_committed) else { continue };
-            let summary = match first < read.advanced_to || jump.is_some() {
-                true => format!(
+            let summary = if first < read.advanced_to || jump.is_some() {
+                format!(
                     "group {group} advanced to offset {} of {partition}, but no member processed offset {first}",
                     read.advanced_to.max(gap.end)
-                ),
-                false => format!(
+                )
+            } else {
+                format!(
                     "group {group} stopped reading {partition} at offset {first}, expected it to reach the \
                      high watermark {committed}"
-                ),
+                )
             };
             let scopes = Scope::of_unread_by(group, log, first..gap.end, is_read_committed);
             let anomaly =
@@ -102,9 +109,10 @@ fn with_skip_event(anomaly: Anomaly, jump: Option<u64>, log: &LogModel) -> Anoma
     let Some(event) = jump else { return anomaly.since(0) };
     // A later fork or a lost marker can make an offset readable after the group has passed it.
     let is_same_branch = log.forks.is_empty() || log.takeover.event < event;
-    match is_same_branch && !log.misses_markers() && log.compacted.stale.is_empty() {
-        true => anomaly.occurred_at(event),
-        false => anomaly.since(event),
+    if is_same_branch && !log.misses_markers() && log.compacted.stale.is_empty() {
+        anomaly.occurred_at(event)
+    } else {
+        anomaly.since(event)
     }
 }
 
@@ -128,7 +136,7 @@ impl Check for GroupReadsAll {
             for (log, read) in model.ledger().reads_of(&LedgerReader::Group(group.as_str().into())) {
                 has_failed |= read.poison.is_some();
                 if spec.subscribes_to(&model.log(log).id.partition.topic) {
-                    Self::check((group, log, read), end, model, findings);
+                    Self::check(group, log, read, end, model, findings);
                 }
             }
             if !has_failed && spec.has_poison_record {
@@ -204,8 +212,9 @@ mod tests {
     /// member may then crash.
     fn half_done(in_background: bool, dies: bool) -> Outcome {
         let mut trace = started(group_config().with_group(|group| {
-            (group.processing.takes_time, group.processing.may_commit_early, group.auto_commits) =
-                (true, in_background, true);
+            group.processing.takes_time = true;
+            group.processing.may_commit_early = in_background;
+            group.auto_commits = true;
         }));
         trace.positioned(0).poll(0, values(0..3)).poll(3, values(3..8));
         trace
@@ -272,13 +281,15 @@ mod tests {
     fn records_written_before_the_first_member_started_are_not_expected() {
         const LATE: u32 = CONSUMER + 1;
         let mut config = group_config().with_group(|group| {
-            (group.skipping_reset_policy, group.members) = (latest(), vec![HostId(LATE)])
+            group.skipping_reset_policy = latest();
+            group.members = vec![HostId(LATE)];
         });
         config.plan.hosts.push(config.plan.hosts[CONSUMER as usize].clone());
         let mut trace = started(config);
         trace.world(LATE, WorldEvent::Started { incarnation: 0 });
         trace.write(0, &[1, 2], batch(10, 3, 0, 2)).commit(0, 0, 10, 13);
-        let (partition, reason) = (partition(), PositionReason::Start);
+        let partition = partition();
+        let reason = PositionReason::Start;
         trace.client(LATE, HistoryEvent::Positioned { partition, offset: 13, reason });
         assert_eq!(permitted(trace), [unread(3, NO_OFFSET)]);
     }

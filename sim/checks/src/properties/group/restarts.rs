@@ -38,7 +38,8 @@ impl GroupRestarts {
             }
             _ => return None,
         };
-        let (host, reported) = (event.host?, self.0.entry(group.clone()).or_default());
+        let host = event.host?;
+        let reported = self.0.entry(group.clone()).or_default();
         if !model.is_coordinator(host, group) {
             // This broker may become the next coordinator itself.
             reported.last_coordinator.take_if(|last| *last == host);
@@ -48,7 +49,8 @@ impl GroupRestarts {
         reported.members.extend(members.into_iter().cloned());
         let is_loaded = is_all && reported.last_coordinator != Some(host) && reported.members.len() > known;
         let is_reset = epoch == 0 || (is_loaded && epoch <= reported.last_epoch);
-        (reported.last_coordinator, reported.last_epoch) = (Some(host), epoch);
+        reported.last_coordinator = Some(host);
+        reported.last_epoch = epoch;
         if is_reset { Some(group) } else { None }
     }
 }

@@ -151,7 +151,8 @@ impl CandidatesComplete {
         findings.count_comparison(1);
         let empty = HashChain::default();
         let chain = log.replica(host).map_or(&empty, |replica| &replica.chain);
-        let (from, to) = (chain.divergence_offset(&log.committed).max(log.start), log.committed.end());
+        let from = chain.divergence_offset(&log.committed).max(log.start);
+        let to = log.committed.end();
         // Deleted records are not required.
         if chain.contains(&log.committed) || from >= to {
             self.incomplete.remove(&(index, node));
@@ -172,7 +173,7 @@ impl CandidatesComplete {
     }
 
     fn evaluate_all(&mut self, index: usize, model: &Model, findings: &mut Findings) {
-        let members = Vec::from_iter(model.log(index).partition.iter().flat_map(candidates));
+        let members: Vec<_> = model.log(index).partition.iter().flat_map(candidates).collect();
         // A replica that becomes a candidate again is reported again.
         self.incomplete.retain(|(log, node), _| *log != index || members.contains(node));
         for member in &members {
@@ -228,9 +229,10 @@ impl Check for LeaderComplete {
         // acknowledged there.
         let fork = if step.takeover.is_some() || step.is_current_leader { step.fork.as_ref() } else { None };
         let Some(((fork, index), host)) = fork.zip(step.log).zip(event.host) else { return };
-        let (LogModel { id, newest_epoch: epoch, .. }, Range { start: from, end: to }) =
-            (model.log(index), fork.offsets.clone());
-        let (name, partition) = (model.name(host), &id.partition);
+        let LogModel { id, newest_epoch: epoch, .. } = model.log(index);
+        let Range { start: from, end: to } = fork.offsets.clone();
+        let name = model.name(host);
+        let partition = &id.partition;
         let summary = format!(
             "{name} became leader of {partition} in epoch {epoch} without the committed offsets {from}..{to}"
         );
@@ -402,9 +404,12 @@ mod tests {
             for (min_isr, expected) in [(1, Outcome::Harm), (2, Outcome::Violated)] {
                 let mut trace = committed();
                 trace.register_partition(|state| {
-                    (state.isr, state.elr, state.min_isr) = (nodes(&[0]), nodes(&[1]), 2);
+                    state.isr = nodes(&[0]);
+                    state.elr = nodes(&[1]);
+                    state.min_isr = 2;
                 });
-                let (isr, maximal_isr) = (nodes(&[0]), nodes(&[0]));
+                let isr = nodes(&[0]);
+                let maximal_isr = nodes(&[0]);
                 let view = broker::trace::LeaderView { leader_epoch: 0, isr, maximal_isr, min_isr };
                 trace.write(0, &[], batch(2, 1, 0, 5)).high_watermark(0, 2, 3, 3, Some(view));
                 trace.register_partition(|state| state.partition_epoch += 1);
@@ -579,8 +584,12 @@ mod tests {
                 [("min.insync.replicas", Outcome::Harm), ("retention.ms", Outcome::Violated)]
             {
                 let forgets = |trace: &mut TraceBuilder| {
-                    trace.register_partition(|state| (state.isr, state.elr) = (nodes(&[0]), nodes(&[1])));
-                    let (resource, value) = (ConfigResource::Brokers, Some("1".to_owned()));
+                    trace.register_partition(|state| {
+                        state.isr = nodes(&[0]);
+                        state.elr = nodes(&[1]);
+                    });
+                    let resource = ConfigResource::Brokers;
+                    let value = Some("1".to_owned());
                     let changed = MetadataEvent::ConfigChanged { resource, name: name.to_owned(), value };
                     trace
                         .wait(10)
@@ -597,9 +606,15 @@ mod tests {
             for (isr, wanted) in [(&[0][..], Outcome::Harm), (&[0, 1], Outcome::Violated)] {
                 let mut trace = TraceBuilder::started(config());
                 trace.feature("eligible.leader.replicas.version", 1);
-                trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0]), nodes(&[0])));
+                trace.register_partition(|state| {
+                    state.replicas = nodes(&[0]);
+                    state.isr = nodes(&[0]);
+                });
                 trace.write(0, &[1], batch(0, 2, 0, 1)).write(0, &[1], batch(2, 2, 0, 2)).commit(0, 0, 0, 4);
-                trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0, 1]), nodes(isr)));
+                trace.register_partition(|state| {
+                    state.replicas = nodes(&[0, 1]);
+                    state.isr = nodes(isr);
+                });
                 trace.crash(0, CrashMode::Power).open(0, 1, &[batch(0, 2, 0, 1)]).register(0);
                 trace.elect(Some(0), 1, &[0]).lead(0, 1, 2);
                 assert_eq!(trace.outcome("leader-complete"), wanted, "{isr:?}");
@@ -608,7 +623,8 @@ mod tests {
 
         #[test]
         fn with_eligible_leader_replicas_fewer_lossy_crashes_than_min_isr_lose_nothing() {
-            let (own, other) = ((0, CrashMode::Power), (1, CrashMode::Power));
+            let own = (0, CrashMode::Power);
+            let other = (1, CrashMode::Power);
             assert_eq!(losing(0, &[own]).outcome(), Outcome::Harm);
             assert_eq!(losing(1, &[own]).outcome(), Outcome::Violated);
             assert_eq!(losing(1, &[other, own]).outcome(), Outcome::Harm);
@@ -633,7 +649,10 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             trace.feature("eligible.leader.replicas.version", 1);
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2);
-            trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0]), nodes(&[0])));
+            trace.register_partition(|state| {
+                state.replicas = nodes(&[0]);
+                state.isr = nodes(&[0]);
+            });
             trace.crash(0, CrashMode::Wipe).open(0, 1, &[]).register(0);
             trace.register_partition(|state| state.leader_epoch = 1).lead(0, 1, 0);
             let result = trace.verdict("leader-complete");

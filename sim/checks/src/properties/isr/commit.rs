@@ -96,7 +96,8 @@ impl QuorumSuperset {
         if !has_extra_members || !leader_state.proposed.is_empty() {
             return None;
         }
-        let (isr, maximal) = (node_ids(&view.isr), node_ids(&view.maximal_isr));
+        let isr = node_ids(&view.isr);
+        let maximal = node_ids(&view.maximal_isr);
         Some(format!(
             "the leader's maximal ISR {maximal:?} differs from its ISR {isr:?}, although it proposed no change"
         ))
@@ -129,7 +130,8 @@ impl Check for QuorumSuperset {
                 None
             }
             Observation::IsrCommitted { leader_epoch, isr, .. } if *leader_epoch == log.newest_epoch => {
-                let (epoch, committed) = (*leader_epoch, isr.clone());
+                let epoch = *leader_epoch;
+                let committed = isr.clone();
                 *slot(&mut self.leader_state, index) =
                     LeaderState { epoch, host, committed, ..LeaderState::default() };
                 None

@@ -288,8 +288,10 @@ mod tests {
     #[test]
     fn an_election_keeps_the_working_members_of_the_isr() {
         for (isr, expected) in [(&[1, 2][..], Held), (&[1], Violated)] {
-            let elect =
-                |state: &mut PartitionSnapshot| (state.leader, state.isr) = (Some(NodeId(1)), nodes(isr));
+            let elect = |state: &mut PartitionSnapshot| {
+                state.leader = Some(NodeId(1));
+                state.isr = nodes(isr);
+            };
             let fenced = MetadataEvent::BrokerFenced { broker: NodeId(0) };
             assert_eq!(outcome(TraceBuilder::started(config()), elect, fenced), expected);
         }
@@ -313,7 +315,9 @@ mod tests {
             let mut trace = TraceBuilder::started(config());
             shrink_isr(&mut trace, isr);
             let elect = |state: &mut PartitionSnapshot| {
-                (state.leader, state.isr, state.is_recovering) = (Some(NodeId(2)), nodes(&[2]), true);
+                state.leader = Some(NodeId(2));
+                state.isr = nodes(&[2]);
+                state.is_recovering = true;
                 state.leader_epoch += 1;
             };
             assert_eq!(
@@ -341,7 +345,10 @@ mod tests {
         ] {
             let mut trace = TraceBuilder::started(config());
             shrink_isr(trace.feature("eligible.leader.replicas.version", 1), &[0, 1]);
-            let shrink = |state: &mut PartitionSnapshot| (state.isr, state.elr) = (nodes(&[0]), nodes(elr));
+            let shrink = |state: &mut PartitionSnapshot| {
+                state.isr = nodes(&[0]);
+                state.elr = nodes(elr);
+            };
             assert_eq!(outcome(trace, shrink, record), expected, "{elr:?}");
         }
     }

@@ -278,7 +278,9 @@ mod tests {
         {
             let mut trace = TraceBuilder::started(config());
             trace.register_partition(|state| {
-                (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
+                state.leader = None;
+                state.isr = vec![];
+                state.elr = nodes(&[0]);
                 state.leader_epoch += 1;
             });
             trace
@@ -295,7 +297,9 @@ mod tests {
         for (level, wanted) in [(0, Outcome::NotChecked), (1, Outcome::Violated)] {
             let mut trace = TraceBuilder::started(config());
             trace.feature("eligible.leader.replicas.version", 1).register_partition(|state| {
-                (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
+                state.leader = None;
+                state.isr = vec![];
+                state.elr = nodes(&[0]);
                 state.leader_epoch += 1;
             });
             trace.feature("eligible.leader.replicas.version", level);
@@ -341,7 +345,9 @@ mod tests {
     fn with_elr(isr: &[i32], elr: &[i32], last_known: &[i32]) -> Outcome {
         let mut trace = TraceBuilder::started(config());
         trace.register_partition(|state| {
-            (state.isr, state.elr, state.last_known_elr) = (nodes(isr), nodes(elr), nodes(last_known));
+            state.isr = nodes(isr);
+            state.elr = nodes(elr);
+            state.last_known_elr = nodes(last_known);
             state.leader = state.leader.filter(|leader| isr.contains(&leader.0));
         });
         trace.outcome("isr-legal")
@@ -367,13 +373,17 @@ mod tests {
     fn reassigned(proposal: &[i32], change: impl FnOnce(&mut PartitionSnapshot)) -> Outcome {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0, 1]).register_partition(|state| {
-            (state.adding, state.removing) = (nodes(&[2]), nodes(&[0]));
+            state.adding = nodes(&[2]);
+            state.removing = nodes(&[0]);
         });
         trace.propose_isr(&[0, 1], proposal);
         trace.register_partition(|state| {
-            (state.leader, state.leader_epoch) = (Some(NodeId(2)), 1);
-            (state.replicas, state.isr) = (nodes(&[2, 1]), nodes(&[1, 2]));
-            (state.adding, state.removing) = (vec![], vec![]);
+            state.leader = Some(NodeId(2));
+            state.leader_epoch = 1;
+            state.replicas = nodes(&[2, 1]);
+            state.isr = nodes(&[1, 2]);
+            state.adding = vec![];
+            state.removing = vec![];
             change(state);
         });
         trace.outcome("isr-legal")
@@ -391,8 +401,11 @@ mod tests {
             trace.elect(Some(0), 0, &[0, 1]).register_partition(|state| state.removing = nodes(&[0]));
             trace.propose_isr(&[0, 1], proposal);
             trace.register_partition(|state| {
-                (state.leader, state.leader_epoch, state.removing) = (Some(NodeId(2)), 1, vec![]);
-                (state.replicas, state.isr) = (nodes(&[2, 1]), nodes(&[1, 2]));
+                state.leader = Some(NodeId(2));
+                state.leader_epoch = 1;
+                state.removing = vec![];
+                state.replicas = nodes(&[2, 1]);
+                state.isr = nodes(&[1, 2]);
             });
             assert_eq!(trace.outcome("isr-legal"), expected, "{proposal:?}");
         }
@@ -414,15 +427,20 @@ mod tests {
     fn last_leader(away: Option<MetadataEvent>, stays: &[i32]) -> Outcome {
         let mut trace = TraceBuilder::started(config());
         trace.register_partition(|state| {
-            (state.isr, state.elr, state.last_known_elr) = (vec![], nodes(&[1]), nodes(&[2]));
+            state.isr = vec![];
+            state.elr = nodes(&[1]);
+            state.last_known_elr = nodes(&[2]);
             state.leader = None;
         });
         if let Some(away) = away {
             trace.commit_metadata(away);
         }
         trace.register_partition(|state| {
-            (state.leader, state.leader_epoch) = (Some(NodeId(2)), 1);
-            (state.isr, state.elr, state.last_known_elr) = (nodes(&[2]), nodes(stays), vec![]);
+            state.leader = Some(NodeId(2));
+            state.leader_epoch = 1;
+            state.isr = nodes(&[2]);
+            state.elr = nodes(stays);
+            state.last_known_elr = vec![];
         });
         trace.outcome("isr-legal")
     }
@@ -468,8 +486,8 @@ mod tests {
     #[test]
     fn a_value_that_is_committed_after_the_response_must_be_the_requested_one() {
         for (min_isr, expected) in [(1, Outcome::Held), (3, Outcome::Violated)] {
-            let (topic, name) =
-                (scenarios::model::AlterTarget::Topic("orders".to_owned()), "min.insync.replicas");
+            let topic = scenarios::model::AlterTarget::Topic("orders".to_owned());
+            let name = "min.insync.replicas";
             let mut trace = TraceBuilder::started(config().with_change(topic, name, "1"));
             trace.operate(CONFIGURE).commit_setting(name, Some(&min_isr.to_string()));
             trace.register_partition(|state| state.min_isr = min_isr);

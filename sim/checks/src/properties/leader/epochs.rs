@@ -48,7 +48,8 @@ impl EpochsMonotone {
         model: &Model,
     ) -> Option<String> {
         let key = (index, host);
-        let (known, is_kraft) = (self.applied.get(&key).copied(), !model.cluster().is_zookeeper_mode());
+        let known = self.applied.get(&key).copied();
+        let is_kraft = !model.cluster().is_zookeeper_mode();
         let kept = if now.1.is_none() {
             known.map(|((_, partition), is_kraft)| ((now.0, partition), is_kraft))
         } else {
@@ -71,7 +72,8 @@ fn check_epoch_change(before: Epochs, now: Epochs) -> Option<String> {
     if now.0 < before.0 {
         return Some(format!("the leader epoch decreased to {} from {}", now.0, before.0));
     }
-    let (old, new) = (before.1?, now.1?);
+    let old = before.1?;
+    let new = now.1?;
     if new < old {
         return Some(format!("the partition epoch decreased to {new} from {old}"));
     }
@@ -150,7 +152,8 @@ fn check_last_known_leader(model: &Model, change: &PartitionStep, now: &Partitio
             None => change.last_leader.into_iter().collect(),
         };
         return if now.last_known_elr != expected {
-            let (known, expected) = (node_ids(&now.last_known_elr), node_ids(&expected));
+            let known = node_ids(&now.last_known_elr);
+            let expected = node_ids(&expected);
             Some(format!(
                 "has no eligible replica and records {known:?} as its last known leader, expected {expected:?}"
             ))
@@ -314,7 +317,9 @@ mod tests {
         fn without_candidates(known: &[i32]) -> TraceBuilder {
             let mut trace = TraceBuilder::started(config());
             trace.elect(Some(0), 0, &[0]).register_partition(|state| {
-                (state.leader, state.isr, state.last_known_elr) = (None, vec![], nodes(known));
+                state.leader = None;
+                state.isr = vec![];
+                state.last_known_elr = nodes(known);
             });
             trace
         }
@@ -322,7 +327,8 @@ mod tests {
         fn elected(trace: &mut TraceBuilder) {
             trace.register_partition(|state| {
                 state.leader = Some(NodeId(0));
-                (state.isr, state.last_known_elr) = (nodes(&[0]), vec![]);
+                state.isr = nodes(&[0]);
+                state.last_known_elr = vec![];
             });
         }
 

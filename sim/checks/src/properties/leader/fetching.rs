@@ -90,7 +90,8 @@ impl Check for FetcherState {
         let (problem, is_evaluated) = match observation {
             Observation::FetcherChanged { leader_epoch, leader, .. } => {
                 let target = leader.map(|leader| (leader, *leader_epoch));
-                (fetcher.is_reported, fetcher.target) = (true, target);
+                fetcher.is_reported = true;
+                fetcher.target = target;
                 (target.and_then(|(leader, epoch)| check_target(model, index, host, leader, epoch)), true)
             }
             Observation::Appended { role, .. } => (check_append(fetcher, *role), fetcher.is_reported),

@@ -40,7 +40,8 @@ struct PendingElection {
 
 impl PendingElection {
     fn restart(&mut self) {
-        (self.counted_from, self.written) = (None, None);
+        self.counted_from = None;
+        self.written = None;
     }
 }
 
@@ -130,18 +131,15 @@ impl LeaderElected {
             let bound = bound.saturating_add(interval);
             let since = *election.counted_from.get_or_insert(event.at);
             findings.count_comparison(1);
-            let is_overdue = match is_zookeeper_mode {
-                true => {
-                    event.at - since > bound
-                        && model
-                            .config()
-                            .zookeepers()
-                            .all(|host| model.cluster().state(host) != HostState::Paused)
-                        && model.config().has_reliable_network()
-                }
-                false => {
-                    election.written.zip(quorum).is_some_and(|(end, quorum)| quorum.committed.end() > end)
-                }
+            let is_overdue = if is_zookeeper_mode {
+                event.at - since > bound
+                    && model
+                        .config()
+                        .zookeepers()
+                        .all(|host| model.cluster().state(host) != HostState::Paused)
+                    && model.config().has_reliable_network()
+            } else {
+                election.written.zip(quorum).is_some_and(|(end, quorum)| quorum.committed.end() > end)
             };
             if is_overdue && self.reported.insert(index) {
                 let summary = format!(
@@ -179,12 +177,10 @@ impl Check for LeaderElected {
 
     fn tick(&mut self, event: &TraceEvent, model: &Model, findings: &mut Findings) {
         let controller = model.cluster().controller();
-        let is_active = match model.cluster().is_zookeeper_mode() {
-            true => {
-                controller.is_some_and(|host| model.is_running(host))
-                    && !model.cluster().migration().is_claimed()
-            }
-            false => controller == event.host,
+        let is_active = if model.cluster().is_zookeeper_mode() {
+            controller.is_some_and(|host| model.is_running(host)) && !model.cluster().migration().is_claimed()
+        } else {
+            controller == event.host
         };
         if is_active {
             self.check_deadlines(event, model, findings);

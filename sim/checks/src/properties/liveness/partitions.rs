@@ -103,7 +103,8 @@ impl Check for IsrProposalsResolve {
         let mut conditions = Conditions { end, model, findings };
         for (&log, pending) in &self.pending {
             let ids = node_ids(&pending.to);
-            let (name, id) = (model.name(pending.host), &model.log(log).id);
+            let name = model.name(pending.host);
+            let id = &model.log(log).id;
             let description = format!(
                 "{name}, leader of {id} in epoch {}, still waits for the response to its proposed ISR \
                  {ids:?}",
@@ -138,12 +139,15 @@ fn replica_problems(log: &LogModel, end: &EndOfRun, model: &Model) -> Vec<Proble
             return None;
         }
         let how = if chain.end() == leader.end() { "with different content " } else { "" };
-        let (id, own, expected) = (&log.id, chain.end(), leader.end());
+        let id = &log.id;
+        let own = chain.end();
+        let expected = leader.end();
         let description =
             format!("{id} on broker {node} ends at offset {own} {how}and on its leader at offset {expected}");
         Some((Instant::ZERO, description))
     });
-    let (committed, end) = (log.committed.end(), expected.end());
+    let committed = log.committed.end();
+    let end = expected.end();
     let uncommitted = if committed < end {
         Some(format!("the high watermark of {} is {committed}, expected the log end offset {end}", log.id))
     } else {
@@ -199,7 +203,8 @@ impl Check for IsrFull {
             return;
         }
         for follower in model.followers_not_catching_up() {
-            let (offsets, log) = (model.missing_offsets(&follower), model.log(follower.log));
+            let offsets = model.missing_offsets(&follower);
+            let log = model.log(follower.log);
             let summary = format!(
                 "{} on {} is throttled and {} offsets behind, expected it to catch up",
                 log.id,
@@ -221,7 +226,8 @@ impl Check for IsrFull {
         let mut conditions = Conditions { end, model, findings };
         for (index, log) in partitions(model) {
             let scopes = vec![Subject::Log(index).whole()];
-            let (first, last) = (log.start, log.committed.end());
+            let first = log.start;
+            let last = log.committed.end();
             if let records @ 1.. =
                 log.leaderless.as_ref().map_or(0, |_| log.committed.count_data_records(first, last))
             {
@@ -439,7 +445,9 @@ mod tests {
         fn elr_5_records_without_an_eligible_leader_are_lost() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).commit(0, 0, 0, 2).register_partition(|state| {
-                (state.leader, state.isr, state.elr) = (None, vec![], nodes(&[0]));
+                state.leader = None;
+                state.isr = vec![];
+                state.elr = nodes(&[0]);
             });
             trace.wait(10).commit_setting("min.insync.replicas", None);
             trace.at_same_time().register_partition(|state| state.elr = vec![]);
@@ -473,14 +481,20 @@ mod tests {
 
         fn moving() -> TraceBuilder {
             let mut trace = TraceBuilder::started(config());
-            trace.register_partition(|state| (state.adding, state.removing) = (nodes(&[2]), nodes(&[1])));
+            trace.register_partition(|state| {
+                state.adding = nodes(&[2]);
+                state.removing = nodes(&[1]);
+            });
             trace
         }
 
         #[test]
         fn a_reassignment_that_ends_is_accepted() {
             let mut trace = moving();
-            trace.register_partition(|state| (state.adding, state.removing) = (vec![], vec![]));
+            trace.register_partition(|state| {
+                state.adding = vec![];
+                state.removing = vec![];
+            });
             assert_eq!(trace.verdict_after(60_000, NAME).outcome(), Outcome::Held);
             assert_eq!(TraceBuilder::started(config()).outcome(NAME), Outcome::Vacuous);
         }

@@ -111,7 +111,8 @@ impl Check for VoterChangesComplete {
         );
         conditions.require(None, (newest.offset >= committed).then_some((newest.since, open)));
         for (host, known) in known() {
-            let (name, own) = (model.name(*host), node_ids(&known.voters));
+            let name = model.name(*host);
+            let own = node_ids(&known.voters);
             let description =
                 format!("{name} has the voter set {own:?}, expected {:?}", node_ids(&newest.voters));
             conditions.require(None, (known.voters != newest.voters).then_some((newest.since, description)));
@@ -161,8 +162,8 @@ impl Check for MetadataConverges {
             if model.cluster().is_zookeeper_broker(host) && model.quorum_state(host).is_none() {
                 continue;
             }
-            let (name, known) =
-                (model.name(host), log.replica(host).map_or(0, |replica| replica.high_watermark));
+            let name = model.name(host);
+            let known = log.replica(host).map_or(0, |replica| replica.high_watermark);
             let description = format!(
                 "{name} has metadata only up to offset {known}, although offset {wanted} was committed long before"
             );
@@ -189,7 +190,9 @@ mod tests {
             let mut trace = TraceBuilder::with(quorum());
             for (host, (epoch, role, leader)) in quorum_states.iter().enumerate() {
                 trace.world(host as u32, WorldEvent::Started { incarnation: 0 });
-                let (epoch, role, leader) = (*epoch, *role, leader.map(NodeId));
+                let epoch = *epoch;
+                let role = *role;
+                let leader = leader.map(NodeId);
                 trace.node(host as u32, Observation::QuorumRoleChanged { epoch, role, leader });
                 // The leader of epoch 9 never becomes the active controller.
                 if role == QuorumRole::Leader && epoch != 9 {

@@ -65,7 +65,7 @@ fn report(departures: &[Departure], event: &TraceEvent, model: &Model, findings:
             is_forked(batch) == is_forked(next) && !is_alone(batch) && !is_alone(next)
         };
         for lost in weak.chain(acks_all.chunk_by(is_alike)) {
-            let mut anomaly = missing(lost, (departure.log, leader), event, model);
+            let mut anomaly = missing(lost, departure.log, leader, event, model);
             // A deletion does not account for what was lost before it.
             anomaly
                 .scopes
@@ -115,7 +115,8 @@ fn extent(batches: &[AckedBatch]) -> (Offset, Offset, u64) {
 /// Returns whether no application has yet to read a log up to `to`. `group-reads-all` checks groups. An external
 /// client may need a topic that has no simulated reader.
 fn was_read(log: usize, to: Offset, model: &Model) -> bool {
-    let (config, partition) = (model.config(), &model.log(log).id.partition);
+    let config = model.config();
+    let partition = &model.log(log).id.partition;
     let has_read = |host| model.client(host).reads.get(&log).is_some_and(|read| read.highest >= to);
     let mut readers = config.consumers.iter().filter(|reader| !reader.is_verifier && reader.reads(partition));
     let are_readers_known = config.plan.external_hosts.is_empty() || config.may_be_read(&partition.topic);
@@ -134,9 +135,11 @@ fn deleted(&Departure { log, ref batches, .. }: &Departure, model: &Model) -> An
 }
 
 /// Returns the anomaly for batches that the leader on `host` does not have.
-fn missing(lost: &[AckedBatch], (log, host): (usize, HostId), event: &TraceEvent, model: &Model) -> Anomaly {
-    let (name, LogModel { id, newest_epoch: epoch, .. }) = (model.name(host), model.log(log));
-    let ((from, to, records), value) = (extent(lost), lost[0].first());
+fn missing(lost: &[AckedBatch], log: usize, host: HostId, event: &TraceEvent, model: &Model) -> Anomaly {
+    let name = model.name(host);
+    let LogModel { id, newest_epoch: epoch, .. } = model.log(log);
+    let (from, to, records) = extent(lost);
+    let value = lost[0].first();
     let AckedBatch { ref offsets, is_acks_all, acked: (acked, at), .. } = lost[0];
     let (are, last) =
         if records == 1 { ("record is", String::new()) } else { ("records are", format!(" to @{}", to - 1)) };
@@ -155,11 +158,10 @@ fn missing(lost: &[AckedBatch], (log, host): (usize, HostId), event: &TraceEvent
     if !is_acks_all {
         scopes.push(records_of(Some(partition.clone())));
     }
-    let evidence = match is_acks_all {
-        true => {
-            ContributingEvent::at(acked, at, format!("offsets {offsets:?} of {partition} are acknowledged"))
-        }
-        false => ContributingEvent::event(event, format!("{name} leads epoch {epoch}")),
+    let evidence = if is_acks_all {
+        ContributingEvent::at(acked, at, format!("offsets {offsets:?} of {partition} are acknowledged"))
+    } else {
+        ContributingEvent::event(event, format!("{name} leads epoch {epoch}"))
     };
     let anomaly =
         Anomaly::new(AnomalyKind::Lost, scopes, summary).at(log, from..to).with_record_count(records);
@@ -190,7 +192,8 @@ impl Check for AckedWhenCommitted {
         findings.examined += 1;
         let (Some(base), Some(index)) = (base_offset, model.log_of(partition)) else { return };
         findings.evaluations += 1;
-        let (end, max_high_watermark) = (base + values.len() as i64, model.log(index).max_high_watermark);
+        let end = base + values.len() as i64;
+        let max_high_watermark = model.log(index).max_high_watermark;
         if end > max_high_watermark {
             let summary = format!(
                 "{partition}: an acks=all write was acknowledged up to offset {}, but only offsets below {max_high_watermark} were ever committed",
@@ -296,7 +299,8 @@ mod tests {
             ] {
                 let not_idempotent = Some(state::NotIdempotent::Disabled);
                 let config = config().with_producer(|producer| {
-                    (producer.acks, producer.not_idempotent) = (acks, not_idempotent)
+                    producer.acks = acks;
+                    producer.not_idempotent = not_idempotent;
                 });
                 let mut trace = TraceBuilder::started(config);
                 trace.write(0, &[], batch(0, 2, 0, 1));

@@ -83,21 +83,27 @@ impl Check for CompactionKeepsLatest {
                 }
                 continue;
             }
-            let description = match (status, record.kind) {
-                _ if pass.to > log.max_high_watermark => {
-                    "was removed by a cleaning pass that extends above the high watermark"
+            let description = if pass.to > log.max_high_watermark {
+                "was removed by a cleaning pass that extends above the high watermark"
+            } else {
+                match (status, record.kind) {
+                    (RecordStatus::Latest, RecordKind::Value { .. }) => {
+                        "was removed, although it is the latest committed value of its key"
+                    }
+                    (RecordStatus::Latest, RecordKind::Tombstone { key }) if kept.keys.contains(&key) => {
+                        "was removed, although it is a tombstone whose key still has an older value"
+                    }
+                    (RecordStatus::InOpenTransaction, _) => {
+                        "was removed, although its transaction is still open"
+                    }
+                    _ => {
+                        if is_needed {
+                            "was removed, although it is the marker of a transaction that still has records"
+                        } else {
+                            continue;
+                        }
+                    }
                 }
-                (RecordStatus::Latest, RecordKind::Value { .. }) => {
-                    "was removed, although it is the latest committed value of its key"
-                }
-                (RecordStatus::Latest, RecordKind::Tombstone { key }) if kept.keys.contains(&key) => {
-                    "was removed, although it is a tombstone whose key still has an older value"
-                }
-                (RecordStatus::InOpenTransaction, _) => "was removed, although its transaction is still open",
-                _ if is_needed => {
-                    "was removed, although it is the marker of a transaction that still has records"
-                }
-                _ => continue,
             };
             findings.violation(cleaner_violation(event, model, index, record.offset, description));
         }
@@ -346,7 +352,8 @@ mod tests {
             transaction: all[at].1,
             content: 0,
         };
-        let (to, records) = (all.len() as Offset, (0..all.len()).map(record).collect());
+        let to = all.len() as Offset;
+        let records = (0..all.len()).map(record).collect();
         trace.node(
             0,
             Observation::CleaningBegan { log: log(), to, now_ms, delete_retention_ms: 100, records },

@@ -40,9 +40,14 @@ impl FlushedBeforeAck {
         let flush_messages = configs.map(|config| config.flush_messages).max().unwrap_or(i64::MAX);
         match self.tails.get_mut(&replica) {
             Some(tail) if tail.flush_messages == flush_messages => tail.role = role,
-            _ if flush_messages == i64::MAX => _ = self.tails.remove(&replica),
             _ => {
-                _ = self.tails.insert(replica, UnsyncedTail { from: batch.base_offset, flush_messages, role })
+                if flush_messages == i64::MAX {
+                    _ = self.tails.remove(&replica);
+                } else {
+                    _ = self
+                        .tails
+                        .insert(replica, UnsyncedTail { from: batch.base_offset, flush_messages, role })
+                }
             }
         }
     }
@@ -72,7 +77,8 @@ impl FlushedBeforeAck {
     ) {
         let Some(&UnsyncedTail { from, flush_messages, .. }) = self.tails.get(&replica) else { return };
         findings.count_comparison(1);
-        let (unsynced, allowed) = (end - from, flush_messages - 1);
+        let unsynced = end - from;
+        let allowed = flush_messages - 1;
         if unsynced <= allowed {
             return;
         }

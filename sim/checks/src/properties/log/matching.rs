@@ -57,7 +57,8 @@ impl Check for LogMatching {
         if agrees {
             return;
         }
-        let (common, name) = (replica.chain.divergence_offset(&log.committed), model.name(host));
+        let common = replica.chain.divergence_offset(&log.committed);
+        let name = model.name(host);
         let summary = format!("the log of {} on {name} diverges from {reference}", log.id);
         if step.matches_leader.is_none() {
             let offsets = common..replica.high_watermark.min(log.committed.end()).max(common + 1);

@@ -89,8 +89,8 @@ fn history(seed: u64, corrupt_one_in: u64) -> (bool, bool) {
                 // Commit what all three replicas have, and let one follower learn of it.
                 let shared = (0..3).map(|host| reference.end(host)).min().unwrap_or(0);
                 let batches = reference.logs[leader].iter().take_while(|batch| batch.last_offset < shared);
-                let (batches, before) =
-                    (batches.copied().collect::<Vec<_>>(), reference.high_watermarks[leader]);
+                let batches = batches.copied().collect::<Vec<_>>();
+                let before = reference.high_watermarks[leader];
                 let to = batches.last().map_or(0, |batch| batch.last_offset + 1);
                 if to <= before {
                     continue;
@@ -116,7 +116,8 @@ fn history(seed: u64, corrupt_one_in: u64) -> (bool, bool) {
                 let own = reference.logs[leader].clone();
                 for host in 0..3 {
                     let same = reference.logs[host].iter().zip(&own).take_while(|(a, b)| a == b).count();
-                    let (from, is_truncated) = (reference.end(host), same < reference.logs[host].len());
+                    let from = reference.end(host);
+                    let is_truncated = same < reference.logs[host].len();
                     reference.logs[host].truncate(same);
                     let to = reference.end(host);
                     reference.high_watermarks[host] = reference.high_watermarks[host].min(to);

@@ -65,9 +65,10 @@ impl Check for RecoveryIsPrefix {
         };
         let summary = format!("{} on {} {description}: offsets {from}..{to}", log.id, model.name(host));
         let violation = Violation::detected_at(event, model, Some(index), summary).with_offsets(from, to);
-        match log.id.is_metadata() {
-            true => self.missing = Some((host, violation)),
-            false => findings.violation(violation),
+        if log.id.is_metadata() {
+            self.missing = Some((host, violation));
+        } else {
+            findings.violation(violation);
         }
     }
 
@@ -180,7 +181,8 @@ impl Check for OffsetsNeverReused {
         };
         let log = model.log(index);
         let compacted = if log.compacted.predates_run { 0 } else { log.compacted.end };
-        let (base, removed_end) = (batch.base_offset, log.start.max(compacted));
+        let base = batch.base_offset;
+        let removed_end = log.start.max(compacted);
         if *epoch != log.newest_epoch || removed_end == 0 {
             return;
         }
@@ -434,8 +436,8 @@ mod tests {
                 if is_requested {
                     trace.fire_admin_fault(CONFIGURE);
                 }
-                let (resource, name) =
-                    (broker::trace::ConfigResource::Topic(String::from(topic)), "retention.bytes".to_owned());
+                let resource = broker::trace::ConfigResource::Topic(String::from(topic));
+                let name = "retention.bytes".to_owned();
                 let value = Some("100".to_owned());
                 trace.commit_metadata(broker::trace::MetadataEvent::ConfigChanged { resource, name, value });
                 trace.advance_start(0, 0, 2);
@@ -488,7 +490,8 @@ mod tests {
                 trace.fire_admin_fault(DELETE_RECORDS);
                 trace.advance_start(0, 0, 2);
                 trace.crash(0, CrashMode::Process);
-                let (high_watermark, batches) = (4, vec![batch(4, 2, 0, 4)]);
+                let high_watermark = 4;
+                let batches = vec![batch(4, 2, 0, 4)];
                 trace.node(
                     0,
                     Observation::LogOpened { log: log(), log_start, log_end: 6, high_watermark, batches },

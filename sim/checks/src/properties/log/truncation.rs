@@ -28,7 +28,8 @@ impl TruncationLegal {
         (end, hash): (Offset, u64),
         model: &Model,
     ) -> Option<HostId> {
-        let (log, epoch) = (model.log(index), self.fetch_epochs.get(&key)?);
+        let log = model.log(index);
+        let epoch = self.fetch_epochs.get(&key)?;
         let leader = model.host_of(*log.leaders.get(epoch)?)?;
         let has_fetched = self.fetch_epochs.get(&(index, leader)) > Some(epoch);
         if has_fetched || !log.replica(leader)?.chain.has_hash_at(end, hash) {

@@ -97,8 +97,10 @@ impl CopyComplete {
     fn on_state_changed(&mut self, state: ZkMigrationState, model: &Model) -> Option<String> {
         let now = (model.cluster().migration().attempt(), state);
         let before = std::mem::replace(&mut self.state, now);
+        if now <= before {
+            return Some(format!("the migration state went from {} to {state}", before.1));
+        }
         match state {
-            _ if now <= before => Some(format!("the migration state went from {} to {state}", before.1)),
             ZkMigrationState::PreMigration => {
                 self.copy = Copied::default();
                 None
@@ -117,12 +119,21 @@ impl Check for CopyComplete {
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, findings: &mut Findings) {
         let EventData::Node(Observation::MetadataCommitted { record, .. }) = &event.data else { return };
         let is_of_quorum = event.host.is_some_and(|host| model.node_of(host).is_some());
-        let problem = match record {
-            _ if step.commit == Commit::None => return,
-            MetadataEvent::MigrationStateChanged { state } => self.on_state_changed(*state, model),
-            _ if is_of_quorum && model.cluster().is_zookeeper_mode() => self.on_copied(record, model),
-            _ if step.commit == Commit::Valid => return self.on_stored(record, model),
-            _ => return,
+        let problem = if step.commit == Commit::None {
+            return;
+        } else {
+            match record {
+                MetadataEvent::MigrationStateChanged { state } => self.on_state_changed(*state, model),
+                _ => {
+                    if is_of_quorum && model.cluster().is_zookeeper_mode() {
+                        self.on_copied(record, model)
+                    } else if step.commit == Commit::Valid {
+                        return self.on_stored(record, model);
+                    } else {
+                        return;
+                    }
+                }
+            }
         };
         findings.compared(event, model, None, problem);
     }

@@ -58,8 +58,10 @@ impl DriverWorks {
         let is_deposed = model.cluster().kraft_controller() != Some(host);
         let term = self.terms.get_mut(&host)?;
         term.has_failed = true;
+        if is_deposed {
+            return None;
+        }
         match failure {
-            _ if is_deposed => None,
             Failure::VersionConflict if !term.has_written => {
                 Some("to learn the version by an unconditional write after its takeover")
             }
@@ -86,7 +88,8 @@ impl DriverWorks {
             // What it wrote before was the creation of `/migration`.
             MigrationEvent::Claimed { .. } => self.terms.get_mut(&host)?.has_written = false,
             MigrationEvent::Failed(failure) => {
-                let (name, expected) = (model.name(host), self.on_failure(host, *failure, model)?);
+                let name = model.name(host);
+                let expected = self.on_failure(host, *failure, model)?;
                 return Some(format!(
                     "the migration driver of {name} stopped: {failure}; expected {expected}"
                 ));

@@ -95,8 +95,8 @@ impl Check for WritesOrdered {
                 ),
                 Some(host),
             ) if model.is_dual_writing() && model.cluster().is_zookeeper_broker(host) => {
-                let (name, stored) =
-                    (model.name(host), self.stored.get(&log.partition).copied().unwrap_or(-1));
+                let name = model.name(host);
+                let stored = self.stored.get(&log.partition).copied().unwrap_or(-1);
                 let early =
                     || format!("{log}: {name} is in leader epoch {leader_epoch}, but ZooKeeper has {stored}");
                 Some(if *leader_epoch > stored { Some(early()) } else { None })

@@ -33,7 +33,8 @@ impl<C: Check + Default> OfQuorum<C> {
     fn current(&mut self, model: &Model) -> Option<&mut C> {
         let migration = model.cluster().migration();
         if self.attempt != migration.attempt() {
-            (self.check, self.attempt) = (C::new(model.config()), migration.attempt());
+            self.check = C::new(model.config());
+            self.attempt = migration.attempt();
         }
         if self.attempt == 0 || migration.has_quorum() { Some(&mut self.check) } else { None }
     }

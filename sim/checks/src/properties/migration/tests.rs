@@ -40,7 +40,8 @@ impl Run {
         for host in 0..=CONSUMER {
             trace.world(host, WorldEvent::Started { incarnation: 0 });
         }
-        let (role, leader) = (ServerRole::Leading, Some(0));
+        let role = ServerRole::Leading;
+        let leader = Some(0);
         trace.node(
             SERVER,
             Observation::ZooKeeper(ZooKeeperEvent::RoleChanged { role, epoch: 1, leader, last_zxid: 0 }),
@@ -68,7 +69,8 @@ impl Run {
 
     fn provision(&mut self) -> &mut Run {
         self.step(MigrationStep::Provision).offset = 0;
-        let (role, leader) = (QuorumRole::Leader, Some(NodeId(3000)));
+        let role = QuorumRole::Leader;
+        let leader = Some(NodeId(3000));
         self.trace
             .world(QUORUM, WorldEvent::Configured { mode: NodeMode::Migrating })
             .world(QUORUM, WorldEvent::Started { incarnation: 0 })
@@ -106,7 +108,8 @@ impl Run {
     /// Commits a state of the partition in which the first member of the ISR leads.
     fn partition(&mut self, leader_epoch: i32, isr: &[i32]) -> &mut Run {
         let copied = self.trace.registration();
-        let (leader, partition_epoch) = (Some(NodeId(isr[0])), copied.partition_epoch + leader_epoch);
+        let leader = Some(NodeId(isr[0]));
+        let partition_epoch = copied.partition_epoch + leader_epoch;
         let state = PartitionSnapshot { leader, leader_epoch, partition_epoch, isr: nodes(isr), ..copied };
         self.commit(MetadataEvent::PartitionChanged { log: log(), election: Election::Clean, state })
     }
@@ -135,7 +138,8 @@ impl Run {
     }
 
     fn store(&mut self, controller_epoch: i32, leader_epoch: i32, isr: &[i32]) -> &mut Run {
-        let (leader, isr) = (NodeId(isr[0]), nodes(isr));
+        let leader = NodeId(isr[0]);
+        let isr = nodes(isr);
         let state = PartitionState { leader, leader_epoch, isr, controller_epoch, leader_recovery_state: 0 };
         self.write(ZnodeWrite::State { partition: partition(), version: leader_epoch, state })
     }
@@ -172,7 +176,10 @@ impl Run {
 
     /// Delivers a request of the KRaft controller to a broker.
     fn request(&mut self, host: u32, api: &'static str) -> &mut Run {
-        let (controller, is_kraft, controller_epoch, broker_epoch) = (NodeId(3000), true, 2, 1);
+        let controller = NodeId(3000);
+        let is_kraft = true;
+        let controller_epoch = 2;
+        let broker_epoch = 1;
         self.trace.zk_mode(
             host,
             ZkModeEvent::ControlRequest {
@@ -315,9 +322,10 @@ fn a_dead_leader_may_stay_only_if_it_was_fenced_before_the_copy() {
     for is_before in [true, false] {
         let mut run = Run::claimed();
         run.crash(0, CrashMode::Process);
-        match is_before {
-            true => run.fence(0).copy(0, &[0, 1, 2]),
-            false => run.copy(0, &[0, 1, 2]).fence(0),
+        if is_before {
+            run.fence(0).copy(0, &[0, 1, 2]);
+        } else {
+            run.copy(0, &[0, 1, 2]).fence(0);
         };
         run.record(1).driver(MigrationEvent::State(DriverState::DualWrite)).idle(40);
         assert_eq!(run.trace.outcome("leader-elected") != Violated, is_before);
@@ -395,8 +403,10 @@ fn a_partition_that_was_copied_without_a_leader_needs_one_once_a_broker_is_unfen
 fn a_refused_replica_is_offline_only_beside_the_log_of_a_deleted_topic_and_until_a_new_controller() {
     for (case, is_offline) in [("kept", true), ("deleted", false), ("new controller", false)] {
         let mut run = Run::hybrid();
-        let (old, new) = (log(), LogId { topic_id: TopicId::from_u128(78), ..log() });
-        let (topic, state) = (old.partition.topic.to_string(), run.trace.registration());
+        let old = log();
+        let new = LogId { topic_id: TopicId::from_u128(78), ..log() };
+        let topic = old.partition.topic.to_string();
+        let state = run.trace.registration();
         run.commit(MetadataEvent::TopicDeleted { topic: topic.clone(), topic_id: old.topic_id });
         run.commit(MetadataEvent::TopicCreated { topic, topic_id: new.topic_id });
         run.commit(MetadataEvent::PartitionChanged { log: new.clone(), election: Election::Clean, state });

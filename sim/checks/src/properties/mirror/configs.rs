@@ -69,8 +69,8 @@ impl TopicCopy<'_> {
 
     /// Returns whether the target has refused a request for a reason: a fault, or a config that only the source supports.
     fn is_refused(&self) -> bool {
-        let (source, target) =
-            (&self.sites.plans[self.flow.planned.from], &self.sites.plans[self.flow.planned.to]);
+        let source = &self.sites.plans[self.flow.planned.from];
+        let target = &self.sites.plans[self.flow.planned.to];
         let differs = source.has_tiered_storage() || source.is_zookeeper_mode() != target.is_zookeeper_mode();
         self.flow.requests.iter().any(|event| {
             matches!(&event.data, EventData::Client(HistoryEvent::Mirror(MirrorEvent::TopicConfigsRefused { topic, .. })) if **topic == *self.topic)
@@ -79,7 +79,9 @@ impl TopicCopy<'_> {
     }
 
     fn wrong_creation(&self) -> Option<Anomaly> {
-        let (topic, created, config) = (self.topic, self.target.created_at, self.flow.config());
+        let topic = self.topic;
+        let created = self.target.created_at;
+        let config = self.flow.config();
         if self.is_declared()
             || self.sites.plans[self.flow.planned.to].deletes_topic(self.name)
             || created < self.source.created_at
@@ -130,7 +132,8 @@ impl TopicCopy<'_> {
 
     /// Returns the first partition of the copy that the source never had, and that no other client can have created.
     fn excess_partition(&self) -> Option<Anomaly> {
-        let (sites, planned) = (self.sites, &self.flow.planned);
+        let sites = self.sites;
+        let planned = &self.flow.planned;
         let plan = &sites.plans[planned.to];
         if self.flow.config().is_identity_policy
             || plan.operations().any(|operation| matches!(operation, Operation::AddPartitions { .. }))
@@ -161,9 +164,8 @@ impl TopicCopy<'_> {
     /// Returns the first value of an excluded config that the target's own plan does not give to the copy.
     fn excluded_change(&self) -> Option<Anomaly> {
         let plan = &self.sites.plans[self.flow.planned.to];
-        let mut planned = Vec::from_iter(
-            plan.topics.iter().filter(|topic| topic.name == self.name).map(|topic| &topic.config),
-        );
+        let mut planned: Vec<_> =
+            plan.topics.iter().filter(|topic| topic.name == self.name).map(|topic| &topic.config).collect();
         for operation in plan.operations() {
             match operation {
                 Operation::Alter { config, .. } => planned.push(config),

@@ -158,7 +158,9 @@ impl Trace {
 
     /// Commits an offset of the group on a cluster, without a member.
     pub fn commit(&mut self, cluster: usize, offset: Offset) -> &mut Trace {
-        let (group, partition, member) = ("g".into(), log(cluster).partition, "".into());
+        let group = "g".into();
+        let partition = log(cluster).partition;
+        let member = "".into();
         self.node(
             cluster,
             Observation::OffsetCommitAccepted { group, partition, offset, member, generation: -1 },
@@ -189,14 +191,14 @@ impl Trace {
             key: None,
         });
         let target = FinalCluster {
-            logs: [(log(1).partition, FinalLog::from_iter(held))].into_iter().collect(),
+            logs: [(log(1).partition, held.into_iter().collect::<FinalLog>())].into_iter().collect(),
             ..FinalCluster::default()
         };
         let mut clusters = vec![FinalCluster::default(), target];
         if let Some(digests) = self.digests {
             clusters[0].logs.insert(
                 source(),
-                FinalLog::from_iter([FinalRecord { offset: 0, value: value(0), key: None }]),
+                [FinalRecord { offset: 0, value: value(0), key: None }].into_iter().collect::<FinalLog>(),
             );
             for (cluster, digest) in digests.into_iter().enumerate() {
                 clusters[cluster].digests.insert(log(cluster).partition, vec![digest]);

@@ -53,7 +53,8 @@ impl<C: SiteCheck> Check for C {
 /// Returns the anomaly of the records with these indexes. `describe` gets their partition and offsets as text.
 fn of_records(
     kind: AnomalyKind,
-    (subject, copied): (Subject, &CopiedPartition),
+    subject: Subject,
+    copied: &CopiedPartition,
     records: Range<usize>,
     describe: impl Fn(String) -> String,
 ) -> Anomaly {
@@ -70,7 +71,8 @@ fn of_records(
 
 /// Returns an anomaly of a flow at this time, which no cause can explain. `what` follows the flow's name.
 fn violation(sites: &SiteModel, flow: &Flow, at: Instant, what: String) -> Anomaly {
-    let (event, summary) = (sites.event_at(at), format!("{} {what}", flow.name));
+    let event = sites.event_at(at);
+    let summary = format!("{} {what}", flow.name);
     let evidence = ContributingEvent::at(event, at, summary.clone());
     Anomaly::new(AnomalyKind::Conflict, [], summary).occurred_at(event).with_evidence([evidence])
 }

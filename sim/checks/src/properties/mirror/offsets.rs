@@ -53,14 +53,14 @@ impl SiteCheck for OffsetSyncs {
 
 impl Mirrored<'_> {
     fn wrong_sync(self) -> Option<Anomaly> {
-        let reads = BTreeSet::from_iter(self.history.reads.iter().map(|read| (read.offset, read.value)));
+        let reads: BTreeSet<_> = self.history.reads.iter().map(|read| (read.offset, read.value)).collect();
         let copies = self
             .history
             .copies
             .iter()
             .map(|copy| copy.record)
             .filter(|copy| reads.contains(&(copy.upstream, copy.value)));
-        let pairs = BTreeSet::from_iter(copies.map(|copy| (copy.upstream, copy.downstream)));
+        let pairs: BTreeSet<_> = copies.map(|copy| (copy.upstream, copy.downstream)).collect();
         let OffsetPair { upstream, downstream, at, .. } =
             self.history.syncs.iter().find(|sync| !pairs.contains(&(sync.upstream, sync.downstream)))?;
         let partition = &self.copied.partition;
@@ -100,7 +100,7 @@ pub struct Translation;
 
 impl SiteCheck for Translation {
     fn check(sites: &SiteModel, findings: &mut Findings) {
-        let groups = BTreeSet::from_iter(sites.commits.keys().map(|(_, group, _)| group));
+        let groups: BTreeSet<_> = sites.commits.keys().map(|(_, group, _)| group).collect();
         for partition @ Mirrored { flow, copied, history, .. } in Mirrored::all(sites) {
             let Some(copy) = flow.copy_of(&copied.partition) else { continue };
             for id in &groups {
@@ -166,7 +166,8 @@ impl GroupOffsets<'_> {
         let Mirrored { sites, flow, .. } = self.partition;
         self.target.iter().enumerate().filter(|(_, commit)| commit.is_by_mirror).find_map(
             |(index, commit)| {
-                let (offset, at) = (commit.offset?, commit.at);
+                let offset = commit.offset?;
+                let at = commit.at;
                 let previous = self.target[..index].last().and_then(|previous| previous.offset).unwrap_or(0);
                 let expected = if !flow.config().syncs_group_offsets {
                     "none, because sync.group.offsets.enabled=false".to_owned()

@@ -32,9 +32,10 @@ impl SiteCheck for CopiesAll {
 /// Reports the records of the partition with this index that have no copy, each as of when the flow went past it.
 fn report_missing(sites: &SiteModel, index: usize, accounted: &mut BTreeSet<Value>, findings: &mut Findings) {
     let copied = &sites.copied[index];
-    let (flow, position) = (copied.flow.map(|flow| &sites.flows[flow]), copied.position());
-    let (is_lost, is_target_lost) =
-        (sites.is_lost(copied.cluster), flow.is_some_and(|flow| sites.is_lost(flow.planned.to)));
+    let flow = copied.flow.map(|flow| &sites.flows[flow]);
+    let position = copied.position();
+    let is_lost = sites.is_lost(copied.cluster);
+    let is_target_lost = flow.is_some_and(|flow| sites.is_lost(flow.planned.to));
     let end = if is_lost || sites.completed_at.is_some() && !is_target_lost {
         copied.records.len()
     } else {
@@ -59,25 +60,26 @@ fn report_missing(sites: &SiteModel, index: usize, accounted: &mut BTreeSet<Valu
         {
             return None;
         }
-        let is_missing =
-            match is_lost && (n >= position || is_target_lost || sites.had_expired_at_loss(record)) {
-                true => accounted.insert(record.value()),
-                false => record.copies.is_empty(),
-            };
+        let is_missing = if is_lost && (n >= position || is_target_lost || sites.had_expired_at_loss(record))
+        {
+            accounted.insert(record.value())
+        } else {
+            record.copies.is_empty()
+        };
         let is_passed = record.copies.is_empty() && record.lost_copies.is_empty();
         if !is_missing {
             return None;
         }
         Some(if is_passed { next_copy[n].max(record.last_handled_at) } else { Instant::NEVER })
     });
-    let (source, target) =
-        (sites.name(copied.cluster), flow.map_or("another cluster", |flow| sites.name(flow.planned.to)));
+    let source = sites.name(copied.cluster);
+    let target = flow.map_or("another cluster", |flow| sites.name(flow.planned.to));
     let passes = flow
         .and_then(|flow| flow.partitions.get(&copied.partition))
         .map_or(&[][..], |history| &history.passes);
     for (range, at) in missing {
         let describe = |records| format!("{source} acknowledged {records}, but {target} has no copy");
-        let anomaly = of_records(AnomalyKind::Lost, (Subject::Copies(index), copied), range, describe);
+        let anomaly = of_records(AnomalyKind::Lost, Subject::Copies(index), copied, range, describe);
         let pass = passes.iter().rfind(|pass| pass.began.at <= at).map(|pass| pass.began.clone());
         findings.anomaly(anomaly.occurred_at(sites.event_at(at)).with_evidence(pass));
     }
@@ -113,7 +115,7 @@ impl SiteCheck for CopiesOnce {
                 for (range, at) in ranges {
                     let describe = |records| format!("{} copied {records} {what}", flow.name);
                     findings.anomaly(
-                        of_records(kind, (Subject::Copies(index), copied), range, describe)
+                        of_records(kind, Subject::Copies(index), copied, range, describe)
                             .occurred_at(sites.event_at(at)),
                     );
                 }
@@ -129,9 +131,10 @@ fn copied_late(copied: &CopiedPartition) -> Vec<bool> {
         .iter()
         .enumerate()
         .filter_map(|(n, record)| Some((*record.copies.first()?, record.first_read, n)));
-    let mut firsts = Vec::from_iter(firsts);
+    let mut firsts: Vec<_> = firsts.into_iter().collect();
     firsts.sort_unstable();
-    let (mut late, mut newest) = (vec![false; copied.records.len()], None);
+    let mut late = vec![false; copied.records.len()];
+    let mut newest = None;
     for (_, read, n) in firsts {
         late[n] = read < newest;
         newest = newest.max(read);
@@ -166,7 +169,7 @@ impl SiteCheck for FailoverReadsAll {
                         && !delivered.contains(&record.value())
                         && !sites.is_ahead_of(id, input, record)
                 };
-                report_unread(sites, (id, sites.groups_at.unwrap_or(0)), index, is_unread, findings);
+                report_unread(sites, id, sites.groups_at.unwrap_or(0), index, is_unread, findings);
             }
         }
     }
@@ -175,13 +178,15 @@ impl SiteCheck for FailoverReadsAll {
 /// Reports the records of the partition with this index that a group on a cluster has not received.
 fn report_unread(
     sites: &SiteModel,
-    (id, cluster): (&Arc<str>, usize),
+    id: &Arc<str>,
+    cluster: usize,
     index: usize,
     is_unread: impl Fn(&Record) -> bool,
     findings: &mut Findings,
 ) {
     let input = &sites.copied[index];
-    let (source, target) = (sites.name(input.cluster), sites.name(cluster));
+    let source = sites.name(input.cluster);
+    let target = sites.name(cluster);
     findings.count_comparison(input.records.len() as u64);
     // A record is skipped when the group starts beyond it, or when it arrives below the group's position.
     let skipped_at =
@@ -193,12 +198,8 @@ fn report_unread(
         };
     for (unread, at) in input.select(|_, record| is_unread(record).then(|| skipped_at(record))) {
         let describe = |records| format!("group {id} on {target} never received {records} of {source}");
-        let anomaly = of_records(
-            AnomalyKind::Unread,
-            (Subject::MovedReads(index, id.clone()), input),
-            unread,
-            describe,
-        );
+        let anomaly =
+            of_records(AnomalyKind::Unread, Subject::MovedReads(index, id.clone()), input, unread, describe);
         findings.anomaly(
             anomaly
                 .occurred_at(sites.event_at(at))

@@ -51,12 +51,14 @@ impl Mirrored<'_> {
     /// Returns the first copy that is not where the flow takes it to be, although no leader has lost that offset.
     fn misplaced_copy(self) -> Option<Anomaly> {
         let copy = self.history.copies.iter().find(|copy| {
-            let (log, offset) = (self.sites.log(copy.log), copy.record.downstream);
+            let log = self.sites.log(copy.log);
+            let offset = copy.record.downstream;
             !log.has_kept(offset, copy.record.value)
                 && log.reused_at(offset).is_none()
                 && !self.flow.interruptions.affect(copy.at)
         })?;
-        let (CopiedRecord { upstream, downstream, .. }, partition) = (copy.record, &self.copied.partition);
+        let CopiedRecord { upstream, downstream, .. } = copy.record;
+        let partition = &self.copied.partition;
         Some(self.violation(
             copy.at,
             format!(
@@ -74,7 +76,8 @@ impl Mirrored<'_> {
             .iter()
             .any(|config| config.log_append_time);
         copied.records.iter().find_map(|record| {
-            let (log, offset) = (sites.log(record.log), record.offset);
+            let log = sites.log(record.log);
+            let offset = record.offset;
             let original = log.digest_at(offset)?;
             if log.value_at(offset) != Some(record.value()) {
                 return None;

@@ -165,7 +165,8 @@ impl Check for ProducerStateIsFold {
                 written.start = written.start.min(*to);
             }
             Observation::LogOpened { log_start, batches, .. } => {
-                (written.start, written.summarised) = (*log_start, 0);
+                written.start = *log_start;
+                written.summarised = 0;
                 written.entries = Vec::with_capacity(batches.iter().filter_map(Entry::of).count());
                 written.entries.extend(batches.iter().filter_map(Entry::of));
             }

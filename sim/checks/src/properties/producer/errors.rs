@@ -96,7 +96,8 @@ impl RejectionsLegal {
 
 /// Describes the limit of its topic that an appended batch exceeds, whichever config the leader has.
 fn exceeded_limit(batch: &BatchSummary, topic: &str, host: HostId, model: &Model) -> Option<String> {
-    let (age, mut exceeded) = (model.wall_clock_ms(host).saturating_sub(batch.max_timestamp), None);
+    let age = model.wall_clock_ms(host).saturating_sub(batch.max_timestamp);
+    let mut exceeded = None;
     for config in model.topic_configs(topic) {
         let has_timestamp = !config.log_append_time && batch.max_timestamp >= 0;
         exceeded = Some(if i64::from(batch.bytes) > config.max_message_bytes.into() {

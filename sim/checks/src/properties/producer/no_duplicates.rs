@@ -38,10 +38,8 @@ impl Sequence {
                 batch.producer_epoch, self.epoch
             ));
         }
-        let expected = match batch.producer_epoch > self.epoch {
-            true => 0,
-            false => self.last.wrapping_add(1) & i32::MAX,
-        };
+        let expected =
+            if batch.producer_epoch > self.epoch { 0 } else { self.last.wrapping_add(1) & i32::MAX };
         if batch.base_sequence == expected {
             return None;
         }
@@ -100,7 +98,8 @@ impl NoDuplicates {
                 }
                 findings.count_comparison(1);
                 if let Some(description) = last.and_then(|last| last.check_next_batch(batch)) {
-                    let (id, base) = (&model.log(log).id, batch.base_offset);
+                    let id = &model.log(log).id;
+                    let base = batch.base_offset;
                     let summary = format!(
                         "{id}: the leader appended a batch of producer id {} at offset {base} with {description}",
                         batch.producer_id
@@ -195,7 +194,7 @@ impl NoDuplicates {
                 None => None,
             };
             if let Some(earlier) = earlier {
-                self.report(value, earlier, (partition, offset), model, findings);
+                self.report(value, earlier, partition, offset, model, findings);
             }
         }
     }
@@ -211,11 +210,14 @@ impl NoDuplicates {
         &mut self,
         value: Value,
         (old_location, old_offset): (String, Offset),
-        (partition, offset): (&TopicPartition, Offset),
+        partition: &TopicPartition,
+        offset: Offset,
         model: &Model,
         findings: &mut Findings,
     ) {
-        let (log, n, producer) = (model.log_of(partition), value.n(), value.producer());
+        let log = model.log_of(partition);
+        let n = value.n();
+        let producer = value.producer();
         let summary = format!(
             "record {n} of producer {producer} is duplicated: at {old_location} and at \
                  {partition}:{offset}"
@@ -287,7 +289,8 @@ impl Check for NoDuplicates {
         findings.examined += copies.len() as u64;
         findings.evaluations += copies.len() as u64;
         for pair in copies.windows(2) {
-            let ((first, before, earlier_log, earlier), (original, value, log, offset)) = (pair[0], pair[1]);
+            let (first, before, earlier_log, earlier) = pair[0];
+            let (original, value, log, offset) = pair[1];
             // A record of a deleted topic may have been sent again to its successor.
             let is_resent_to_successor = earlier_log != log && model.log(earlier_log).is_deleted;
             if first != original || is_resent_to_successor || self.reported.contains(&(value, offset)) {
@@ -408,9 +411,11 @@ mod tests {
         for (found, wanted) in [(log().topic_id, Outcome::Harm), (NEW, Outcome::UnknownHarm)] {
             let mut trace = TraceBuilder::started(config());
             trace.delete_topic().create("orders", NEW, 4).send(values(1..3));
-            let (topic, topic_id) = ("orders".to_owned(), found);
+            let topic = "orders".to_owned();
+            let topic_id = found;
             trace.client(PRODUCER, HistoryEvent::TopicReplaced { topic, topic_id });
-            let (topic, topic_id) = ("orders".to_owned(), NEW);
+            let topic = "orders".to_owned();
+            let topic_id = NEW;
             trace.client(CONSUMER, HistoryEvent::TopicReplaced { topic, topic_id });
             trace.poll(0, values(2..3)).poll(1, values(2..3));
             assert_eq!(trace.outcome(NAME), wanted);
@@ -424,7 +429,9 @@ mod tests {
         {
             let mut trace = TraceBuilder::started(config());
             trace.send(values(1..3)).ack(0, values(1..2)).poll(0, values(1..3));
-            let (partition, first, by) = (partition(), values(2..3)[0], NodeId(by));
+            let partition = partition();
+            let first = values(2..3)[0];
+            let by = NodeId(by);
             trace.client(PRODUCER, HistoryEvent::OutOfSequence { partition, first, identity: (7, 0, 1), by });
             trace.poll(2, values(original));
             assert_eq!(trace.outcome(NAME), wanted, "{by}");
@@ -448,7 +455,9 @@ mod tests {
                 );
             }
             trace.poll(0, values(1..2)).ack(4, values(5..6));
-            let (partition, first, by) = (partition(), values(1..2)[0], NodeId(0));
+            let partition = partition();
+            let first = values(1..2)[0];
+            let by = NodeId(0);
             trace.client(PRODUCER, HistoryEvent::OutOfSequence { partition, first, identity: (7, 0, 0), by });
             trace.poll(6, values(1..2));
             assert_eq!(trace.outcome(NAME), wanted, "{batches} {last_epoch}");
@@ -489,7 +498,8 @@ mod tests {
         for (held, wanted) in [(vec![1, 8], Outcome::Harm), (vec![2, 8], Outcome::Held)] {
             let mut trace = TraceBuilder::started(config().with_producer(|producer| producer.resends = true));
             for (failed, value) in [(1, 7), (7, 8)] {
-                let (failed, value) = (values(failed..8)[0], values(value..9)[0]);
+                let failed = values(failed..8)[0];
+                let value = values(value..9)[0];
                 trace.client(PRODUCER, HistoryEvent::SentAgain { value, original: failed });
             }
             trace.add_final_records(0, None, held.into_iter().map(|n| values(n..9)[0]).collect());

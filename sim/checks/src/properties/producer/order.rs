@@ -290,7 +290,8 @@ impl ProducerOrder {
             if is_in_order {
                 continue;
             }
-            let (n, producer) = (value.n(), value.producer());
+            let n = value.n();
+            let producer = value.producer();
             let summary = format!(
                 "{partition}: record {n} of producer {producer} is at offset {offset} and record {old_n} at \
                  {old_offset}, expected send order"
@@ -370,7 +371,9 @@ impl Check for ProducerOrder {
                 {
                     continue; // already reported during the run
                 }
-                let (partition, n, producer) = (&log.id.partition, value.n(), value.producer());
+                let partition = &log.id.partition;
+                let n = value.n();
+                let producer = value.producer();
                 let summary = format!(
                     "{partition}: records of producer {producer} are not in send order: record {n} is at \
                      offset {offset}, and one sent before it at offset {last}"

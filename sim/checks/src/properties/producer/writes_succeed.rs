@@ -25,7 +25,8 @@ pub struct WritesSucceed;
 fn report_failed(
     event: &TraceEvent,
     partition: TopicPartition,
-    (error, values): (&ClientError, &[Value]),
+    error: &ClientError,
+    values: &[Value],
     is_definite: bool,
     model: &Model,
     findings: &mut Findings,
@@ -40,7 +41,8 @@ fn report_failed(
         Some(_) if error.is_rejection() => AnomalyKind::Rejected,
         _ => return,
     };
-    let (name, records) = (model.name(host), values.len() as u64);
+    let name = model.name(host);
+    let records = values.len() as u64;
     findings.count_comparison(records);
     let summary = format!(
         "{name}: {records} records for {} fail with {error}, although no configured limit was reached",
@@ -60,13 +62,14 @@ impl Check for WritesSucceed {
     fn observe(&mut self, event: &TraceEvent, _step: &ModelStep, model: &Model, findings: &mut Findings) {
         match &event.data {
             EventData::Client(HistoryEvent::Failed { partition, error, values, is_definite, .. }) => {
-                report_failed(event, partition.clone(), (error, values), *is_definite, model, findings);
+                report_failed(event, partition.clone(), error, values, *is_definite, model, findings);
             }
             EventData::Client(HistoryEvent::Refused { topic, value, error, .. }) => {
                 report_failed(
                     event,
                     TopicPartition::new(topic.clone(), WHOLE_TOPIC),
-                    (error, &[*value]),
+                    error,
+                    &[*value],
                     true,
                     model,
                     findings,
@@ -187,7 +190,9 @@ mod tests {
     #[test]
     fn an_acknowledgement_without_idempotence_names_an_offset() {
         let mut trace = TraceBuilder::started(config());
-        let (partition, acks, values) = (partition(), Acks::Leader, values(0..2));
+        let partition = partition();
+        let acks = Acks::Leader;
+        let values = values(0..2);
         trace.client(
             PRODUCER,
             HistoryEvent::Acked { partition, acks, is_idempotent: false, base_offset: None, values },
@@ -204,7 +209,8 @@ mod tests {
             (ClientError::BufferExhausted, None, 2_047, Outcome::UnknownHarm),
         ] {
             let mut trace = TraceBuilder::started(config());
-            let (topic, value) = ("orders".into(), Value::new(PRODUCER_NUMBER, 9_999));
+            let topic = "orders".into();
+            let value = Value::new(PRODUCER_NUMBER, 9_999);
             trace.send(values(0..in_flight)).wait(60_000);
             trace.client(
                 PRODUCER,
@@ -226,10 +232,8 @@ mod tests {
         assert_eq!((result.outcome(), result.examined), (Outcome::Harm, 8));
         let listed: Vec<_> =
             result.permitted.iter().map(|loss| (loss.records, loss.reason.as_str())).collect();
-        let (late, keyless) = (
-            "TimeoutException (delivery.timeout.ms=5000)",
-            "INVALID_RECORD (cleanup.policy=compact, no key)",
-        );
+        let late = "TimeoutException (delivery.timeout.ms=5000)";
+        let keyless = "INVALID_RECORD (cleanup.policy=compact, no key)";
         assert_eq!(listed, [(4, late), (2, keyless)]);
         assert!(result.permitted.iter().all(|loss| loss.anomaly == Harm::Failed));
     }
@@ -245,7 +249,8 @@ mod tests {
         ] {
             let mut trace = TraceBuilder::started(short_timeout_config());
             // The setting that the producer blames does not count.
-            let (setting, values) = (Some(RetryLimit::DeliveryTimeout(Duration::from_secs(5))), values(1..3));
+            let setting = Some(RetryLimit::DeliveryTimeout(Duration::from_secs(5)));
+            let values = values(1..3);
             trace.send(values.clone()).wait(4_000);
             let failed =
                 HistoryEvent::Failed { partition: partition(), is_definite: true, error, setting, values };
@@ -291,7 +296,8 @@ mod tests {
     fn record_refused_by_the_client_has_no_partition() {
         let mut trace =
             TraceBuilder::with(config().with_producer(|producer| producer.limits.max_record_bytes = 2 << 20));
-        let (error, setting) = (ClientError::RecordTooLarge, "max.request.size=1048576".to_owned());
+        let error = ClientError::RecordTooLarge;
+        let setting = "max.request.size=1048576".to_owned();
         let value = values(3..4)[0];
         trace.client(
             PRODUCER,
@@ -317,7 +323,9 @@ mod tests {
             (PRODUCER, 1, ErrorCode::InvalidTopicException.into(), Outcome::UnknownHarm),
             (CONSUMER, 0, ErrorCode::InvalidTopicException.into(), Outcome::UnknownHarm),
         ] {
-            let (fault, api, broker) = ("f".to_owned(), broker::wire::ApiKey::Produce, plan::HostId(0));
+            let fault = "f".to_owned();
+            let api = broker::wire::ApiKey::Produce;
+            let broker = plan::HostId(0);
             let injected = WorldEvent::ErrorInjected {
                 fault,
                 api,

@@ -95,7 +95,8 @@ impl Check for QuorumCommitOnMajority {
         if 2 * durable > view.isr.len() || !self.reported.insert(host) {
             return;
         }
-        let (name, voters) = (model.name(host), view.isr.len());
+        let name = model.name(host);
+        let voters = view.isr.len();
         let summary = format!(
             "{name} committed the metadata log up to offset {to}, which only {durable} of {voters} voters \
              have flushed, expected a majority"

@@ -67,7 +67,8 @@ impl Check for QuorumCommitDurable {
             Anomaly::new(kind, [Subject::Quorum.whole()], summary).in_log(index)
         };
         if step.is_quorum_incomplete {
-            let (from, to) = (log.start, log.committed.end());
+            let from = log.start;
+            let to = log.committed.end();
             let lost = report(AnomalyKind::Lost, "a leader of the quorum lacks committed records");
             findings.anomaly(lost.at(index, from..to).with_record_count((to - from) as u64));
         } else if let Some(description) = description {

@@ -48,7 +48,8 @@ impl PreVoteQuiet {
         findings.evaluations += 1;
         let (in_epoch, hosts) = self.granted.entry(candidate).or_default();
         if *in_epoch < epoch {
-            (*in_epoch, *hosts) = (epoch, VecSet::new());
+            *in_epoch = epoch;
+            *hosts = VecSet::new();
         }
         // A node that was paused may respond to requests from past epochs.
         if *in_epoch == epoch {
@@ -74,14 +75,16 @@ impl PreVoteQuiet {
             return None;
         }
         findings.evaluations += 1;
-        let (node, voters) = (model.node_of(host)?, model.voters(host));
+        let node = model.node_of(host)?;
+        let voters = model.voters(host);
         let others = self.granted.get(&node).filter(|(grant_epoch, _)| *grant_epoch == before.epoch);
         // The candidate's own vote counts only if it is a voter (KIP-853).
         let granted_pre_vote = |voter: &&NodeId| {
             let other = model.host_of(**voter);
             **voter == node || others.zip(other).is_some_and(|((_, hosts), other)| hosts.contains(&other))
         };
-        let (grants, all) = (voters.iter().filter(granted_pre_vote).count(), voters.len());
+        let grants = voters.iter().filter(granted_pre_vote).count();
+        let all = voters.len();
         if 2 * grants > all {
             return None;
         }
@@ -255,8 +258,10 @@ impl SingleActiveController {
         if lasted <= bound {
             return None;
         }
-        let (first, second) = (model.name(first), model.name(second));
-        let (ms, bound) = (lasted.as_millis(), bound.as_millis());
+        let first = model.name(first);
+        let second = model.name(second);
+        let ms = lasted.as_millis();
+        let bound = bound.as_millis();
         let description = format!(
             "{first} and {second} are both the active controller for {ms} ms ({bound} ms are allowed)"
         );
@@ -445,7 +450,9 @@ mod tests {
         fn outcome(config: CheckerConfig, host: u32, roles: &[(i32, QuorumRole, Option<i32>)]) -> Outcome {
             let mut trace = TraceBuilder::with(config);
             for (epoch, role, leader) in roles {
-                let (epoch, role, leader) = (*epoch, *role, leader.map(NodeId));
+                let epoch = *epoch;
+                let role = *role;
+                let leader = leader.map(NodeId);
                 trace.node(host, Observation::QuorumRoleChanged { epoch, role, leader });
             }
             trace.outcome("quorum-roles-legal")

@@ -22,7 +22,8 @@ fn check_voter_change(
     model: &Model,
     host: HostId,
     offset: Offset,
-    (old_offset, old): (Offset, &[NodeId]),
+    old_offset: Offset,
+    old: &[NodeId],
     new: &[NodeId],
 ) -> Option<String> {
     let removed = old.iter().filter(|voter| !new.contains(voter)).count();
@@ -76,7 +77,7 @@ impl Check for VotersOneAtATime {
         if !leads || offset <= old_offset {
             return;
         }
-        let problem = check_voter_change(model, host, offset, (old_offset, &old), voters);
+        let problem = check_voter_change(model, host, offset, old_offset, &old, voters);
         let problem = problem.map(|problem| format!("{}: {problem}", model.name(host)));
         findings.compared(event, model, model.metadata_log().map(|(log, _)| log), problem);
     }

@@ -65,9 +65,11 @@ impl DeadLetters {
         target: &TopicPartition,
         model: &Model,
     ) -> Option<String> {
-        let (config, source) = (model.config(), model.log(letter.source.1));
+        let config = model.config();
+        let source = model.log(letter.source.1);
         let group = config.share_groups.get(&letter.source.0)?;
-        let (offset, count) = (letter.source_offset, letter.delivery_count);
+        let offset = letter.source_offset;
+        let count = letter.delivery_count;
         if !self.expected.contains(&(letter.source.clone(), offset, count)) {
             return Some(format!(
                 "has delivery count {count}, expected a record that was given up with that count"
@@ -142,7 +144,8 @@ impl Check for DeadLetters {
 
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for letter in &self.copies {
-            let (log, offset) = (model.log(letter.source.1), letter.source_offset);
+            let log = model.log(letter.source.1);
+            let offset = letter.source_offset;
             let records = end.contents.get(&log.id.partition).map_or(&[][..], Vec::as_slice);
             match records.binary_search_by_key(&offset, |(offset, ..)| *offset) {
                 Ok(index) if !log.is_deleted && !log.is_forked_at(offset) => {

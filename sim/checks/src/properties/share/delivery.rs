@@ -64,7 +64,8 @@ impl Check for ReadsCommitted {
 
     fn finish(&mut self, _end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for ((group, index), partition) in model.shares().partitions.iter() {
-            let (log, spec) = (model.log(*index), model.config().share_groups.get(group));
+            let log = model.log(*index);
+            let spec = model.config().share_groups.get(group);
             if spec.is_none_or(PlannedShareGroup::is_read_committed) {
                 continue;
             }
@@ -115,7 +116,8 @@ fn handled(key: &ShareKey, partition: &SharePartition, end: &EndOfRun, model: &M
 
 impl DeliversAll {
     fn check(&self, key @ (group, index): &ShareKey, end: &EndOfRun, model: &Model, findings: &mut Findings) {
-        let (log, none) = (model.log(*index), SharePartition::default());
+        let log = model.log(*index);
+        let none = SharePartition::default();
         let partition = model.shares().partitions.get(key).unwrap_or(&none);
         let is_read_committed = model.config().share_groups[group].is_read_committed();
         let passed = log.committed.end().min(partition.max_start.max(log.start));
@@ -150,16 +152,15 @@ impl DeliversAll {
                     continue;
                 }
                 let Some(first) = log.first_readable(from, to, is_read_committed) else { continue };
-                let text = match is_passed {
-                    true => {
-                        format!(
-                            "the start offset reached {passed}, but no member processed offset {first}, and it has no dead letter"
-                        )
-                    }
-                    false => format!(
+                let text = if is_passed {
+                    format!(
+                        "the start offset reached {passed}, but no member processed offset {first}, and it has no dead letter"
+                    )
+                } else {
+                    format!(
                         "delivery stopped at offset {first}, expected it to reach the high watermark {}",
                         range.end
-                    ),
+                    )
                 };
                 findings.anomaly(Anomaly {
                     is_passed,

@@ -44,7 +44,8 @@ impl Trace {
             renew_every: None,
             commit_sync: false,
         };
-        let (host, topics) = (HostId(CONSUMER), vec!["orders".to_owned()]);
+        let host = HostId(CONSUMER);
+        let topics = vec!["orders".to_owned()];
         let group = PlannedShareGroup {
             config: [("share.delivery.count.limit", "2")]
                 .iter()
@@ -75,7 +76,8 @@ impl Trace {
 
     /// Makes a broker load the stored state, in the leader epoch of its own number.
     pub fn load(&mut self, broker: u32, start_offset: Offset, batches: &[StateBatch]) -> &mut Trace {
-        let (leader_epoch, batches) = (broker as i32, batches.to_vec());
+        let leader_epoch = broker as i32;
+        let batches = batches.to_vec();
         self.at(broker).emit(ShareChange::Loaded { leader_epoch, start_offset, is_reset: false, batches })
     }
 
@@ -85,7 +87,8 @@ impl Trace {
     }
 
     pub fn acquire(&mut self, member: &str, offsets: Range<Offset>, delivery_count: i16) -> &mut Trace {
-        let (first_offset, last_offset) = (offsets.start, offsets.end - 1);
+        let first_offset = offsets.start;
+        let last_offset = offsets.end - 1;
         self.emit(ShareChange::Acquired {
             member: member.into(),
             records: vec![AcquiredRecords { first_offset, last_offset, delivery_count }],
@@ -99,7 +102,8 @@ impl Trace {
 
     /// Begins write 1, with an acknowledgement.
     pub fn begin(&mut self, member: &str, trigger: Trigger, batch: StateBatch) -> &mut Trace {
-        let (member, records) = (Some(member.into()), vec![(trigger, batch)]);
+        let member = Some(member.into());
+        let records = vec![(trigger, batch)];
         self.emit(ShareChange::Changed { member, write: Some(1), records, delivery_limit: LIMIT })
     }
 
@@ -150,7 +154,8 @@ impl Trace {
         let batches = builder.build();
         let leader_epoch = BatchHeader::parse(&batches).unwrap().leader_epoch;
         let log = LogId { partition: TopicPartition::new(topic, 0), topic_id: TopicId::from_u128(1191) };
-        let (role, batch) = (AppendRole::Leader(leader_epoch), batch(0, 1, leader_epoch, 1));
+        let role = AppendRole::Leader(leader_epoch);
+        let batch = batch(0, 1, leader_epoch, 1);
         let leader = Some(LeaderView { leader_epoch, isr: Vec::new(), maximal_isr: Vec::new(), min_isr: 0 });
         self.0.node(0, Observation::Appended { log: log.clone(), role, batch });
         self.0.node(0, Observation::DeadLettersAppended { log: log.clone(), batches });

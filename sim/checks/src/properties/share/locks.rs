@@ -113,7 +113,8 @@ impl Check for OneHolder {
             Self::check_expired(&changed, findings);
         }
         for (offsets, record) in changed.before(ALL) {
-            let (first, holder) = (offsets.start, holder(record));
+            let first = offsets.start;
+            let holder = holder(record);
             let problem = match changed.change {
                 ShareChange::Acquired { member, .. } => match holder {
                     Some(other) => Some(format!("{member} acquires offset {first}, expected it to stay with {other}")),
@@ -175,8 +176,8 @@ impl DeliveryCounts {
         for range in records {
             for (offsets, record) in changed.before(range.first_offset..range.last_offset + 1) {
                 findings.count_comparison((offsets.end - offsets.start) as u64);
-                let (count, next) =
-                    (range.delivery_count, record.map_or(1, |record| record.delivery_count + 1));
+                let count = range.delivery_count;
+                let next = record.map_or(1, |record| record.delivery_count + 1);
                 let expected = if count != next {
                     next.to_string()
                 // Without the initialization, an earlier and higher limit is unknown.
@@ -214,7 +215,8 @@ impl DeliveryCounts {
         let sizes = self.batch_sizes.entry(load.event).or_default();
         sizes.retain(|offsets, _| offsets.end > load.start);
         for range in records.iter().filter(|range| range.first_offset >= load.stored_end) {
-            let (offsets, count) = (range.first_offset..range.last_offset + 1, range.delivery_count);
+            let offsets = range.first_offset..range.last_offset + 1;
+            let count = range.delivery_count;
             let size = offsets.end - offsets.start;
             if count == 1 {
                 sizes.set(offsets, Some(size));
@@ -248,9 +250,15 @@ impl DeliveryCounts {
                 Trigger::Gap => Archived,
                 Trigger::Reject => discarded,
                 Trigger::FailedWrite if batch.state == Acquired => Acquired,
-                _ if batch.first_offset < start => Archived,
-                _ if count < limit => Available,
-                _ => discarded,
+                _ => {
+                    if batch.first_offset < start {
+                        Archived
+                    } else if count < limit {
+                        Available
+                    } else {
+                        discarded
+                    }
+                }
             };
             if (batch.state, batch.delivery_count) != (expected, count) {
                 let text = format!(

@@ -62,7 +62,8 @@ impl Member {
         trigger: Trigger,
         offsets: Range<Offset>,
     ) -> Option<String> {
-        let (own, log) = (self.logs.get(&changed.key.1)?, changed.log());
+        let own = self.logs.get(&changed.key.1)?;
+        let log = changed.log();
         let given = match trigger {
             Trigger::Accept => &own.accepted,
             Trigger::Release => &own.released,
@@ -82,8 +83,10 @@ impl Member {
     }
 
     fn on_acquired(&mut self, changed: &Changed<'_>, records: &[AcquiredRecords], findings: &mut Findings) {
-        let (config, log) = (self.planned.config.typed(), changed.log());
-        let (limit, mut count) = (i64::from(config.consumer.max_poll_records), 0);
+        let config = self.planned.config.typed();
+        let log = changed.log();
+        let limit = i64::from(config.consumer.max_poll_records);
+        let mut count = 0;
         let acquired = &mut self.logs.entry(changed.key.1).or_default().acquired;
         for range in records {
             let offsets = range.first_offset..range.last_offset + 1;
@@ -157,7 +160,8 @@ impl MembersAgree {
                 }
             }
             ShareMemberEvent::Polled { log, records } => {
-                let (member, index) = (self.on(host)?, model.index_of(log)?);
+                let member = self.on(host)?;
+                let index = model.index_of(log)?;
                 let own = member.logs.entry(index).or_default();
                 let (from, to) =
                     offset_runs(records).flat_map(|run| own.acquired.gaps(run.start, run.end)).next()?;

@@ -118,7 +118,8 @@ pub struct StartOffset {
 
 impl StartOffset {
     fn check_stored(&mut self, changed: &Changed<'_>, findings: &mut Findings) {
-        let (key, model) = (&changed.key, changed.model);
+        let key = &changed.key;
+        let model = changed.model;
         match *changed.change {
             ShareChange::Changed { write: Some(write), .. }
                 if let Some(load) = changed.partition.loads.get(&changed.broker) =>

@@ -59,7 +59,8 @@ fn wrong_setting(change: &ShareChange, group: &PlannedShareGroup, broker: &Broke
 
 /// The limit may be overshot to the end of a producer batch, and does not apply to what an earlier leader had in flight.
 fn exceeded_window(changed: &Changed<'_>, records: &[AcquiredRecords], limit: i64) -> Option<String> {
-    let (log, load) = (changed.log(), changed.partition.loads.get(&changed.broker)?);
+    let log = changed.log();
+    let load = changed.partition.loads.get(&changed.broker)?;
     let last = records.last()?.last_offset;
     let base = log.committed.batch_boundary(last);
     if base - load.start < limit || base < load.stored_end || !log.forks.is_empty() {
@@ -77,7 +78,8 @@ fn exceeded_window(changed: &Changed<'_>, records: &[AcquiredRecords], limit: i6
 
 /// Returns the lowest and the highest offset at which the first record that is at most this old can be.
 fn offsets_of_age(changed: &Changed<'_>, leader: &Replica, age: Duration) -> (Offset, Offset) {
-    let (log, end) = (changed.log(), leader.high_watermark.max(leader.start));
+    let log = changed.log();
+    let end = leader.high_watermark.max(leader.start);
     let (gain, loss) = changed.model.clock_drift(changed.broker, Instant::ZERO);
     let since_ms =
         (changed.event.at + gain).as_unix_ms().saturating_sub(age.saturating_add(loss).as_millis() as i64);

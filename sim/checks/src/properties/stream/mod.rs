@@ -57,8 +57,10 @@ pub fn committed_records<'a>(
     end: &'a EndOfRun,
     model: &'a Model,
 ) -> impl Iterator<Item = (Offset, bool, Record)> + use<'a> {
-    let (config, log) = (model.config(), model.log_of(partition).map(|log| model.log(log)));
-    let (topology, group) = (&config.streams[name].topology, &config.groups[name]);
+    let config = model.config();
+    let log = model.log_of(partition).map(|log| model.log(log));
+    let topology = &config.streams[name].topology;
+    let group = &config.groups[name];
     let source = log.zip(topology.find(&partition.topic));
     end.contents.get(partition).map_or(&[][..], Vec::as_slice).iter().filter_map(
         move |(offset, value, raw)| {

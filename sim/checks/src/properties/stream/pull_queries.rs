@@ -122,7 +122,8 @@ fn compare(
     else {
         return;
     };
-    let (log, script) = (model.log(index), &spec.topology.script);
+    let log = model.log(index);
+    let script = &spec.topology.script;
     let known = super::known_offsets(changelog, log, end, model);
     let records = committed_records(name, changelog, end, model);
     let history = StoreHistory::new(records.map(|(offset, _, record)| (offset, record)));
@@ -215,7 +216,8 @@ impl Check for PullQueryAvailability {
         for (name, measured) in self.0.finish(model) {
             findings.count_comparison(measured.sent);
             let outage = measured.longest_outage().map(|outage| {
-                let (length, since) = (seconds(outage.duration_us), seconds(outage.t_us));
+                let length = seconds(outage.duration_us);
+                let since = seconds(outage.t_us);
                 (
                     outage.duration_us,
                     format!(

@@ -57,7 +57,8 @@ impl Application<'_> {
         let mut logs = vec![Vec::new(); topology.topics.len()];
         for (partition, input) in &self.records.inputs {
             let Some(topic) = topology.find(&partition.topic) else { continue };
-            let (mut entries, mut has_started) = (Vec::new(), false);
+            let mut entries = Vec::new();
+            let mut has_started = false;
             for received in input.in_applied_order() {
                 has_started |= received.follows_task_start;
                 if self.is_processed(received).unwrap_or(with_uncertain)

@@ -61,8 +61,10 @@ impl Check for StreamResults {
 impl StreamResults {
     fn compare_results(&self, application: Application<'_>, findings: &mut Findings) {
         let topology = &application.spec.topology;
-        let (input, output, mut index) = (application.input(true), application.output(), None);
-        for relation in VecSet::from_iter(topology.script.queries.iter().map(|query| query.into)) {
+        let input = application.input(true);
+        let output = application.output();
+        let mut index = None;
+        for relation in topology.script.queries.iter().map(|query| query.into).collect::<VecSet<_>>() {
             let comparison = compare(topology, &input, &output, relation);
             if comparison.examined > 0 {
                 findings.count_comparison(comparison.examined);
@@ -110,7 +112,8 @@ struct WrongResult<'a> {
 impl<'a> WrongResult<'a> {
     fn new(application: Application<'a>, difference: &'a Difference, index: &RecordIndex<'a>) -> Self {
         let lineage = &difference.lineage;
-        let (received, written) = (index.received(lineage), index.written(lineage));
+        let received = index.received(lineage);
+        let written = index.written(lineage);
         let uncertain = received.iter().filter(|record| application.is_processed(record).is_none());
         let waiting = written.iter().filter(|(id, record)| {
             lineage.read.contains(&record.output.topic)
@@ -133,7 +136,8 @@ impl<'a> WrongResult<'a> {
     /// Limit (several clusters): results that a moved stream application computes from mirrored changelogs
     /// cannot be checked, so such a run is inconclusive.
     fn why_not_comparable(&self) -> Option<&'static str> {
-        let (Difference { only_grows, lineage, .. }, application) = (self.difference, self.application);
+        let Difference { only_grows, lineage, .. } = self.difference;
+        let application = self.application;
         if application.model.has_mirrored_state(application.name) {
             return Some("the application continued with state that MirrorMaker had copied");
         }
@@ -177,7 +181,8 @@ impl<'a> WrongResult<'a> {
     /// Returns the ways in which a cause can have changed the result: input was delivered again, or something
     /// happened to a record that was written for it. What happens to input after its only delivery has no effect.
     fn scopes(&self) -> Vec<Scope> {
-        let (Application { name, spec, model, .. }, difference) = (self.application, self.difference);
+        let Application { name, spec, model, .. } = self.application;
+        let difference = self.difference;
         let mut scopes = Vec::new();
         if let Some(cause) = difference.cause
             && (cause != DifferenceCause::Expired || !spec.has_cache)
@@ -244,7 +249,8 @@ fn report_uncommitted_input(application: Application<'_>, findings: &mut Finding
         let mut rest = &input.records[..];
         for run in input.records.chunk_by(|a, b| is_due(a) == is_due(b) && a.offset + 1 == b.offset) {
             rest = &rest[run.len()..];
-            let (first, last) = (&run[0], &run[run.len() - 1]);
+            let first = &run[0];
+            let last = &run[run.len() - 1];
             let passing = rest.iter().find(|later| later.stage == InputStage::Committed);
             if !is_due(first) || passing.is_none() && !end.is_final() {
                 continue;
@@ -269,7 +275,8 @@ fn report_uncommitted_input(application: Application<'_>, findings: &mut Finding
 fn report_unreadable_output(Application { name, spec, model, .. }: Application<'_>, findings: &mut Findings) {
     let group = &model.config().groups[name];
     for (index, log) in model.logs() {
-        let (partition, end) = (&log.id.partition, log.committed.end());
+        let partition = &log.id.partition;
+        let end = log.committed.end();
         let from = if model.leader_of(log).is_some() { model.first_unstable_offset(log) } else { Some(0) };
         if spec.topology.find(&partition.topic).is_some()
             && !group.subscribes_to(&partition.topic)
@@ -298,7 +305,7 @@ fn report_malformed_input(Application { spec, records, .. }: Application<'_>, fi
         let input = records.inputs.get(partition).into_iter().flat_map(|input| &input.records);
         let input = input.filter_map(|record| Some((record.offset, record.content.as_ref()?)));
         let global = records.global_rows.get(partition).into_iter().flatten();
-        let mut malformed = Vec::from_iter(input.chain(global.map(|(offset, content)| (*offset, content))));
+        let mut malformed: Vec<_> = input.chain(global.map(|(offset, content)| (*offset, content))).collect();
         malformed.retain(|(_, content)| spec.topology.topics[topic].codec.decode(content).is_none());
         let Some(((first, _), (last, _))) = malformed.iter().min().zip(malformed.iter().max()) else {
             continue;

@@ -59,7 +59,8 @@ mod tests {
     fn a_standby_needs_the_setting() {
         for (configured, is_standby, expected) in [(0, false, Held), (0, true, Violated), (1, true, Vacuous)]
         {
-            let (mut config, members) = (config(), vec![HostId(CONSUMER)]);
+            let mut config = config();
+            let members = vec![HostId(CONSUMER)];
             let group = GroupSpec { members, feature: Some(STREAMS_VERSION), ..GroupSpec::default() };
             let stream = StreamSpec {
                 topology: Default::default(),

@@ -66,22 +66,21 @@ impl<const STANDBY: bool> Check for StoresMatch<STANDBY> {
     fn finish(&mut self, end: &EndOfRun, model: &Model, findings: &mut Findings) {
         for ((name, changelog), reports) in &mut self.0 {
             let Some(index) = model.log_of(changelog) else { continue };
-            let (known, count) = (known_offsets(changelog, model.log(index), end, model), reports.len());
+            let known = known_offsets(changelog, model.log(index), end, model);
+            let count = reports.len();
             reports.retain(|(offset, ..)| known.contains(offset));
             findings.skip((count - reports.len()) as u64, UNKNOWN_CHANGELOG);
             sort_by_key(reports, |(offset, ..)| *offset);
-            let (mut store, mut rows) =
-                (Store::default(), store_rows(name, changelog, end, model).peekable());
+            let mut store = Store::default();
+            let mut rows = store_rows(name, changelog, end, model).peekable();
             for (offset, digest, event) in reports.iter() {
                 while let Some((_, row)) = rows.next_if(|(at, _)| at < offset) {
                     store.put(&row);
                 }
                 findings.count_comparison(1);
                 if store.digest() != *digest {
-                    let (instance, store_kind) = (
-                        event.host.map(|host| model.name(host)).unwrap_or_default(),
-                        if STANDBY { "standby" } else { "store" },
-                    );
+                    let instance = event.host.map(|host| model.name(host)).unwrap_or_default();
+                    let store_kind = if STANDBY { "standby" } else { "store" };
                     let summary = format!(
                         "the {store_kind} of {instance} differs from the committed content of {changelog} below offset {offset}"
                     );

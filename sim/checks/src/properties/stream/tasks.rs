@@ -92,7 +92,9 @@ impl Check for TaskOwnedOnce {
             findings.count_comparison(1);
             let other = self.owners.insert((name.clone(), *generation, *task), host);
             if let Some(other) = other.filter(|other| *other != host) {
-                let (previous_owner, owner, task) = (model.name(other), model.name(host), task_name(*task));
+                let previous_owner = model.name(other);
+                let owner = model.name(host);
+                let task = task_name(*task);
                 let summary = format!(
                     "{previous_owner} and {owner} both own task {task} in generation {generation}, expected one \
                      owner"
@@ -116,7 +118,8 @@ mod tests {
 
     /// Two instances, each in a generation with tasks of these partitions.
     fn trace(assignments: [(i32, &[u32]); 2]) -> TraceBuilder {
-        let (mut config, members) = (config(), vec![HostId(PRODUCER), HostId(CONSUMER)]);
+        let mut config = config();
+        let members = vec![HostId(PRODUCER), HostId(CONSUMER)];
         let group = GroupSpec { members, ..GroupSpec::default() };
         config.groups = state::GroupSpecs::new([("app".to_owned(), group)].into());
         let spec = StreamSpec {

@@ -81,7 +81,7 @@ impl ExactlyOnce {
         )
     }
 
-    fn record_output(&mut self, host: HostId, value: Value, (source, offset): (usize, Offset), event: u64) {
+    fn record_output(&mut self, host: HostId, value: Value, source: usize, offset: Offset, event: u64) {
         let first = self.open.get(&host).map_or(value, |(first, _)| *first);
         self.open.insert(host, (first, value));
         match self.runs.range_mut(first..value).next_back() {
@@ -90,7 +90,8 @@ impl ExactlyOnce {
                     && start.0 + run.len == value.0
                     && run.offset + run.len as Offset == offset =>
             {
-                (run.len, run.event) = (run.len + 1, event);
+                run.len += 1;
+                run.event = event;
             }
             _ => _ = self.runs.insert(value, OutputRun { source, offset, len: 1, event }),
         }
@@ -145,19 +146,21 @@ impl ExactlyOnce {
         if !self.delivered.insert(value.0 as i64) || source.copied.insert(offset) {
             return;
         }
-        self.report_duplicate((run, offset), (partition, at), model, findings);
+        self.report_duplicate((run, offset), partition, at, model, findings);
     }
 
     /// Reports that the output record at `at` is the second committed one for the input record at `offset`.
     fn report_duplicate(
         &self,
         (run, offset): (OutputRun, Offset),
-        (partition, at): (&TopicPartition, Offset),
+        partition: &TopicPartition,
+        at: Offset,
         model: &Model,
         findings: &mut Findings,
     ) {
         let InputLog { group, log, .. } = &self.sources[run.source];
-        let (from, output) = (&model.log(*log).id.partition, model.log_of(partition));
+        let from = &model.log(*log).id.partition;
+        let output = model.log_of(partition);
         let summary = format!(
             "offset {offset} of {from} was transformed twice by {group}, and both outputs are committed: \
              the second is at {partition}:{at}"
@@ -176,16 +179,18 @@ impl ExactlyOnce {
             .since(since.unwrap_or(0))
             .at(output, at..at + 1)
             .reported_under(from.clone());
-        findings.anomaly(match model.log(*log).is_forked_at(offset) {
+        findings.anomaly(if model.log(*log).is_forked_at(offset) {
             // The two copies may be of different records.
-            true => Anomaly {
+            Anomaly {
                 kind: AnomalyKind::Conflict,
                 scopes: vec![Subject::Branch(*log).at(offset)],
                 ..anomaly.since(0)
-            },
-            false if is_intact(&partition.topic, model) => anomaly.occurred_at(happened),
+            }
+        } else if is_intact(&partition.topic, model) {
+            anomaly.occurred_at(happened)
+        } else {
             // An aborted copy becomes visible when its marker is lost, which is later than it was made.
-            false => anomaly,
+            anomaly
         });
     }
 
@@ -212,7 +217,7 @@ impl ExactlyOnce {
             return;
         }
         if copy.is_committed && !output.is_deleted && is_intact(&output.id.partition.topic, model) {
-            self.report_duplicate(input, (&output.id.partition, copy.offset), model, findings);
+            self.report_duplicate(input, &output.id.partition, copy.offset, model, findings);
         } else {
             findings.skip(
                 1,
@@ -258,7 +263,8 @@ impl ExactlyOnce {
             }
             let kind =
                 if is_passed { AnomalyKind::OutputNotDelivered } else { AnomalyKind::OutputNotProduced };
-            let (from, to) = (&model.log(*log).id.partition, &model.log(copy.log).id.partition);
+            let from = &model.log(*log).id.partition;
+            let to = &model.log(copy.log).id.partition;
             let summary = format!(
                 "the output of {group} for offset {offset} of {from}, at {to}:{}, was never delivered",
                 copy.offset
@@ -270,10 +276,11 @@ impl ExactlyOnce {
     }
 
     /// Reports the input records for which no output was written.
-    fn check_inputs(&mut self, (group, spec): (&str, &GroupSpec), model: &Model, findings: &mut Findings) {
+    fn check_inputs(&mut self, group: &str, spec: &GroupSpec, model: &Model, findings: &mut Findings) {
         for (index, log) in model.logs().filter(|(_, log)| spec.subscribes_to(&log.id.partition.topic)) {
             findings.evaluations += 1;
-            let (source, partition) = (self.source(group, index), &log.id.partition);
+            let source = self.source(group, index);
+            let partition = &log.id.partition;
             let first =
                 if spec.skipping_reset_policy.is_some() || model.group_moves.arrivals.contains_key(group) {
                     model.first_expected(group, partition)
@@ -338,7 +345,7 @@ impl Check for ExactlyOnce {
                     return;
                 };
                 let source = self.source(group, log);
-                self.record_output(host, *value, (source, *offset), event.event);
+                self.record_output(host, *value, source, *offset, event.event);
             }
             EventData::Client(HistoryEvent::TransactionBegun) => self.on_transaction_ended(host, None),
             EventData::Client(HistoryEvent::TransactionEnded { is_committed }) => {
@@ -381,7 +388,7 @@ impl Check for ExactlyOnce {
             match reader_of(spec, model) {
                 Some(reader) if end.is_final() => {
                     self.check_pending(group, reader, model, findings);
-                    self.check_inputs((group, spec), model, findings);
+                    self.check_inputs(group, spec, model, findings);
                 }
                 Some(_) => findings.skip(
                     1,
@@ -519,12 +526,14 @@ mod tests {
                 .ack(3, values(3..4));
             let kind = RecordKind::Value { key: 1 };
             let records = vec![RecordSummary { offset: 3, kind, transaction: Some(9), content: 0 }];
-            let (now_ms, delete_retention_ms) = (0, 0);
+            let now_ms = 0;
+            let delete_retention_ms = 0;
             trace.node(
                 0,
                 Observation::CleaningBegan { log: log(), to: 4, now_ms, delete_retention_ms, records },
             );
-            let (batches, records) = (Vec::new(), Vec::new());
+            let batches = Vec::new();
+            let records = Vec::new();
             trace.node(0, Observation::SegmentCleaned { log: log(), from: 3, to: 4, batches, records });
             assert_eq!(trace.outcome(NAME), expected);
         }
@@ -539,7 +548,9 @@ mod tests {
             let records = (0..).zip(values(10..13)).collect();
             trace.client(PRODUCER, HistoryEvent::Polled { partition: partition(), topic_id: None, records });
             trace.coordinate(0).commit_input(3).coordinate(1);
-            let (group, by, offsets) = ("copy".into(), NodeId(by), vec![(partition(), Some(offset))]);
+            let group = "copy".into();
+            let by = NodeId(by);
+            let offsets = vec![(partition(), Some(offset))];
             let requested_at = trace.at();
             trace
                 .client(PRODUCER, HistoryEvent::OffsetsFetched { group, by, sent_at: requested_at, offsets });

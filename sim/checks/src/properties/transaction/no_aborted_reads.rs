@@ -32,8 +32,9 @@ pub struct NoAbortedReads {
 }
 
 /// Returns the anomaly of a reader that has received these offsets of an aborted transaction.
-fn aborted_read(reader: HostId, log: usize, (from, to): (Offset, Offset), model: &Model) -> Anomaly {
-    let (name, partition) = (model.name(reader), &model.log(log).id.partition);
+fn aborted_read(reader: HostId, log: usize, from: Offset, to: Offset, model: &Model) -> Anomaly {
+    let name = model.name(reader);
+    let partition = &model.log(log).id.partition;
     let summary = format!("{name} received offset {from} of {partition}, whose transaction was aborted");
     let scopes = [Subject::Transactions(log).over(from..to), Subject::Client(reader).whole()];
     Anomaly::new(AnomalyKind::AbortedRead, scopes, summary)
@@ -43,7 +44,7 @@ fn aborted_read(reader: HostId, log: usize, (from, to): (Offset, Offset), model:
 
 /// Like [`aborted_read`], for one record whose producer was notified of the abort.
 fn aborted_record(value: Value, (reader, log, offset): (HostId, usize, Offset), model: &Model) -> Anomaly {
-    let mut anomaly = aborted_read(reader, log, (offset, offset + 1), model);
+    let mut anomaly = aborted_read(reader, log, offset, offset + 1, model);
     anomaly.scopes.push(Subject::Records(None).at(value.0 as i64));
     anomaly
 }
@@ -63,7 +64,8 @@ impl NoAbortedReads {
 
     fn on_poll(
         &mut self,
-        (host, log): (HostId, usize),
+        host: HostId,
+        log: usize,
         records: &[(Offset, Value)],
         model: &Model,
         findings: &mut Findings,
@@ -80,13 +82,12 @@ impl NoAbortedReads {
             self.received.entry((log, is_read_committed)).or_insert_with(|| (host, RangeSet::default()));
         let is_aborted = |value: Value| is_read_committed && self.aborted.contains(value.0 as i64);
         for run in records.chunk_by(|previous, next| is_aborted(previous.1) == is_aborted(next.1)) {
-            match is_aborted(run[0].1) {
-                true => {
-                    for (offset, value) in run.iter() {
-                        findings.anomaly(aborted_record(*value, (host, log, *offset), model));
-                    }
+            if is_aborted(run[0].1) {
+                for (offset, value) in run.iter() {
+                    findings.anomaly(aborted_record(*value, (host, log, *offset), model));
                 }
-                false => received.insert_polled(run),
+            } else {
+                received.insert_polled(run)
             }
         }
         let is_open =
@@ -117,7 +118,7 @@ impl Check for NoAbortedReads {
             }
             EventData::Client(HistoryEvent::Polled { partition, records, .. }) => {
                 if let Some(log) = model.log_of(partition) {
-                    self.on_poll((host, log), records, model, findings);
+                    self.on_poll(host, log, records, model, findings);
                 }
             }
             _ => {}
@@ -136,7 +137,7 @@ impl Check for NoAbortedReads {
                 );
                 let read = (from..to).filter(|at| received.contains(*at) && !log.is_forked_at(*at));
                 for at in read {
-                    findings.anomaly(aborted_read(*reader, index, (at, at + 1), model));
+                    findings.anomaly(aborted_read(*reader, index, at, at + 1, model));
                 }
             }
         }
@@ -181,7 +182,8 @@ mod tests {
             let mut config = transform_config()
                 .with_group(|group| group.transform.output_topic = Some("orders".to_owned()));
             let reader = &mut config.consumers[0];
-            (reader.topic, reader.is_read_committed) = ("orders".to_owned(), false);
+            reader.topic = "orders".to_owned();
+            reader.is_read_committed = false;
             reader.is_verifier = is_verifier;
             let mut trace = TraceBuilder::started(config);
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).transaction(2, is_aborted).commit(0, 0, 0, 4);

@@ -70,7 +70,8 @@ fn check_transition(
     after: &Reported,
     model: &Model,
 ) -> Option<String> {
-    let ((id, epoch), (next_id, next_epoch)) = (before.producer, after.producer);
+    let (id, epoch) = before.producer;
+    let (next_id, next_epoch) = after.producer;
     if !is_valid_transition(before.state, after.state) {
         return Some(format!(
             "made an illegal state transition from {:?} to {:?}",
@@ -90,7 +91,8 @@ fn check_transition(
     if after.state != TransactionState::Dead {
         return None;
     }
-    let (idle, error) = (model.now() - since, measurement_error(transactional_id, since, model));
+    let idle = model.now() - since;
+    let error = measurement_error(transactional_id, since, model);
     if !model.config().nodes().all(|node| idle + error < node.transactional_id_expiration) {
         return None;
     }
@@ -204,7 +206,8 @@ mod tests {
         for (level, aborted, next, expected) in
             [(1, 2, 3, Held), (1, 2, 2, Violated), (1, 1, 1, Held), (2, 2, 2, Held)]
         {
-            let (prepared, complete) = ((0, aborted, PrepareAbort, 0), (0, aborted, CompleteAbort, 0));
+            let prepared = (0, aborted, PrepareAbort, 0);
+            let complete = (0, aborted, CompleteAbort, 0);
             let changes = [(0, 1, Ongoing, 0), prepared, complete, (0, next, Empty, 0)];
             assert_eq!(outcome_with(level, &changes), expected, "{level} {aborted} {next}");
         }
@@ -214,7 +217,8 @@ mod tests {
     fn kip_98_an_id_expires_only_when_it_has_been_idle() {
         for (commit_ms, idle_ms, expected) in [(0, 10_000, Held), (6_000, 4_000, Held), (0, 9_000, Violated)]
         {
-            let (open, prepared) = ((0, 1, Ongoing, 0), (0, 1, PrepareCommit, 0));
+            let open = (0, 1, Ongoing, 0);
+            let prepared = (0, 1, PrepareCommit, 0);
             let changes = [open, prepared, (0, 1, CompleteCommit, commit_ms), (0, -1, Dead, idle_ms)];
             assert_eq!(outcome(&changes), expected, "{commit_ms} {idle_ms}");
         }

@@ -46,7 +46,8 @@ struct Reported {
 
 /// Returns the `transaction.timeout.ms` of the producer that has the reported epoch of this id.
 fn timeout_of(transactional_id: &str, reported: &Reported, model: &Model) -> Option<Duration> {
-    let (config, owner) = (model.config(), model.epoch_owner(reported.producer));
+    let config = model.config();
+    let owner = model.epoch_owner(reported.producer);
     let mut producers = config.producers_with_id(transactional_id);
     let producer =
         producers.find(|producer| Some(producer.host) == owner || !config.has_shared_id(producer.host));
@@ -123,7 +124,8 @@ impl Check for TransactionTimeouts {
                 coordinator_epoch,
                 ..
             } => {
-                let (producer, is_open) = ((producer_id, producer_epoch), state == TransactionState::Ongoing);
+                let producer = (producer_id, producer_epoch);
+                let is_open = state == TransactionState::Ongoing;
                 let now = Reported { coordinator_epoch, producer, is_open, since: event.at, after: None };
                 self.changed((host, transactional_id.clone()), now, model);
             }

@@ -116,10 +116,11 @@ struct View {
 
 impl BrokerViews {
     fn difference(&self, host: HostId, index: usize, log: &LogModel, model: &Model) -> Option<String> {
-        let (node, state) = (model.node_of(host)?, log.partition.as_ref()?);
+        let node = model.node_of(host)?;
+        let state = log.partition.as_ref()?;
         let view = self.0.get(&host);
-        let (cached, role) =
-            (view.and_then(|it| it.cached.get(&log.id)), view.and_then(|it| it.roles.get(&index)));
+        let cached = view.and_then(|it| it.cached.get(&log.id));
+        let role = view.and_then(|it| it.roles.get(&index));
         let has_role = state.leader.is_some()
             && state.replicas.contains(&node)
             && !model.is_offline(log, node)
@@ -135,7 +136,8 @@ impl BrokerViews {
         } else {
             return None;
         };
-        let (name, seen) = (model.name(host), seen.map_or("missing".to_owned(), i32::to_string));
+        let name = model.name(host);
+        let seen = seen.map_or("missing".to_owned(), i32::to_string);
         Some(format!("{} on {name}: {subject} is {seen}, expected {expected} as in ZooKeeper", log.id))
     }
 }

@@ -76,7 +76,8 @@ impl Goal for DeletionsComplete {
     }
 
     fn problem(&self, model: &Model) -> Option<Problem> {
-        let (topic, cluster) = (self.marked.first()?, model.cluster());
+        let topic = self.marked.first()?;
+        let cluster = model.cluster();
         let mut brokers = cluster
             .nodes()
             .filter(|(_, host)| cluster.is_zookeeper_broker(*host) && cluster.has_booted(*host));

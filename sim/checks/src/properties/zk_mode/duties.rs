@@ -20,7 +20,8 @@ pub struct ControllerActs {
 impl ControllerActs {
     /// Describes what is wrong with a partition's new state.
     fn wrong_change(&self, change: &PartitionStep, model: &Model) -> Option<String> {
-        let (log, config) = (model.log(change.log), model.config());
+        let log = model.log(change.log);
+        let config = model.config();
         let state = log.partition.as_ref()?;
         if config.has_external_clients {
             return None;

@@ -32,14 +32,16 @@ impl Check for ControllerEpochsFenced {
         let (log, problem) = match (&event.data, self.writes.first_report(event)) {
             (EventData::Node(Observation::ControllerActive { epoch, active: true }), _) => {
                 let twice = |first| {
-                    let (first, second) = (model.name(first), model.name(host));
+                    let first = model.name(first);
+                    let second = model.name(host);
                     format!("{second} won controller epoch {epoch}, which {first} had already won")
                 };
                 (None, self.winners.insert(*epoch, host).map(twice))
             }
             (_, Some(ZnodeWrite::ControllerEpoch(epoch))) => return self.epoch = *epoch,
             (_, Some(ZnodeWrite::State { partition, state, .. })) => {
-                let (writer, current) = (state.controller_epoch, self.epoch);
+                let writer = state.controller_epoch;
+                let current = self.epoch;
                 let stale = || {
                     format!(
                         "{partition}: the state was written in controller epoch {writer}, expected the current epoch {current}"

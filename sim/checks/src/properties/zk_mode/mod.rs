@@ -78,9 +78,10 @@ impl<C: Check + Default> Check for OfZkController<C> {
         if model.controllers().any(|host| Some(host) == event.host) {
             return;
         }
-        match model.cluster().migration().is_claimed() {
-            true => self.0.observe(event, step, model, &mut Findings::default()),
-            false => self.0.observe(event, step, model, findings),
+        if model.cluster().migration().is_claimed() {
+            self.0.observe(event, step, model, &mut Findings::default());
+        } else {
+            self.0.observe(event, step, model, findings);
         }
     }
 

@@ -33,7 +33,8 @@ impl PartitionWritesLegal {
         new: &PartitionState,
         model: &Model,
     ) -> Option<String> {
-        let (epoch, isr) = (new.leader_epoch, new.isr.iter().map(|node| node.0).collect::<Vec<_>>());
+        let epoch = new.leader_epoch;
+        let isr = new.isr.iter().map(|node| node.0).collect::<Vec<_>>();
         if isr.is_empty() {
             return Some("the ISR is empty, expected its last member to stay".to_owned());
         }
@@ -116,7 +117,8 @@ impl Check for HighWatermarkFollowsShrink {
 
     fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model, _findings: &mut Findings) {
         let (Some(host), Some(index)) = (event.host, step.log) else { return };
-        let (log, proposed_at) = (model.log(index), self.proposed.remove(&(index, host)));
+        let log = model.log(index);
+        let proposed_at = self.proposed.remove(&(index, host));
         let Some(end) = log.replica(host).map(|leader| leader.chain.end()) else { return };
         // With `flush.messages`, a leader commits only what it has synced.
         let commits_alone = model
@@ -124,8 +126,10 @@ impl Check for HighWatermarkFollowsShrink {
             .iter()
             .all(|config| config.min_insync_replicas == 1 && config.flush_messages == i64::MAX);
         let are_others_behind = log.replicas.iter().all(|(other, it)| *other == host || it.chain.end() < end);
+        if !commits_alone || !are_others_behind {
+            return;
+        }
         match &event.data {
-            _ if !commits_alone || !are_others_behind => {}
             EventData::Node(Observation::IsrProposed { to, .. }) if to.len() == 1 => {
                 self.proposed.insert((index, host), event.at);
             }

@@ -47,7 +47,10 @@ fn a_former_replica_may_stay_in_the_isr_but_not_join_it() {
     for (isr_before, expected) in [(&[0, 1, 2][..], Held), (&[0, 1], Violated)] {
         let mut trace = started();
         trace.elect(Some(0), 0, isr_before);
-        trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0, 1]), nodes(&[0, 1, 2])));
+        trace.register_partition(|state| {
+            state.replicas = nodes(&[0, 1]);
+            state.isr = nodes(&[0, 1, 2]);
+        });
         assert_eq!(trace.outcome("isr-legal"), expected, "{isr_before:?}");
     }
 }
@@ -57,7 +60,8 @@ fn only_the_assignment_changes_without_a_new_partition_epoch() {
     for (isr, expected) in [(&[0, 1, 2][..], Held), (&[0, 1], Violated)] {
         let mut trace = started();
         trace.register_partition(|state| {
-            (state.partition_epoch, state.removing) = (state.partition_epoch - 1, nodes(&[2]));
+            state.partition_epoch -= 1;
+            state.removing = nodes(&[2]);
             state.isr = nodes(isr);
         });
         assert_eq!(trace.outcome("isr-legal"), expected, "{isr:?}");
@@ -157,7 +161,12 @@ fn only_a_released_replica_may_lack_committed_records_and_only_from_the_next_lea
         }
     }
     let mut trace = committed_during_reassignment(1, 1);
-    trace.register_partition(|state| (state.leader, state.leader_epoch) = (Some(NodeId(2)), 2)).lead(2, 2, 2);
+    trace
+        .register_partition(|state| {
+            state.leader = Some(NodeId(2));
+            state.leader_epoch = 2;
+        })
+        .lead(2, 2, 2);
     assert_eq!(trace.outcome("leader-complete"), Harm);
 }
 
@@ -168,8 +177,14 @@ fn a_stale_leader_also_commits_without_a_released_replica() {
         let mut trace = committed();
         trace.register_partition(|state| state.removing = nodes(&[2]));
         trace.register_partition(|state| state.leader_epoch = epoch).lead(0, epoch, 2);
-        trace.register_partition(|state| (state.leader, state.leader_epoch) = (Some(NodeId(2)), 2));
-        trace.register_partition(|state| (state.leader_epoch, state.isr) = (3, nodes(&[2])));
+        trace.register_partition(|state| {
+            state.leader = Some(NodeId(2));
+            state.leader_epoch = 2;
+        });
+        trace.register_partition(|state| {
+            state.leader_epoch = 3;
+            state.isr = nodes(&[2]);
+        });
         trace.write(0, &[1], batch(2, 2, epoch, 2)).commit(0, epoch, 2, 4).lead(2, 3, 2);
         assert_eq!(trace.outcome("leader-complete"), expected, "epoch {epoch}");
     }
@@ -206,9 +221,10 @@ fn the_checks_stop_only_where_a_follower_differs_in_rewritten_offsets() {
         trace.crash(0, CrashMode::Power).open(0, 1, &[]).register(0).control_request(0, 1, 0).lead(0, 0, 0);
         trace.write(0, &[2], batch(0, 2, 0, 7)).commit(0, 0, 0, 2).elect(Some(0), 1, &[0]).lead(0, 1, 2);
         trace.write(0, &[], batch(2, 2, 1, 2));
-        match is_rewritten {
-            true => trace.append(1, broker::trace::AppendRole::Follower, batch(2, 2, 1, 2)),
-            false => trace.append(2, broker::trace::AppendRole::Follower, batch(2, 2, 1, 9)),
+        if is_rewritten {
+            trace.append(1, broker::trace::AppendRole::Follower, batch(2, 2, 1, 2));
+        } else {
+            trace.append(2, broker::trace::AppendRole::Follower, batch(2, 2, 1, 9));
         };
         let results = trace.finish();
         let violated = results
@@ -235,7 +251,8 @@ fn the_checks_stop_if_a_new_leader_has_a_rewritten_epoch_at_other_offsets() {
 #[test]
 fn a_high_watermark_falls_within_an_epoch_only_after_a_restart_and_only_below_the_leaders_start() {
     for (has_restarted, start, expected) in [(true, 4, Held), (false, 4, Violated), (true, 2, Violated)] {
-        let (mut trace, batches) = (committed(), [batch(0, 2, 0, 1), batch(2, 2, 0, 2)]);
+        let mut trace = committed();
+        let batches = [batch(0, 2, 0, 1), batch(2, 2, 0, 2)];
         trace.write(0, &[1, 2], batches[1]).commit(0, 0, 2, 4);
         if has_restarted {
             trace.crash(0, CrashMode::Process).open(0, 1, &batches).lead(0, 0, start);
@@ -278,11 +295,13 @@ fn a_replica_is_offline_if_a_failed_directory_kept_the_broker_from_opening_it() 
     for is_opened in [false, true] {
         let mut trace = started();
         trace.active(0, 1, false).active(1, 2, true).elect(None, 1, &[2]).crash(2, CrashMode::Process);
-        match is_opened {
-            true => trace.open(2, 1, &[]),
-            false => trace.world(2, WorldEvent::Started { incarnation: 1 }),
+        if is_opened {
+            trace.open(2, 1, &[]);
+        } else {
+            trace.world(2, WorldEvent::Started { incarnation: 1 });
         };
-        let (path, reason) = ("/b".to_owned(), "failed to open its logs".to_owned());
+        let path = "/b".to_owned();
+        let reason = "failed to open its logs".to_owned();
         trace.node(2, Observation::LogDirFailed { path, reason, logs: Vec::new() });
         trace.register(2).control_request(2, 2, 0);
         assert_eq!(trace.outcome_after_idling(40, "leader-elected") == Violated, is_opened);

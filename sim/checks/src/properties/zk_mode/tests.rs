@@ -61,7 +61,8 @@ impl TraceBuilder {
         isr: &[i32],
         by: i32,
     ) -> &mut TraceBuilder {
-        let (leader, isr) = (NodeId(leader), nodes(isr));
+        let leader = NodeId(leader);
+        let isr = nodes(isr);
         let state =
             PartitionState { leader, leader_epoch, isr, controller_epoch: by, leader_recovery_state: 0 };
         self.written(ZnodeWrite::State { partition: partition(), version, state })
@@ -77,7 +78,8 @@ impl TraceBuilder {
         controller_epoch: i32,
         broker_epoch: i64,
     ) -> &mut TraceBuilder {
-        let (api, controller) = ("UpdateMetadata", NodeId(0));
+        let api = "UpdateMetadata";
+        let controller = NodeId(0);
         self.zk_mode(
             host,
             ZkModeEvent::ControlRequest {
@@ -98,7 +100,8 @@ impl TraceBuilder {
         controller_epoch: i32,
         has_partition: bool,
     ) -> &mut TraceBuilder {
-        let partitions = Vec::from_iter(has_partition.then(|| (log(), self.registration().partition_epoch)));
+        let partitions: Vec<_> =
+            has_partition.then(|| (log(), self.registration().partition_epoch)).into_iter().collect();
         self.control_request(host, controller_epoch, 0)
             .zk_mode(host, ZkModeEvent::MetadataCached { partitions })
     }

@@ -51,11 +51,14 @@ impl HistoriesAgree {
             self.committed.insert(zxid, digest);
         }
         let own = self.applied.insert(host, zxid).unwrap_or(previous);
-        let problem = match self.committed.get(&zxid) {
-            _ if own != expected => format!("after {own:#x}, expected after {expected:#x}"),
-            None => format!("although the history up to {newest:#x} was committed without it"),
-            Some(first) if *first != digest => format!("with digest {digest:08x}, expected {first:08x}"),
-            Some(_) => return Holds,
+        let problem = if own != expected {
+            format!("after {own:#x}, expected after {expected:#x}")
+        } else {
+            match self.committed.get(&zxid) {
+                None => format!("although the history up to {newest:#x} was committed without it"),
+                Some(first) if *first != digest => format!("with digest {digest:08x}, expected {first:08x}"),
+                Some(_) => return Holds,
+            }
         };
         if self.ambiguous_from.is_some_and(|from| from <= zxid) {
             return Skipped("an epoch had two leaders");

@@ -46,7 +46,8 @@ impl Property for EphemeralsLegal {
                 return Some(if owned == deleted.iter().cloned().collect() {
                     Holds
                 } else {
-                    let (deleted, owned) = (deleted.join(", "), Vec::from_iter(owned).join(", "));
+                    let deleted = deleted.join(", ");
+                    let owned = owned.into_iter().collect::<Vec<_>>().join(", ");
                     Violated(format!(
                         "closes session {session:#x} and deletes [{deleted}], expected [{owned}]"
                     ))
@@ -79,7 +80,8 @@ impl ExpiryLegal {
         Some(if clock >= due {
             Holds
         } else {
-            let (seen, expected) = ((clock - renewed).as_millis(), (due - renewed).as_millis());
+            let seen = (clock - renewed).as_millis();
+            let expected = (due - renewed).as_millis();
             Violated(format!(
                 "expires session {session:#x} {seen} ms after a contact, expected {expected} ms or more"
             ))

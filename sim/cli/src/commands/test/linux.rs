@@ -54,7 +54,8 @@ struct TestRun {
 
 /// Runs the command with each seed, writes the reports, and prints the result of the seed or a summary of the range.
 pub fn test(args: &TestArgs, screen: &Screen) -> Result<Exit, Failure> {
-    let (page, junit) = (args.page.clone(), args.junit.clone());
+    let page = args.page.clone();
+    let junit = args.junit.clone();
     let publish = Publish {
         out: args.out.clone(),
         format: args.format,
@@ -122,7 +123,8 @@ fn run_seeds(test: &Test<'_>, publish: &Publish, screen: &Screen) -> Result<Opti
 /// Runs one seed, and writes its files. Returns `None` if the command turns out to need the short failures.
 fn run_seed(item: &Item, test: &Test<'_>) -> Result<Option<TestRun>, Failure> {
     let args = test.args;
-    let (clock, scenario) = (Stopwatch::start(), &item.origin.parsed.scenario);
+    let clock = Stopwatch::start();
+    let scenario = &item.origin.parsed.scenario;
     let named = reports::model::Scenario {
         name: scenario.name.clone(),
         variant: scenario.variant.clone(),
@@ -187,7 +189,8 @@ fn run_command(
         security: None,
     };
     let mut cluster = ServedCluster::open(item.plan.clone().with_command(), options)?;
-    let (address, origin) = (SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), item.origin.clone());
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+    let origin = item.origin.clone();
     let reporter = Box::new(move |outcome: &RunOutcome| served_report(outcome, &origin));
     let control = cluster.open_control(
         ControlOptions { address, token: None },
@@ -282,7 +285,8 @@ fn print_run(
     if let Some(file) = &args.junit {
         page::write(file, &render::junit(&suite::report(head, true, vec![entry.item]), &|_| entry.wall_us))?;
     }
-    let (path, style) = (directory.join(Report::FILE_NAME).display().to_string(), screen.style(args.verbose));
+    let path = directory.join(Report::FILE_NAME).display().to_string();
+    let style = screen.style(args.verbose);
     match args.format {
         Format::Json => screen.print_document(&report)?,
         Format::Human => screen.print(

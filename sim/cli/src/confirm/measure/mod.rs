@@ -155,7 +155,7 @@ impl Measurement {
         if !self.has_started {
             states.clear();
         }
-        let mut isr = Vec::from_iter(state.isr.iter().map(|node| node.0));
+        let mut isr: Vec<_> = state.isr.iter().map(|node| node.0).collect();
         isr.sort_unstable();
         states.push(LeaderAndIsr(state.leader.map(|node| node.0), isr));
         states.dedup();

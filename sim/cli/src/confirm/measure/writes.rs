@@ -153,14 +153,15 @@ impl Writes {
     /// Compares a log with what was sent to it. Returns the acknowledged records that a reader should have got.
     pub fn finish(&mut self, log: &LeaderLog<'_>, totals: &mut Totals) -> Vec<(Offset, Value)> {
         let subject = topic_subject(&log.partition.topic);
-        let (mut offsets, mut latest) = (BTreeMap::new(), BTreeMap::new());
+        let mut offsets = BTreeMap::new();
+        let mut latest = BTreeMap::new();
         for record in log.records.iter() {
             if !self.sent.get(&record.value).is_some_and(|sent| sent.is_committed) {
                 continue;
             }
             offsets.entry(record.value).or_insert(record.offset);
-            let (content, latest) =
-                (self.content(record.value), latest.entry(record.value.producer()).or_insert(record.value));
+            let content = self.content(record.value);
+            let latest = latest.entry(record.value.producer()).or_insert(record.value);
             if !self.found.entry(subject.clone()).or_default().insert(content) {
                 totals.count(&subject, Quantity::Duplicated);
             } else if record.value < *latest {

@@ -31,13 +31,15 @@ pub fn read(
     documents: &[Value],
     side: &mut SideFiles,
 ) -> Result<(), FileError> {
-    let (mut services, variables) = (json!({}), side.variables());
+    let mut services = json!({});
+    let variables = side.variables();
     for (name, service) in documents.iter().flat_map(|document| entries(&document["services"])) {
         if service.is_object() {
             yaml::merge(&mut services[name], &normalized(service, &variables));
         }
     }
-    let (mut nodes, mut quorums) = (Vec::new(), BTreeSet::new());
+    let mut nodes = Vec::new();
+    let mut quorums = BTreeSet::new();
     for (name, service) in entries(&services) {
         if !service["extends"].is_null()
             && ["kafka", "broker", "controller"]
@@ -59,7 +61,7 @@ pub fn read(
         let hosts =
             ["controller.quorum.voters", "zookeeper.connect"].iter().find_map(|name| settings.get(*name));
         quorums.extend(
-            hosts.map(|hosts| BTreeSet::from_iter(hosts.split(',').map(|host| host.trim().to_owned()))),
+            hosts.map(|hosts| hosts.split(',').map(|host| host.trim().to_owned()).collect::<BTreeSet<_>>()),
         );
         let replicas =
             count(service["deploy"]["replicas"].as_str().or(service["scale"].as_str()), "replicas")?;
@@ -107,7 +109,7 @@ fn normalized(service: &Value, variables: &ConfigMap) -> Value {
     let all = listed
         .chain(mapped)
         .map(|(name, value)| (name.trim(), value.map_or(format!("${name}"), str::to_owned)));
-    service["environment"] = Value::from_iter(all);
+    service["environment"] = all.into_iter().collect();
     interpolate(&mut service, variables);
     service
 }
@@ -133,7 +135,11 @@ fn interpolate(value: &mut Value, variables: &ConfigMap) {
 fn command(service: &Value) -> String {
     let parts =
         ["entrypoint", "command"].into_iter().flat_map(|key| items(&service[key])).filter_map(Value::as_str);
-    Vec::from_iter(parts.flat_map(str::lines).filter(|line| !line.trim_start().starts_with('#'))).join(" ")
+    parts
+        .flat_map(str::lines)
+        .filter(|line| !line.trim_start().starts_with('#'))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 /// Returns each value of an option in a command line.
@@ -152,7 +158,8 @@ fn runs_kafka(service: &Value) -> bool {
             .iter()
             .any(|prefix| service["environment"][format!("{prefix}{name}")].is_string())
     };
-    let (image, command) = (text(&service["image"]), command(service));
+    let image = text(&service["image"]);
+    let command = command(service);
     let name = image.rsplit('/').next().and_then(|name| name.split([':', '@']).next()).unwrap_or_default();
     let is_kafka = ["kafka", "kafka-native", "cp-kafka", "cp-server", "confluent-local"].contains(&name);
     ["PROCESS_ROLES", "LISTENERS", "ADVERTISED_LISTENERS", "ADVERTISED_HOST_NAME"].iter().any(is_set)
@@ -167,7 +174,9 @@ fn settings(
     service: &Value,
     side: &mut SideFiles,
 ) -> Result<ConfigMap, FileError> {
-    let (image, command, mut variables) = (text(&service["image"]), command(service), ConfigMap::new());
+    let image = text(&service["image"]);
+    let command = command(service);
+    let mut variables = ConfigMap::new();
     for file in items(&service["env_file"]) {
         match side.find(&text(file.get("path").unwrap_or(file))) {
             None if file["required"] != "false" => return Err(FileError::Elsewhere("an env_file")),
@@ -240,7 +249,8 @@ fn created_topics(description: &mut ClusterDescription, service: &Value) -> Resu
     for topic in broker::config::split_list(&text(&service["environment"]["KAFKA_CREATE_TOPICS"])) {
         let part = |n| topic.trim_matches('"').split(':').nth(n);
         let size = |n| count(part(n), "KAFKA_CREATE_TOPICS");
-        let config = ConfigMap::from_iter(part(3).map(|policy| ("cleanup.policy".into(), policy.into())));
+        let config: ConfigMap =
+            part(3).map(|policy| ("cleanup.policy".into(), policy.into())).into_iter().collect();
         description.add_topic(part(0).unwrap_or_default(), size(1)?, size(2)?, config)?;
     }
     Ok(())

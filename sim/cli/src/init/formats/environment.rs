@@ -32,7 +32,8 @@ fn is_in_name(c: char) -> bool {
 /// Replaces each `${...}` and `$NAME` with what `resolve` returns for its contents, innermost first. A
 /// reference without a value stays as `$`, which no imported value may contain.
 pub fn substitute(text: &str, mut resolve: impl FnMut(&str) -> Option<String>) -> String {
-    let (mut result, starts) = (text.to_owned(), text.rmatch_indices('$'));
+    let mut result = text.to_owned();
+    let starts = text.rmatch_indices('$');
     for (start, _) in starts {
         let rest = &result[start + 1..];
         let (contents, length) = match rest.strip_prefix('{').and_then(|rest| rest.split_once('}')) {
@@ -87,15 +88,16 @@ pub fn broker_settings(
         let Some(rest) = variable.strip_prefix("KAFKA_") else { continue };
         let has_cfg = rest.starts_with("CFG_");
         let name = rest.trim_start_matches("CFG_").to_ascii_lowercase().replace('_', ".");
-        let (is_ignored, prefix) = match has_cfg {
-            true => (
+        let (is_ignored, prefix) = if has_cfg {
+            (
                 ["apache/", "confluentinc/", "wurstmeister/"].iter().any(|maker| image.contains(maker)),
                 "KAFKA_",
-            ),
-            false => (
+            )
+        } else {
+            (
                 image.contains("bitnami") && !BITNAMI_ALIASES.iter().any(|alias| name.starts_with(alias)),
                 "KAFKA_CFG_",
-            ),
+            )
         };
         if is_ignored && is_modelled(Section::Broker, &name) {
             description

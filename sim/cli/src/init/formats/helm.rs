@@ -148,7 +148,8 @@ pub fn read(
         if has_zookeeper {
             settings.insert("zookeeper.connect".into(), "zookeeper".into());
         }
-        let (size, is_ephemeral) = (size.unwrap_or(default_size), pool["persistence"]["enabled"] == "false");
+        let size = size.unwrap_or(default_size);
+        let is_ephemeral = pool["persistence"]["enabled"] == "false";
         // The ids of Bitnami's pool of brokers start at 100.
         let default_id =
             if chart == Chart::Bitnami && roles == "broker" && !has_zookeeper { Some(100) } else { None };

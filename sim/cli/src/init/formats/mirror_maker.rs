@@ -38,7 +38,8 @@ pub fn read(description: &mut ClusterDescription, settings: &ConfigMap) -> Resul
             remedy: "put all flows into one",
         });
     }
-    let (clusters, mut used) = (&settings["clusters"], BTreeSet::from(["clusters".to_owned()]));
+    let clusters = &settings["clusters"];
+    let mut used = BTreeSet::from(["clusters".to_owned()]);
     for (from, to) in aliases(clusters).flat_map(|from| aliases(clusters).map(move |to| (from, to))) {
         let switch = format!("{from}->{to}.enabled");
         if from != to && settings.get(&switch).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
@@ -93,5 +94,5 @@ fn note_unused(description: &mut ClusterDescription, key: &str) {
 
 /// Removes the backslashes that escape a character, as in the pattern `orders\\.eu`.
 fn unescape(value: &str) -> String {
-    Vec::from_iter(value.split(r"\\").map(|part| part.replace('\\', ""))).join(r"\")
+    value.split(r"\\").map(|part| part.replace('\\', "")).collect::<Vec<_>>().join(r"\")
 }

@@ -15,7 +15,8 @@ use crate::language::LANGUAGE;
 
 /// Returns the line number, key and remainder of each property, with continued lines joined.
 fn lines(text: &str) -> Vec<(usize, String, String)> {
-    let (mut lines, mut all) = ((1..).zip(text.lines().map(str::trim_start)), Vec::new());
+    let mut lines = (1..).zip(text.lines().map(str::trim_start));
+    let mut all = Vec::new();
     while let Some((number, line)) = lines.find(|(_, line)| !line.is_empty() && !line.starts_with(['#', '!']))
     {
         let mut line = line.to_owned();
@@ -72,7 +73,7 @@ pub fn require_kafka_syntax(text: &str) -> Result<(), FileError> {
             remedy: "use --bootstrap, or keep only NAME=VALUE of each line",
         });
     }
-    let keys = Vec::from_iter(lines(text).into_iter().map(|(_, key, _)| key));
+    let keys: Vec<_> = lines(text).into_iter().map(|(_, key, _)| key).collect();
     let is_unread = |name: &&str| {
         !keys.iter().any(|key| key.starts_with(name))
             && keys.iter().any(|key| letters(key).contains(&letters(name)) && !key.starts_with("confluent."))
@@ -99,7 +100,8 @@ pub fn read(description: &mut ClusterDescription, file: &str, settings: ConfigMa
         });
     }
     let translated = from_librdkafka(&settings);
-    let (is_librdkafka, settings) = (translated.is_some(), translated.unwrap_or(settings));
+    let is_librdkafka = translated.is_some();
+    let settings = translated.unwrap_or(settings);
     let section = classify(file, &settings)?;
     if section == Section::Broker {
         return if description.hints.has_all_brokers {

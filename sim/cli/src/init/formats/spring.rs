@@ -175,9 +175,9 @@ fn active_properties(
     variables: &ConfigMap,
 ) -> Result<ConfigMap, FileError> {
     let relaxed = |document: &ConfigMap| {
-        ConfigMap::from_iter(document.iter().map(|(key, value)| (canonical(key), value.clone())))
+        document.iter().map(|(key, value)| (canonical(key), value.clone())).collect::<ConfigMap>()
     };
-    let documents = Vec::from_iter(documents.iter().map(relaxed));
+    let documents: Vec<_> = documents.iter().map(relaxed).collect();
     let condition =
         |document: &ConfigMap| document.get(ON_PROFILE).or(document.get("spring.profiles")).cloned();
     let base: ConfigMap = documents
@@ -193,7 +193,7 @@ fn active_properties(
         .or(variables.get("SPRING_PROFILES_ACTIVE").cloned());
     let chosen = chosen.or(list("active")).or(list("default")).unwrap_or("default".into());
     let groups = split_list(&chosen).filter_map(|name| list(&format!("group.{name}")));
-    let active = Vec::from_iter(groups.chain(list("include")).chain([chosen.clone()])).join(",");
+    let active = groups.chain(list("include")).chain([chosen.clone()]).collect::<Vec<_>>().join(",");
     let holds = |term: &str| {
         split_list(&active).any(|name| name == term.trim_matches(['!', ' '])) != term.contains('!')
     };
@@ -233,14 +233,15 @@ fn client_settings(
     section: Section,
 ) -> ConfigMap {
     let under = |prefix: &str| {
-        ConfigMap::from_iter(
-            kafka
-                .iter()
-                .filter_map(|(key, value)| Some((key.strip_prefix(prefix)?.to_owned(), value.clone()))),
-        )
+        kafka
+            .iter()
+            .filter_map(|(key, value)| Some((key.strip_prefix(prefix)?.to_owned(), value.clone())))
+            .collect::<ConfigMap>()
     };
-    let (client, other) = (section.name(), other_client(section));
-    let (mut settings, own) = (under("properties."), under(&format!("{client}.properties.")));
+    let client = section.name();
+    let other = other_client(section);
+    let mut settings = under("properties.");
+    let own = under(&format!("{client}.properties."));
     settings.retain(|name, _| !is_only_for(other, name));
     for (key, value) in under(&format!("{client}.")) {
         let path = format!("{client}.{key}");

@@ -89,18 +89,21 @@ fn key_format(schema: &Schema) -> Result<Option<String>, &'static str> {
         _ => Err("keys of other types than STRING, INT and BIGINT"),
     };
     let member = |column: &Column| Ok(format!("{}:{}", json!(column.name), field(column, "\"")?));
-    let format = match (schema.key_encoding, &schema.keys[..]) {
-        _ if schema.is_windowed => return Err("windowed keys"),
-        (_, []) => return Ok(None),
-        (encoding, all @ [_, _, ..]) if encoding.is_object() => {
-            format!("{{{}}}", all.iter().map(member).collect::<Result<Vec<_>, &str>>()?.join(","))
+    let format = if schema.is_windowed {
+        return Err("windowed keys");
+    } else {
+        match (schema.key_encoding, &schema.keys[..]) {
+            (_, []) => return Ok(None),
+            (encoding, all @ [_, _, ..]) if encoding.is_object() => {
+                format!("{{{}}}", all.iter().map(member).collect::<Result<Vec<_>, &str>>()?.join(","))
+            }
+            (Encoding::Delimited(delimiter), all) => all
+                .iter()
+                .map(|column| field(column, ""))
+                .collect::<Result<Vec<_>, _>>()?
+                .join(&delimiter.to_string()),
+            (_, [only, ..]) => field(only, "")?,
         }
-        (Encoding::Delimited(delimiter), all) => all
-            .iter()
-            .map(|column| field(column, ""))
-            .collect::<Result<Vec<_>, _>>()?
-            .join(&delimiter.to_string()),
-        (_, [only, ..]) => field(only, "")?,
     };
     Ok(Some(format).filter(|format| format != "k{n}"))
 }
@@ -111,7 +114,7 @@ fn values(kind: &Type) -> String {
         Type::Int | Type::Bigint => format!("{{ uniform = [0, {}] }}", KEYS - 1),
         Type::Timestamp => "{ record = \"timestamp\" }".to_owned(),
         Type::Boolean => "[true, false]".to_owned(),
-        _ => format!("[{}]", Vec::from_iter((0..SAMPLES).map(|digit| sample(kind, digit))).join(", ")),
+        _ => format!("[{}]", (0..SAMPLES).map(|digit| sample(kind, digit)).collect::<Vec<_>>().join(", ")),
     }
 }
 
@@ -128,7 +131,7 @@ fn sample(kind: &Type, digit: u32) -> String {
         Type::Struct(fields) => {
             let field =
                 |column: &Column| format!("{} = {}", toml_key(&column.name), sample(&column.kind, digit));
-            format!("{{ {} }}", Vec::from_iter(fields.iter().map(field)).join(", "))
+            format!("{{ {} }}", fields.iter().map(field).collect::<Vec<_>>().join(", "))
         }
         _ => digit.to_string(),
     }

@@ -45,8 +45,9 @@ pub fn read(description: &mut ClusterDescription, documents: &[Value]) -> Result
         description.skip("other resources", kind);
     }
     let of_kind =
-        |kind: &str| Vec::from_iter(own.iter().copied().filter(|resource| resource["kind"] == kind));
-    let (clusters, pools) = (of_kind("Kafka"), of_kind("KafkaNodePool"));
+        |kind: &str| own.iter().copied().filter(|resource| resource["kind"] == kind).collect::<Vec<_>>();
+    let clusters = of_kind("Kafka");
+    let pools = of_kind("KafkaNodePool");
     let is_foreign = |kafka: &Value, other: &Value| {
         other["kind"] != "Kafka"
             && other["metadata"]["labels"]
@@ -115,7 +116,7 @@ fn node_pool(spec: &Value, mut settings: ConfigMap) -> Result<Pool, FileError> {
     let roles = text(&spec["roles"]);
     if volumes.len() > 1 && roles != "controller" {
         let paths = (0..volumes.len()).map(|n| format!("/var/lib/kafka/data-{n}"));
-        settings.insert("log.dirs".into(), Vec::from_iter(paths).join(","));
+        settings.insert("log.dirs".into(), paths.into_iter().collect::<Vec<_>>().join(","));
     }
     settings.insert("process.roles".into(), roles);
     Ok(Pool {

@@ -27,7 +27,7 @@ pub fn configs(list: &str) -> ConfigMap {
             (None, None) => {}
         }
     }
-    ConfigMap::from_iter(configs)
+    configs.into_iter().collect()
 }
 
 /// Adds the topics, with their configs and replica assignments.
@@ -49,11 +49,12 @@ pub fn read(description: &mut ClusterDescription, text: &str) -> Result<(), File
             continue;
         }
         let ids = |label| {
-            Vec::from_iter(
-                split_list(field(record, label).unwrap_or_default()).filter_map(|id| id.parse::<i32>().ok()),
-            )
+            split_list(field(record, label).unwrap_or_default())
+                .filter_map(|id| id.parse::<i32>().ok())
+                .collect::<Vec<_>>()
         };
-        let (mut replicas, adding) = (ids("Replicas:"), ids("Adding Replicas:"));
+        let mut replicas = ids("Replicas:");
+        let adding = ids("Adding Replicas:");
         replicas.retain(|id| !adding.contains(id));
         if ids("Isr:").len() < replicas.len() {
             description

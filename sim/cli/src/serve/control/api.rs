@@ -120,7 +120,8 @@ impl Api {
         is_persistent: bool,
         arrivals: Sender<ExternalInput>,
     ) -> Api {
-        let (original, scenario) = (scenario.clone(), Mutex::new(scenario));
+        let original = scenario.clone();
+        let scenario = Mutex::new(scenario);
         Api {
             arrivals,
             reporter,
@@ -197,9 +198,10 @@ impl Api {
 
     /// Adds a fault. Unless it has a trigger, waits until it has been carried out.
     async fn inject(self: &Arc<Self>, name: &'static str, text: String) -> Result<Reply, Reply> {
-        let (api, (done, mut result)) = (self.clone(), unbounded_channel());
+        let api = self.clone();
+        let (done, mut result) = unbounded_channel();
         let added = self.call(move |session, control, responder| {
-            _ = responder.send(api.add_fault((name, &text), session, control, done));
+            _ = responder.send(api.add_fault(name, &text, session, control, done));
         });
         let id = added.await??;
         match tokio::time::timeout(FAULT_TIMEOUT, result.recv()).await {
@@ -218,7 +220,8 @@ impl Api {
     /// Returns the id of the added fault. `done` gets its result unless it has a trigger.
     fn add_fault(
         &self,
-        (name, text): (&str, &str),
+        name: &str,
+        text: &str,
         session: &mut Session,
         control: &mut dyn Control,
         done: Responder<FaultResult>,
@@ -253,23 +256,28 @@ impl Api {
         let held = self.call(move |session, control, responder| {
             session.await_condition(condition, timeout, control, move |holds| _ = responder.send(holds));
         });
-        match held.await? {
-            true => Ok(ok(&json!({}))),
-            false => Err(Reply::error(
+        if held.await? {
+            Ok(ok(&json!({})))
+        } else {
+            Err(Reply::error(
                 StatusCode::CONFLICT,
                 format!("`{}` did not hold within {} ms", request.condition, timeout.as_millis()),
-            )),
+            ))
         }
     }
 
     async fn processed(&self, request: ProcessedRequest) -> Result<Reply, Reply> {
         let group: Arc<str> = request.group.into();
-        let records = Vec::from_iter(request.records.into_iter().map(|record| {
-            (
-                TopicPartition::new(record.topic, record.partition),
-                record.offset.min(i64::MAX as u64 - 1) as i64,
-            )
-        }));
+        let records: Vec<_> = request
+            .records
+            .into_iter()
+            .map(|record| {
+                (
+                    TopicPartition::new(record.topic, record.partition),
+                    record.offset.min(i64::MAX as u64 - 1) as i64,
+                )
+            })
+            .collect();
         let unknown = self.call(move |session, control, responder| {
             let unknown = records.iter().map(|(name, _)| name).find(|name| !session.has_had_partition(name));
             if responder.send(unknown.cloned()).is_ok() && unknown.is_none() {

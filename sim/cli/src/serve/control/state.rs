@@ -10,7 +10,8 @@ use crate::run::Session;
 /// Returns the brokers, partitions, groups, open transactions and fired faults.
 pub(super) fn of(session: &mut Session, servers: &str) -> Value {
     let faults = json!(session.fired_faults());
-    let (plan, view) = (session.plan(), session.view());
+    let plan = session.plan();
+    let view = session.view();
     let brokers = plan.brokers().into_iter().filter_map(|host| {
         Some((plan.node_id(host)?.0.to_string(), json!({ "state": view.state(host).name() })))
     });
@@ -29,7 +30,7 @@ pub(super) fn of(session: &mut Session, servers: &str) -> Value {
 }
 
 fn partition(name: &TopicPartition, state: &PartitionSnapshot, view: &ClusterView) -> Value {
-    let ids = |nodes: &[NodeId]| Vec::from_iter(nodes.iter().map(|node| node.0));
+    let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<_>>();
     json!({
         "leader": state.leader.map(|node| node.0),
         "leader_epoch": state.leader_epoch,
@@ -43,7 +44,7 @@ fn partition(name: &TopicPartition, state: &PartitionSnapshot, view: &ClusterVie
 
 fn group(id: &str, state: &GroupState, view: &ClusterView) -> Value {
     let members = state.members.iter().map(|(member, (_, partitions))| {
-        (member.to_string(), Value::from_iter(partitions.iter().map(ToString::to_string)))
+        (member.to_string(), partitions.iter().map(ToString::to_string).collect::<Value>())
     });
     let partitions = state.partitions().into_iter().map(|name| {
         (

@@ -45,7 +45,7 @@ impl Case {
     /// Returns the scripted faults of all clusters, in the order of the file.
     pub fn faults(&self) -> Vec<&PlannedFault> {
         let indexed = self.clusters().flat_map(|cluster| cluster.indexes("fault").zip(&cluster.plan.faults));
-        BTreeMap::from_iter(indexed).into_values().collect()
+        indexed.into_iter().collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
     pub fn size(&self) -> Size {
@@ -83,19 +83,21 @@ impl Case {
 
     /// Returns the scenario file. `seeds` are the other seeds that reproduce the symptom.
     pub fn file(&self, name: &str, tags: &[&str], seeds: &[Seed]) -> String {
-        let tags = Vec::from_iter(tags.iter().map(ToString::to_string).chain(self.symptom.tags()));
+        let tags: Vec<_> = tags.iter().map(ToString::to_string).chain(self.symptom.tags()).collect();
         let mut about = format!("{}: {}.", self.symptom.check, self.symptom.summary());
         if !seeds.is_empty() {
             let seeds: Vec<String> = seeds.iter().map(Seed::to_string).collect();
             about += &format!(" Other seeds that show it: {}.", seeds.join(", "));
         }
-        let (name, about, seed) = (quoted(name), quoted(about), quoted(self.plan().seed));
+        let name = quoted(name);
+        let about = quoted(about);
+        let seed = quoted(self.plan().seed);
         // What the lint warns about is needed to reproduce the symptom.
         let allowed = warnings(&self.parsed);
         let allow = if allowed.is_empty() {
             String::new()
         } else {
-            format!("allow = {:?}\n", Vec::from_iter(allowed))
+            format!("allow = {:?}\n", allowed.into_iter().collect::<Vec<_>>())
         };
         format!(
             "format = 1\nname = {name}\nabout = {about}\ntags = {tags:?}\nseed = {seed}\n{allow}{}",

@@ -95,7 +95,8 @@ impl Shrinker {
                 break;
             }
         }
-        let (own, draft) = (self.best.plan().seed, self.best.draft.clone());
+        let own = self.best.plan().seed;
+        let draft = self.best.draft.clone();
         self.seeds = OTHER_SEEDS
             .map(Seed)
             .filter(|seed| *seed != own && self.reproduces_on(&draft, *seed, watcher))
@@ -126,8 +127,10 @@ impl Shrinker {
     }
 
     fn pass(&mut self, pass: &Pass, watcher: Watcher<'_>) {
+        if self.is_stopped {
+            return;
+        }
         match pass {
-            _ if self.is_stopped => {}
             Pass::Most(edits) => self.bisect(&edits(&self.best), watcher),
             Pass::First(choices) => {
                 let mut next = 0;

@@ -51,7 +51,8 @@ fn end_sooner(case: &Case, choice: usize) -> Option<Vec<Edit>> {
     let name = quoted(&phase.name);
     let written = parts(case, |part| part.path.starts_with("phase.") && part.path.ends_with(".name"));
     let path = written.iter().find(|part| part.value == name).map(|part| part.path.trim_end_matches(".name"));
-    let (start, end) = (phase.start.0, phase.end.unwrap_or(case.outcome.at).0);
+    let start = phase.start.0;
+    let end = phase.end.unwrap_or(case.outcome.at).0;
     let last_fault = case.firings().last().map_or(start, |firing| firing.fired_at_us);
     let ends = [last_fault, case.symptom.at().0, last_fault.midpoint(end)];
     let lengths = ends.map(|end| (end.saturating_sub(start) + 1).next_multiple_of(SECOND));

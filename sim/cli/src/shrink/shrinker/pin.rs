@@ -141,7 +141,8 @@ pub(super) fn chaos(case: &Case, choice: usize) -> Option<Vec<Edit>> {
             let (cluster, fault) = case.clusters().find_map(|cluster| {
                 Some((cluster, planned_fault(cluster.plan, firing).filter(|fault| fault.is_chaos)?))
             })?;
-            let (at, lasts) = (firing.fired_at_us, fault.hold_us?);
+            let at = firing.fired_at_us;
+            let lasts = fault.hold_us?;
             let (trigger, lasts) = match &fault.trigger {
                 PlannedTrigger::On { point, .. } if is_exact => {
                     let (_, point) = points_before(&[&point.point], firing, &outcome).pop()?;
@@ -174,7 +175,8 @@ fn planned_fault<'a>(plan: &'a Plan, firing: &Firing) -> Option<&'a PlannedFault
 pub(super) fn points_before(names: &[&str], firing: &Firing, outcome: &RunOutcome) -> Vec<(u64, Point)> {
     let outcome =
         outcome.clusters().find(|cluster| planned_fault(&cluster.plan, firing).is_some()).unwrap_or(outcome);
-    let (mut view, begin) = (ClusterView::new(&outcome.plan), clients_start_event(outcome));
+    let mut view = ClusterView::new(&outcome.plan);
+    let begin = clients_start_event(outcome);
     let mut points: Vec<(u64, Point)> = Vec::new();
     for event in outcome.trace.iter().flatten().take_while(|event| event.event < firing.event) {
         view.state.observe(event.host, &event.data);
@@ -199,7 +201,8 @@ fn pinned_action(plan: &Plan, fault: &PlannedFault, firing: &Firing) -> Option<F
         match shape {
             PartitionShape::Halves(Halves::Drawn { .. }) | PartitionShape::Bridge { .. } => {
                 let (left, right) = random_sides(plan, fault)?;
-                let (left, right) = (union_of(plan, left)?, union_of(plan, right)?);
+                let left = union_of(plan, left)?;
+                let right = union_of(plan, right)?;
                 *shape = PartitionShape::Halves(Halves::Given { one: left, other: right });
             }
             PartitionShape::Ring { ring: target } | PartitionShape::Isolate { isolate: target, .. } => {

@@ -20,7 +20,8 @@ fn compare(file: &Path, runs: usize) -> Confirmation {
     let (name, rest) = real.scenario.split_at(real.scenario.find(['@', ':']).unwrap());
     let own = file.with_file_name(format!("{}.toml", name.trim_start_matches("soak/")));
     let scenario = format!("{}{rest}", if own.exists() { own.to_str().unwrap() } else { name });
-    let (file, runs) = (file.to_str().unwrap(), runs.to_string());
+    let file = file.to_str().unwrap();
+    let runs = runs.to_string();
     let ended = execute(
         &root(),
         &["confirm", &scenario, "--recorded", file, "--runs", &runs, "--format=json", "-j1"],
@@ -40,8 +41,8 @@ struct Score {
 
 /// Returns the recorded runs of a folder.
 fn runs_in(folder: &str) -> Vec<PathBuf> {
-    let mut files =
-        Vec::from_iter(recorded().join(folder).read_dir().unwrap().map(|file| file.unwrap().path()));
+    let mut files: Vec<_> =
+        recorded().join(folder).read_dir().unwrap().map(|file| file.unwrap().path()).collect();
     files.retain(|file| file.extension().is_some_and(|extension| extension == "json"));
     files.sort();
     assert!(!files.is_empty(), "expected recorded runs in {folder}");
@@ -65,7 +66,8 @@ fn assert_verdicts_agree(folder: &str, step: usize) {
 
 /// Compares all runs of a folder. Fails if a verdict differs without an explanation.
 fn score(folder: &str) -> Score {
-    let (mut score, mut unexplained) = (Score::default(), Vec::new());
+    let mut score = Score::default();
+    let mut unexplained = Vec::new();
     for file in &runs_in(folder) {
         // Further simulations only widen the ranges.
         let mut result = compare(file, 1);
@@ -168,7 +170,7 @@ fn a_recorded_run_is_refused_after_its_scenario_has_changed() {
     for change in ["fault.0.at=20s", "producer.0.config.linger.ms=7"] {
         assert_has(&ends(&root(), &format!("{line} --set {change}"), 64).err, &["as it was then"]);
     }
-    let reworded = execute(&root(), &Vec::from_iter(line.split(' ').chain(["--set", "about='other'"])));
+    let reworded = execute(&root(), &line.split(' ').chain(["--set", "about='other'"]).collect::<Vec<_>>());
     assert_has(&reworded.out, &["1 real run, 1 simulated"]);
 }
 
@@ -291,7 +293,8 @@ fn no_process_outlives_the_command() {
         let alive = dir.path().join("alive");
         assert!(Command::new("mkfifo").arg(&alive).status().unwrap().success());
         let mut child = confirm.stderr(Stdio::null()).spawn().unwrap();
-        let (mut pipe, mut output) = (BufReader::new(std::fs::File::open(alive).unwrap()), String::new());
+        let mut pipe = BufReader::new(std::fs::File::open(alive).unwrap());
+        let mut output = String::new();
         pipe.read_line(&mut output).unwrap();
         Command::new("sh").args(["-c", &format!("kill -{signal} {}", child.id())]).status().unwrap();
         // The pipe is closed when the JVM ends.

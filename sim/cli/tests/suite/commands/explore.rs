@@ -37,7 +37,8 @@ fn results_do_not_depend_on_interruptions_or_workers() {
 
     let more = (done + 1).to_string();
     let on = |workers| kafkasim(dir.path(), &["explore", "tiny.toml", "--runs", &more, "-j", workers]);
-    let (resumed, fresh) = (on("1"), on("2"));
+    let resumed = on("1");
+    let fresh = on("2");
     assert!(resumed.err.contains(&format!("resuming after {done} runs")), "{resumed:?}");
     assert!(!fresh.err.contains("resuming"), "{fresh:?}");
     assert_eq!(resumed.out, fresh.out);

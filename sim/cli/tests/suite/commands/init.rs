@@ -20,7 +20,8 @@ const SECRET: &str = "not-a-real-password";
 
 /// Runs `init` on the files, asserts that no secret is revealed, and returns the scenario if one is written.
 fn init(files: &[(&str, &str)], options: &[&str]) -> (CommandOutput, Option<String>) {
-    let (dir, names) = (directory(files), Vec::from_iter(files.iter().map(|(name, _)| *name)));
+    let dir = directory(files);
+    let names: Vec<_> = files.iter().map(|(name, _)| *name).collect();
     let ended = kafkasim(dir.path(), &[&["init"], options, &["--from"], &names].concat());
     let result = (ended, std::fs::read_to_string(dir.path().join("my-cluster.toml")).ok());
     assert!(!format!("{result:?}").contains(SECRET), "{result:?}");
@@ -50,7 +51,7 @@ fn strimzi_configs_apply_to_controllers() {
         controller.config.min.insync.replicas=2 topic.0.name=payments topic.0.partitions=12
         topic.0.replication_factor=3 topic.0.config.cleanup.policy=compact";
     assert!(!assert_imports(&[("a", STRIMZI)], &[], expected).contains("NO EFFECT"));
-    let parts = Vec::from_iter(["a", "b", "c", "d"].into_iter().zip(STRIMZI.rsplit("---\n")));
+    let parts: Vec<_> = ["a", "b", "c", "d"].into_iter().zip(STRIMZI.rsplit("---\n")).collect();
     assert_imports(&parts, &[], expected);
 }
 

@@ -84,7 +84,8 @@ fn command_of<'a>(page: &str, line: &'a str) -> Option<&'a str> {
 /// Runs the selected commands of each page in order, in a new directory, and returns their number.
 fn follow_pages(pages: &[&str], is_selected: impl Fn(&str) -> bool) -> usize {
     let follow = |page: &str| {
-        let (text, shell) = (read(&root(), page), Shell::new());
+        let text = read(&root(), page);
+        let shell = Shell::new();
         let lines: Vec<&str> =
             text.lines().filter_map(|line| command_of(page, line)).filter(|line| is_selected(line)).collect();
         for line in &lines {
@@ -108,7 +109,8 @@ fn every_command_of_the_documentation_works() {
 
 #[test]
 fn a_built_in_scenario_gives_the_same_report_as_its_file() {
-    let (empty, out) = (directory(&[]), directory(&[]));
+    let empty = directory(&[]);
+    let out = directory(&[]);
     let run = ["run", "P01", "--until", "2s", "--format", "json", "--out", out.path().to_str().unwrap()];
     let built_in = kafkasim(empty.path(), &run);
     assert!(built_in.out.contains("\"path\": \"scenarios/recipes/P01-acks-one.toml\""), "{built_in:?}");

@@ -9,7 +9,7 @@ use crate::commands::serve::client::{SHORT_SESSIONS, Served, name};
 use crate::support::{CommandOutput, TINY, command, directory, kafkasim, read, root};
 
 fn run_line(dir: &Path, line: &str) -> CommandOutput {
-    kafkasim(dir, &Vec::from_iter(line.split(' ')))
+    kafkasim(dir, &line.split(' ').collect::<Vec<_>>())
 }
 
 /// Starts a cluster, waits for all brokers and the topic `orders`, and returns it with its address.
@@ -34,7 +34,7 @@ fn the_commands_of_the_real_clusters_guide_work() {
     for example in page.split("$ kafkasim ").skip(1) {
         let (line, shown) = example.split("```").next().unwrap().split_once('\n').unwrap();
         let ended: CommandOutput =
-            command(dir, &Vec::from_iter(line.split(' '))).env("PATH", &path).output().unwrap().into();
+            command(dir, &line.split(' ').collect::<Vec<_>>()).env("PATH", &path).output().unwrap().into();
         if line.contains("--on-fault") {
             // The fake `docker` kills no broker, which `drive` must detect.
             assert!(ended.code == Some(2) && ended.out.contains("had no effect"), "{ended:?}");
@@ -82,7 +82,8 @@ fn every_variant_of_init_gives_a_verdict_for_any_layout() {
         assert_eq!(ended.code, Some(0), "{}", ended.err);
         let scenario = read(dir.path(), "my-cluster.toml");
         assert!(expected.iter().all(|part| scenario.contains(part)), "{scenario}");
-        let questions = Vec::from_iter(ended.out.lines().filter_map(|line| line.strip_prefix("  kafkasim ")));
+        let questions: Vec<_> =
+            ended.out.lines().filter_map(|line| line.strip_prefix("  kafkasim ")).collect();
         assert_eq!(questions.len(), 5);
         for question in questions {
             let CommandOutput { out, err, .. } = run_line(dir.path(), question);

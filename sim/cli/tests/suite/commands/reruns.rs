@@ -30,7 +30,7 @@ fn each_effect_gets_a_remedy_with_any_number_of_workers_and_in_every_format() {
 #[test]
 fn a_change_beyond_the_limit_is_untested() {
     assert_eq!(
-        Vec::from_iter(rerun(&two_problems(), 1).changes.iter().map(|change| change.status)),
+        rerun(&two_problems(), 1).changes.iter().map(|change| change.status).collect::<Vec<_>>(),
         [Remedy, Untested]
     );
 }

@@ -29,7 +29,8 @@ fn a_client_produces_and_fetches_over_tcp_and_the_checks_pass() {
     assert!(offered.api_keys.len() > 20, "{offered:?}");
     let orders = name("orders");
     let known = topic(&mut stream, &orders);
-    let (host, port) = (known.brokers[0].host.as_str(), known.brokers[0].port);
+    let host = known.brokers[0].host.as_str();
+    let port = known.brokers[0].port;
     assert_eq!((host, port), ("127.0.0.1", i32::from(served.ports[0])), "the advertised address");
 
     write(&mut stream, &orders, b"hello");
@@ -42,7 +43,8 @@ fn a_client_produces_and_fetches_over_tcp_and_the_checks_pass() {
 
 #[test]
 fn requests_sent_before_a_client_disconnects_are_processed() {
-    let (served, orders) = (Served::start(&[]), name("orders"));
+    let served = Served::start(&[]);
+    let orders = name("orders");
     let mut leader = served.leader(&orders);
     for _ in 0..50 {
         write_and_disconnect(leader.peer_addr().unwrap().port(), &orders, b"bye");
@@ -64,7 +66,8 @@ fn retention_by_size_and_time_works_while_clients_produce() {
         let often = "broker.config.log.retention.check.interval.ms=10";
         let served =
             Served::start(&["--set", limit, "--set", often, "--set", "broker.config.log.segment.bytes=500"]);
-        let (mut stream, orders) = (served.connect(), name("orders"));
+        let mut stream = served.connect();
+        let orders = name("orders");
         topic(&mut stream, &orders);
         for _ in 0..100 {
             write(&mut stream, &orders, &[7; 100]);
@@ -90,7 +93,8 @@ fn broker_ids_can_start_at_any_number() {
             &["run", "quickstart", "--set", "cluster.first_broker_id=7", "--set", &fault],
         )
     };
-    let (known, unknown) = (run("broker(9)"), run("broker(0)"));
+    let known = run("broker(9)");
+    let unknown = run("broker(0)");
     assert_eq!(known.code, Some(0), "{}{}", known.out, known.err);
     assert!(unknown.err.contains("brokers are numbered from 7 to 9"), "{}", unknown.err);
 }

@@ -22,7 +22,8 @@ const SWEEP: &str = "sweep small.toml --set topic.t.partitions=1,2 --seeds 1..2"
 
 /// Returns the text of every file below `dir`, by relative path.
 fn files(dir: &Path) -> BTreeMap<PathBuf, String> {
-    let (mut pending, mut found) = (vec![dir.to_owned()], BTreeMap::new());
+    let mut pending = vec![dir.to_owned()];
+    let mut found = BTreeMap::new();
     while let Some(path) = pending.pop() {
         if path.is_dir() {
             pending.extend(path.read_dir().unwrap().map(|entry| entry.unwrap().path()));
@@ -38,7 +39,8 @@ fn files(dir: &Path) -> BTreeMap<PathBuf, String> {
 /// options that select the form of the result. Returns the output and the files of the last merge.
 #[track_caller]
 fn assert_merge_equals_one_machine(
-    (line, output): (&str, &str),
+    line: &str,
+    output: &str,
     counts: &[u32],
     code: i32,
 ) -> (CommandOutput, BTreeMap<PathBuf, String>) {
@@ -46,7 +48,8 @@ fn assert_merge_equals_one_machine(
     let expected = ends(unsharded.path(), &format!("{line} {output} -j 1"), code);
     fs::remove_file(unsharded.path().join("small.toml")).unwrap();
     let merge = |count: &u32| {
-        let (shards, merger) = (directory(&[("small.toml", SMALL)]), directory(&[]));
+        let shards = directory(&[("small.toml", SMALL)]);
+        let merger = directory(&[]);
         for n in (1..=*count).rev() {
             ends(shards.path(), &format!("{line} --shard {n}/{count} -j {} --out parts/{n}", n + 1), 0);
         }
@@ -62,17 +65,17 @@ fn assert_merge_equals_one_machine(
 #[test]
 fn a_merged_sweep_equals_that_of_one_machine() {
     // With five shards, one has no task.
-    let (_, files) = assert_merge_equals_one_machine((SWEEP, "--format csv --html a.html"), &[1, 2, 5], 0);
+    let (_, files) = assert_merge_equals_one_machine(SWEEP, "--format csv --html a.html", &[1, 2, 5], 0);
     assert_eq!(files.len(), 3, "{:?}", files.keys());
     let failing = "sweep small.toml@wider --set defects=[],[\"K01\"] --seeds 3..4";
-    assert_merge_equals_one_machine((failing, ""), &[3], 1);
+    assert_merge_equals_one_machine(failing, "", &[3], 1);
 }
 
 #[test]
 fn a_merged_certificate_equals_that_of_one_machine() {
     let line =
         "certify small.toml@wider:2 --set topic.t.config.retention.ms=60000 --only power --window 50ms";
-    let (_, files) = assert_merge_equals_one_machine((line, ""), &[3], 2);
+    let (_, files) = assert_merge_equals_one_machine(line, "", &[3], 2);
     assert!(files.keys().any(|path| path.ends_with("power-loss-of-all-machines-outage.toml")), "{files:?}");
 
     let written = &files[Path::new("kafkasim-out/certify/small@wider/certificate.json")];
@@ -82,14 +85,14 @@ fn a_merged_certificate_equals_that_of_one_machine() {
     }
     let dir = directory(&[("stronger.json", &reports::json::to_canonical_json(&stronger))]);
     let line = format!("{line} --expect {}", dir.path().join("stronger.json").display());
-    let (merged, _) = assert_merge_equals_one_machine((&line, "--format json"), &[2], 1);
+    let (merged, _) = assert_merge_equals_one_machine(&line, "--format json", &[2], 1);
     assert!(merged.err.contains("weaker than expected"), "{merged:?}");
 }
 
 #[test]
 #[ignore = "a campaign"]
 fn a_merged_soak_test_equals_that_of_one_machine() {
-    let (merged, _) = assert_merge_equals_one_machine(("explore --kind deployments --runs 4", ""), &[2], 0);
+    let (merged, _) = assert_merge_equals_one_machine("explore --kind deployments --runs 4", "", &[2], 0);
     assert!(merged.out.starts_with("HARM  4 runs") && merged.out.contains("(first: "), "{merged:?}");
 }
 
@@ -99,7 +102,7 @@ fn a_merged_search_ignores_surplus_seeds() {
     // The shards run two seeds, of which the first has more than 25 runs.
     let line = "explore small.toml --set cluster.brokers=2 --set cluster.controllers=1 \
                 --set topic.t.replication_factor=2 --runs 25";
-    let (_, files) = assert_merge_equals_one_machine((line, ""), &[2], 0);
+    let (_, files) = assert_merge_equals_one_machine(line, "", &[2], 0);
     let is_of_first_seed = |path: &PathBuf| path.file_name().unwrap().to_string_lossy().starts_with("1-");
     assert!(!files.is_empty() && files.keys().all(is_of_first_seed), "{:?}", files.keys());
 }
@@ -108,7 +111,7 @@ fn a_merged_search_ignores_surplus_seeds() {
 fn a_merged_search_runs_the_seeds_that_the_shards_lack() {
     // The defect ends most runs before their second step, so the two seeds of the shards have too few.
     let line = "explore small.toml:7 --set defects=[\"K01\"] --runs 25";
-    let (merged, _) = assert_merge_equals_one_machine((line, ""), &[2], 1);
+    let (merged, _) = assert_merge_equals_one_machine(line, "", &[2], 1);
     assert!(merged.err.contains("of 25 runs; running the rest here"), "{merged:?}");
 }
 
@@ -160,7 +163,8 @@ fn an_incomplete_merge_names_the_problem_and_writes_nothing() {
 #[test]
 fn a_shard_resumes_from_a_journal_that_ends_within_a_line() {
     let dir = directory(&[("small.toml", SMALL)]);
-    let (dir, line) = (dir.path(), format!("{SWEEP} --shard 1/1"));
+    let dir = dir.path();
+    let line = format!("{SWEEP} --shard 1/1");
     let path = "kafkasim-out/shard-1-of-1/journal.jsonl";
     ends(dir, &line, 0);
     let whole = read(dir, path);

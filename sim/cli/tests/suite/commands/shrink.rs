@@ -19,7 +19,8 @@ fn failed_run() -> TempDir {
 
 #[test]
 fn shrink_writes_a_reproducing_file_even_if_it_stops_early() {
-    let (dir, file) = (failed_run(), "kafkasim-out/shrunk/tiny.toml");
+    let dir = failed_run();
+    let file = "kafkasim-out/shrunk/tiny.toml";
     for (arguments, is_early) in [(&["shrink", REPORT, "--runs", "2"][..], true), (&["shrink", file], false)]
     {
         let ended = kafkasim(dir.path(), arguments);

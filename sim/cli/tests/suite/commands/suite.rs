@@ -21,7 +21,8 @@ fn keys(dir: &Path, out: &str) -> Vec<String> {
 
 /// Runs the binary and asserts its exit code. A suite reuses only the results of the same executable.
 fn ends(dir: &Path, line: &str, code: i32) -> CommandOutput {
-    let ended = CommandOutput::from(command(dir, &Vec::from_iter(line.split_whitespace())).output().unwrap());
+    let ended =
+        CommandOutput::from(command(dir, &line.split_whitespace().collect::<Vec<_>>()).output().unwrap());
     assert_eq!(ended.code, Some(code), "{line}: {ended:?}");
     ended
 }
@@ -187,7 +188,8 @@ fn ci_outputs_have_the_location_and_replay_command_of_each_failure() {
     for (name, line) in [("failing", line(&failing(), "[expect]")), ("idle", line(&idle, "when"))] {
         assert!(ended.out.contains(&format!("\n::error file=s/{name}.toml,line={line},")), "{ended:?}");
     }
-    let (junit, summary) = (read(dir, "junit.xml"), read(dir, "step.md"));
+    let junit = read(dir, "junit.xml");
+    let summary = read(dir, "step.md");
     let counts = ["<testcase ", "<failure message=\"FAIL: ", "<error message=\"INCONCLUSIVE: "];
     assert_eq!(counts.map(|start| junit.matches(start).count()), [3, 1, 1], "{junit}");
     assert!(

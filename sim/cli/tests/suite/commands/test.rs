@@ -38,7 +38,8 @@ fn the_clock_of_a_command_skips_the_time_in_which_it_sleeps() {
     let (folder, ended) =
         test(lines, &["--junit", "junit.xml"], "date +%s; sleep 60; date +%s", INCONCLUSIVE);
     let real_time = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
-    let times = Vec::from_iter(output_of("app-0", &folder).lines().map(|line| line.parse::<u64>().unwrap()));
+    let times: Vec<_> =
+        output_of("app-0", &folder).lines().map(|line| line.parse::<u64>().unwrap()).collect();
     assert!(times[1] - times[0] >= 60 && times[1] > real_time, "{times:?} at {real_time}");
     assert_has(
         &ended.out,
@@ -112,7 +113,8 @@ fn no_process_is_left_after_kafkasim_is_killed() {
         "exec >pipe; sleep 1000 & setsid sh -c 'echo started; sleep 1000'",
     ];
     let mut running = command(folder.path(), &arguments).spawn().unwrap();
-    let (mut output, mut text) = (BufReader::new(std::fs::File::open(&pipe).unwrap()), String::new());
+    let mut output = BufReader::new(std::fs::File::open(&pipe).unwrap());
+    let mut text = String::new();
     output.read_line(&mut text).unwrap();
     running.kill().and(running.wait()).unwrap();
     // The pipe ends only when the shell and its children have ended.
@@ -131,7 +133,7 @@ fn a_missing_program_is_an_error_without_a_report() {
 
 #[test]
 fn the_standard_scenario_has_a_producer_for_each_topic_that_the_command_only_reads() {
-    let names = |topics: &[&str]| Vec::from_iter(topics.iter().map(|topic| topic.to_string()));
+    let names = |topics: &[&str]| topics.iter().map(|topic| topic.to_string()).collect::<Vec<_>>();
     for (reads, writes, producers) in [(&["a", "b"][..], &["b", "c"][..], 1), (&[], &["c"], 0)] {
         for failures in [Failures::Standard, Failures::Short, Failures::None] {
             let standard = StandardScenario {

@@ -113,7 +113,7 @@ fn a_config_that_is_not_simulated_is_named_below_the_verdict() {
     assert!(read(dir.path(), "a.html").contains(notice));
     for command in ["suite . --html b.html", "sweep a.toml --set cluster.brokers=3 --html b.html"] {
         let line = format!("{command} --seeds 1..1 --format json");
-        let ended = kafkasim(dir.path(), &Vec::from_iter(line.split(' ')));
+        let ended = kafkasim(dir.path(), &line.split(' ').collect::<Vec<_>>());
         assert!(ended.out.contains("broker: num.network.threads"), "{ended:?}");
         assert!(read(dir.path(), "b.html").contains(r#""unmodelled":"num.network.threads (broker)."#));
     }

@@ -28,15 +28,15 @@ const OUTAGE: &str = "fault = [{ at = '5s', cluster = 'b', crash = 'broker(0)', 
 /// Runs a command on the two clusters with these keys, and returns its output with single spaces.
 fn output(keys: &str, command: &str) -> String {
     let files = directory(&[("a.toml", &[CLUSTERS, keys].concat())]);
-    let ended = kafkasim(files.path(), &Vec::from_iter(command.split(' ')));
+    let ended = kafkasim(files.path(), &command.split(' ').collect::<Vec<_>>());
     assert!(matches!(ended.code, Some(0 | 1)), "{ended:?}");
-    Vec::from_iter(ended.out.split_whitespace()).join(" ")
+    ended.out.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// Like [`output`], but returns a file that the command writes.
 fn written(keys: &str, command: &str, file: &str) -> String {
     let files = directory(&[("a.toml", &[CLUSTERS, keys].concat())]);
-    kafkasim(files.path(), &Vec::from_iter(command.split(' ')));
+    kafkasim(files.path(), &command.split(' ').collect::<Vec<_>>());
     read(files.path(), file)
 }
 
@@ -74,9 +74,11 @@ fn a_step_goes_to_the_nearest_event_of_any_cluster() {
     let mut replay = command(files.path(), &["replay", "a.toml", "--at", "4.999s", "--step"]);
     let ended =
         CommandOutput::from(replay.stdin(File::open(files.path().join("keys")).unwrap()).output().unwrap());
-    let states = Vec::from_iter(
-        ended.out.lines().filter_map(|line| line.strip_prefix("  broker-0.b")?.split_whitespace().next()),
-    );
+    let states: Vec<_> = ended
+        .out
+        .lines()
+        .filter_map(|line| line.strip_prefix("  broker-0.b")?.split_whitespace().next())
+        .collect();
     // Before the fault, at the fault, at the crash, and at the fault again.
     assert_eq!(states, ["running", "running", "down", "running"]);
 }

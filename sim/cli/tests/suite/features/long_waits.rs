@@ -28,7 +28,9 @@ fn history(run: &RunOutcome) -> impl Iterator<Item = (u64, &str, &HistoryEvent)>
 
 /// Describes each long wait of a record for any `acks=all` acknowledgement of its partition that no outage covers.
 fn missing_outages(run: &RunOutcome) -> Vec<String> {
-    let (mut sent, mut acked, mut missing) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+    let mut sent = BTreeMap::new();
+    let mut acked = BTreeMap::new();
+    let mut missing = Vec::new();
     for (at, _, data) in history(run) {
         match data {
             HistoryEvent::Sent { values, .. } => sent.extend(values.iter().map(|value| (value, at))),
@@ -68,7 +70,8 @@ fn false_stalls(run: &RunOutcome) -> Vec<String> {
         };
         for stall in group.stalls.iter().filter(|stall| stall.kind == StallKind::Processing) {
             // What an evicted member finishes is no progress of the group.
-            let (mut highest, mut evicted) = (0, BTreeSet::new());
+            let mut highest = 0;
+            let mut evicted = BTreeSet::new();
             let progress = history(run).find(|(at, name, data)| {
                 if evictions.contains(&(*at, *name)) {
                     evicted.insert(*name);
@@ -76,11 +79,14 @@ fn false_stalls(run: &RunOutcome) -> Vec<String> {
                 if matches!(data, HistoryEvent::GroupAssigned { .. }) {
                     evicted.remove(name);
                 }
-                let (partition, end) = match data {
-                    _ if evicted.contains(name) => return false,
-                    HistoryEvent::Processed { partition, offsets } => (partition, offsets.1),
-                    HistoryEvent::RecordProcessed { partition, offset } => (partition, offset + 1),
-                    _ => return false,
+                let (partition, end) = if evicted.contains(name) {
+                    return false;
+                } else {
+                    match data {
+                        HistoryEvent::Processed { partition, offsets } => (partition, offsets.1),
+                        HistoryEvent::RecordProcessed { partition, offset } => (partition, offset + 1),
+                        _ => return false,
+                    }
                 };
                 let is_new = end > highest && partition.to_string() == stall.partition && is_member(*name);
                 highest = if is_new { end } else { highest };
@@ -139,17 +145,19 @@ fn examine(kind: Kind, seed: u64) -> (Vec<String>, Vec<(String, bool)>) {
 #[ignore = "a campaign"]
 fn long_waits_agree_with_the_trace_and_nearly_all_have_a_reason() {
     let plans = [(Kind::Deployments, 1000), (Kind::Safe, 300)];
-    let plans =
-        Vec::from_iter(plans.into_iter().flat_map(|(kind, count)| (0..count).map(move |seed| (kind, seed))));
+    let plans: Vec<_> =
+        plans.into_iter().flat_map(|(kind, count)| (0..count).map(move |seed| (kind, seed))).collect();
     let results = suite::parallel_map(plans.len(), 2, &AtomicBool::new(false), |index| {
         examine(plans[index].0, plans[index].1)
     });
     let (wrong, waits): (Vec<_>, Vec<_>) = results.into_iter().flatten().unzip();
-    let (wrong, waits) = (wrong.concat(), waits.concat());
+    let wrong = wrong.concat();
+    let waits = waits.concat();
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
-    let unexplained =
-        Vec::from_iter(waits.iter().filter(|(_, is_explained)| !is_explained).map(|(wait, _)| &**wait));
-    let (count, list) = (waits.len(), unexplained.join("\n"));
+    let unexplained: Vec<_> =
+        waits.iter().filter(|(_, is_explained)| !is_explained).map(|(wait, _)| &**wait).collect();
+    let count = waits.len();
+    let list = unexplained.join("\n");
     assert!(count > plans.len() / 10, "expected a long wait in every tenth plan, got {count}");
     assert!(
         unexplained.len() * 50 <= count,

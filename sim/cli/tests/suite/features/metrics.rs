@@ -53,7 +53,8 @@ impl Situation {
 
     /// Returns the values of the series that have this label value, at a second after the first fault.
     fn values(&self, metric: Metric, label: &str, second: i64) -> Vec<f64> {
-        let (name, t_us) = (Naming::default().name(metric), (FAULT_AT + second) as u64 * 1_000_000);
+        let name = Naming::default().name(metric);
+        let t_us = (FAULT_AT + second) as u64 * 1_000_000;
         let own = self.0.series.iter().filter(|series| series.name == name);
         let own = own.filter(|series| label.is_empty() || series.labels.values().any(|value| value == label));
         own.filter_map(|series| series.value_at(t_us)).collect()
@@ -68,10 +69,11 @@ impl Situation {
 
     #[track_caller]
     fn has(&self, second: i64, expected: &[(Metric, i64)]) {
-        let seen = Vec::from_iter(expected.iter().map(|(metric, _)| (*metric, self.total(*metric, second))));
+        let seen: Vec<_> =
+            expected.iter().map(|(metric, _)| (*metric, self.total(*metric, second))).collect();
         assert_eq!(
             seen,
-            Vec::from_iter(expected.iter().map(|(metric, value)| (*metric, Some(*value)))),
+            expected.iter().map(|(metric, value)| (*metric, Some(*value))).collect::<Vec<_>>(),
             "at {second} s"
         );
     }

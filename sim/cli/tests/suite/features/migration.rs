@@ -20,9 +20,9 @@ fn scenario(faults: &str) -> String {
 /// Returns the names of the stages that a summary lists.
 fn stages(out: &str) -> String {
     let words = out.split_once("- migration: ").map_or("", |(_, rest)| rest).split_whitespace();
-    let words = Vec::from_iter(words);
+    let words: Vec<_> = words.into_iter().collect();
     let stages = words.chunks_exact(2).take_while(|pair| pair[1].starts_with(|c: char| c.is_ascii_digit()));
-    Vec::from_iter(stages.map(|pair| pair[0])).join(" ")
+    stages.map(|pair| pair[0]).collect::<Vec<_>>().join(" ")
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn the_shipped_hazards_name_their_outages() {
     for (name, outage) in cases {
         let ended = kafkasim(directory(&[]).path(), &["run", name]);
         assert_eq!(ended.code, Some(0), "{ended:?}");
-        assert_has(&Vec::from_iter(ended.out.split_whitespace()).join(" "), &[outage]);
+        assert_has(&ended.out.split_whitespace().collect::<Vec<_>>().join(" "), &[outage]);
     }
 }
 
@@ -81,7 +81,7 @@ fn a_partition_whose_elections_a_rollback_blocks_may_stay_without_its_leader() {
     let dir = directory(&[]);
     let ended = kafkasim(dir.path(), &["run", "migration/high-quorum-epoch@leader-lost"]);
     assert_eq!(ended.code, Some(0), "{ended:?}");
-    let out = Vec::from_iter(ended.out.split_whitespace()).join(" ");
+    let out = ended.out.split_whitespace().collect::<Vec<_>>().join(" ");
     assert_has(&out, &["left unavailable no leader or ISR change (the rollback left"]);
 }
 

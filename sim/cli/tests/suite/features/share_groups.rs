@@ -15,7 +15,7 @@ fn with_group(more: &str) -> String {
 
 /// Runs a command in an empty directory, and returns its output on one line.
 fn output(arguments: &[&str]) -> String {
-    Vec::from_iter(kafkasim(directory(&[]).path(), arguments).out.split_whitespace()).join(" ")
+    kafkasim(directory(&[]).path(), arguments).out.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[test]

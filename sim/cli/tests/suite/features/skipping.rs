@@ -131,7 +131,8 @@ fn loaded(fault: &str) -> String {
 fn batched(text: &str) -> (Vec<Range<u64>>, i64) {
     let plan = Plan::build(&LANGUAGE.parse("a.toml", text).unwrap(), Seed(1)).unwrap();
     let options = RunOptions { trace_until: Some(u64::MAX), ..RunOptions::default() };
-    let (mut periods, mut largest) = (Vec::<Range<u64>>::new(), 0);
+    let mut periods = Vec::<Range<u64>>::new();
+    let mut largest = 0;
     for event in simulate(&plan, &RunSetup::kafka(), options).trace.unwrap() {
         let second = event.at.0 / 1_000_000;
         match event.data {
@@ -160,7 +161,8 @@ fn batching_steady_load_changes_no_count_lag_or_latency() {
     );
     assert!(with.run.fingerprint.events * 2 < without.run.fingerprint.events);
     let answers = |report: &Report| {
-        let (group, latency) = (&report.clients.groups["g"], report.clients.ack_latency_us.unwrap());
+        let group = &report.clients.groups["g"];
+        let latency = report.clients.ack_latency_us.unwrap();
         (report.verdict, report.clients.acked, group.duplicates, group.max_lag.records, latency.p50 / 2_000)
     };
     assert_eq!(answers(&with), answers(&without));

@@ -11,7 +11,8 @@ fn stall_seconds(out: &str) -> u64 {
 /// Asserts that the summary of `text` has these parts, and that the stall of `changed` is less than half as long.
 #[track_caller]
 fn assert_shortened(text: &str, parts: &[&str], changed: &str) {
-    let (before, after) = (run(text, 0), run(changed, 0));
+    let before = run(text, 0);
+    let after = run(changed, 0);
     assert_has(&before, parts);
     assert!(stall_seconds(&after) * 2 < stall_seconds(&before), "{before}\n{after}");
 }

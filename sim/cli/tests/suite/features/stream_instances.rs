@@ -40,10 +40,11 @@ fn a_crash_stops_all_threads_and_a_standby_is_in_another_instance() {
         .replace("partitions = 2", "partitions = 4")
         .replace("[stream.config]", "[stream.config]\nnum.standby.replicas = 1");
     let report = report(&(text + &fault("at = '20s'\ncrash = 'client(revenue-0)'")));
-    let moved = Vec::from_iter(
-        migrations(&report).iter().filter(|migration| migration["t_us"].as_u64() < Some(40_000_000)),
-    );
-    let mut from = Vec::from_iter(moved.iter().map(|migration| migration["from"].as_str().unwrap()));
+    let moved: Vec<_> = migrations(&report)
+        .iter()
+        .filter(|migration| migration["t_us"].as_u64() < Some(40_000_000))
+        .collect();
+    let mut from: Vec<_> = moved.iter().map(|migration| migration["from"].as_str().unwrap()).collect();
     from.sort_unstable();
     assert_eq!(from, ["revenue-0", "revenue-0-StreamThread-2"]);
     assert!(moved.iter().all(|migration| migration["restored_records"] == 0), "{moved:?}");
@@ -63,7 +64,8 @@ fn threads_share_the_processing_time() {
 
 #[test]
 fn invalid_global_tables_and_pull_queries_are_refused_with_a_reason() {
-    let (global, pull) = (shipped("global-table"), shipped("pull-queries-in-failover"));
+    let global = shipped("global-table");
+    let pull = shipped("pull-queries-in-failover");
     for (text, expected) in [
         (global.replace("[\"products\"]", "['orders']"), "the script has no table named orders"),
         (

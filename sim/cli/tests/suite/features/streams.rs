@@ -73,7 +73,8 @@ fn a_line_has_a_window_and_a_position_and_a_registry_format_has_a_note() {
 
 #[test]
 fn a_standby_shortens_restoration_and_tasks_move_back() {
-    let (dir, file) = (directory(&[]), root().join("scenarios/streams/rolling-deployment.toml"));
+    let dir = directory(&[]);
+    let file = root().join("scenarios/streams/rolling-deployment.toml");
     let most_restored = |standbys: u32| {
         let set = format!("--set=stream.revenue.config.num.standby.replicas={standbys}");
         let ended = kafkasim(dir.path(), &["run", file.to_str().unwrap(), &set, "--format=json"]);

@@ -39,7 +39,7 @@ fn a_cluster_that_cannot_tier_is_refused_with_the_setting() {
 #[test]
 fn the_guide_works() {
     let (_, all) = follow("docs/guides/tiered-storage.md");
-    let line = |n: usize| Vec::from_iter(all[n].out.split_whitespace()).join(" ");
+    let line = |n: usize| all[n].out.split_whitespace().collect::<Vec<_>>().join(" ");
     assert_has(&line(0), &["beyond local retention", "consumer c-0 made no progress"]);
     assert_has(&line(1), &["a known defect of Kafka 4.4.0"]);
 }

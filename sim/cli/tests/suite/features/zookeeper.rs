@@ -4,7 +4,7 @@ use crate::support::{assert_has, directory, ends, kafkasim};
 
 /// Returns a scenario in ZooKeeper mode in which broker 0 leads the partition. The first fault is at 8 s.
 fn twin(brokers: u32, fault: &str) -> String {
-    let replicas = Vec::from_iter(0..brokers);
+    let replicas: Vec<_> = (0..brokers).collect();
     format!(
         "format = 1
          name = 'a'
@@ -40,7 +40,7 @@ fn rare_races_of_the_chaos_scenarios_are_explained() {
         let ended =
             kafkasim(directory(&[]).path(), &["run", name, "--seed", seed, "--set", "timing=regular", "-v"]);
         assert_eq!(ended.code, Some(0), "{ended:?}");
-        assert_has(&Vec::from_iter(ended.out.split_whitespace()).join(" "), &[message]);
+        assert_has(&ended.out.split_whitespace().collect::<Vec<_>>().join(" "), &[message]);
     }
 }
 

@@ -60,7 +60,9 @@ fn word(text: &str) -> String {
 
 /// Returns the first path segment of each item in a `{...}` group whose opening brace has been removed.
 fn heads_of_group(group: &str) -> Vec<String> {
-    let (mut depth, mut heads, mut is_head) = (0, Vec::new(), true);
+    let mut depth = 0;
+    let mut heads = Vec::new();
+    let mut is_head = true;
     for (at, c) in group.char_indices() {
         match c {
             '{' => depth += 1,

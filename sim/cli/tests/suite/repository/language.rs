@@ -61,7 +61,8 @@ fn root() -> PathBuf {
 
 /// Returns every scanned file with one of these extensions, with its text.
 fn files(extensions: &[&str]) -> Vec<(PathBuf, String)> {
-    let (mut pending, mut found) = (Vec::from_iter(SCANNED.iter().map(|path| root().join(path))), Vec::new());
+    let mut pending: Vec<_> = SCANNED.iter().map(|path| root().join(path)).collect();
+    let mut found = Vec::new();
     while let Some(path) = pending.pop() {
         if path.is_dir() {
             pending.extend(path.read_dir().unwrap().map(|entry| entry.unwrap().path()));
@@ -123,7 +124,7 @@ fn code_output_and_documentation_use_no_rejected_word() {
 
 #[test]
 fn rejected_words_are_found_in_identifiers_but_not_inside_other_words() {
-    let words = |line| Vec::from_iter(rejected(line).into_iter().map(|(word, _)| *word));
+    let words = |line| rejected(line).into_iter().map(|(word, _)| *word).collect::<Vec<_>>();
     assert_eq!(words("struct KafkaJudge { my_dice: Deeds } // Nobody"), ["judge", "dice", "deed", "nobody"]);
     assert!(words("indices recommend indeed").is_empty());
 }
@@ -149,7 +150,8 @@ fn resolves(page: &Path, link: &str) -> bool {
 
 #[test]
 fn every_link_of_the_documentation_resolves() {
-    let (mut count, mut broken) = (0, Vec::new());
+    let mut count = 0;
+    let mut broken = Vec::new();
     for (page, text) in files(&["md"]) {
         let links = text.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
         for link in links.filter(|link| !link.contains("://")) {

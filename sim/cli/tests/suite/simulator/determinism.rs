@@ -122,7 +122,9 @@ impl ProgramFactory for NondeterministicFactory {
 impl Program for NondeterministicProgram {
     fn boot(&self, boot: Boot<'_>) -> Result<Box<dyn Machine>, StartError> {
         let inner = self.inner.boot(boot)?;
-        let (at, number, to) = (Some(self.at), self.number, self.to.clone());
+        let at = Some(self.at);
+        let number = self.number;
+        let to = self.to.clone();
         Ok(Box::new(NondeterministicMachine { inner, at, number, to }))
     }
 }

@@ -73,7 +73,8 @@ fn failures(parsed: &Parsed, want: Verdict, extra: impl Fn(&RunOutcome) -> bool 
         if is_right && extra(outcome) && contradictions.is_empty() {
             return None;
         }
-        let (word, reasons) = (got.outcome, &got.reasons);
+        let word = got.outcome;
+        let reasons = &got.reasons;
         Some(format!("{}: {} {word:?} {reasons:?} {contradictions:?}", outcome.key(), got.verdict))
     };
     let planned_runs = planned_runs(parsed, CAMPAIGN);
@@ -148,15 +149,21 @@ fn every_zookeeper_twin_fails_its_check_unless_it_is_listed() {
         let is_own = |id: &&str| file.starts_with(&format!("museum/{id}-"));
         let listed = UNCAUGHT_TWINS.iter().find(|(_, ids)| ids.iter().any(is_own)).map(|(twin, _)| *twin);
         let is_caught_as_expected = outcome.plan.expect.check.as_deref().is_some_and(is_caught);
-        let seen = match listed {
-            _ if is_caught_as_expected => None,
-            Some(Twin::CaughtBy(check)) if is_caught(check) => listed,
-            _ if run(&[("defects", "[]")])
-                .is_some_and(|control| control.fingerprint == outcome.fingerprint) =>
-            {
-                Some(Twin::NoEffect)
+        let seen = if is_caught_as_expected {
+            None
+        } else {
+            match listed {
+                Some(Twin::CaughtBy(check)) if is_caught(check) => listed,
+                _ => {
+                    if run(&[("defects", "[]")])
+                        .is_some_and(|control| control.fingerprint == outcome.fingerprint)
+                    {
+                        Some(Twin::NoEffect)
+                    } else {
+                        Some(Twin::Harmless)
+                    }
+                }
             }
-            _ => Some(Twin::Harmless),
         };
         if seen != listed {
             wrong.push(format!("{file}: expected {listed:?}, got {seen:?}"));
@@ -201,7 +208,8 @@ fn controls_pass() {
 fn every_recipe_shows_what_it_permits_on_every_seed() {
     let mut wrong = Vec::new();
     for file in rotated(files("recipes/")) {
-        let (recipe, safe) = (scenario(&file, &Overrides::default()), variant(&file, "safe"));
+        let recipe = scenario(&file, &Overrides::default());
+        let safe = variant(&file, "safe");
         let expect = &recipe.scenario.expect;
         match expect.verdict {
             // No guarantee applied, so the amount lost is stated as a separate goal.
@@ -211,7 +219,8 @@ fn every_recipe_shows_what_it_permits_on_every_seed() {
                 wrong.extend(failures(&safe, Verdict::Pass, |_| true));
             }
             ExpectedVerdict::Harm => {
-                let (check, counts) = (expected(&recipe), &expect.count);
+                let check = expected(&recipe);
+                let counts = &expect.count;
                 assert!(!counts.is_empty(), "{file} does not say how much it loses");
                 let is_exact = |outcome: &RunOutcome| {
                     let found = outcome.check_results.findings.iter().find(|finding| finding.check == check);
@@ -230,7 +239,8 @@ fn every_recipe_shows_what_it_permits_on_every_seed() {
                 let is = |result| {
                     move |outcome: &RunOutcome, check: &str| result_of(outcome, check) == Some(result)
                 };
-                let (is_out, is_kept) = (is(CheckResult::Violated), is(CheckResult::Held));
+                let is_out = is(CheckResult::Violated);
+                let is_kept = is(CheckResult::Held);
                 wrong.extend(failures(&recipe, Verdict::Violation, |outcome| is_out(outcome, &check)));
                 wrong.extend(failures(&safe, Verdict::Pass, |outcome| is_kept(outcome, &check)));
             }

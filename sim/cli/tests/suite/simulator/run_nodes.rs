@@ -132,7 +132,8 @@ fn a_run_stopped_early_is_a_prefix_of_the_full_run() {
     let part = run(&plan(3), RunOptions { until, trace_until: Some(u64::MAX), ..RunOptions::default() });
     assert_eq!(part.conclusion.verdict, Verdict::Inconclusive);
     assert!(part.events < whole.events);
-    let (whole, part) = (whole.trace.unwrap(), part.trace.unwrap());
+    let whole = whole.trace.unwrap();
+    let part = part.trace.unwrap();
     let common = part.iter().take_while(|event| event.at < Instant(7_000_000)).count();
     assert!(common > 0);
     assert_eq!(part[..common], whole[..common]);

@@ -124,10 +124,13 @@ fn with_one_fault(fault: &str) -> Plan {
     };
     let needs_zookeeper =
         ["expire_session", "migrate", "znode"].contains(&action) || action.ends_with("_zookeeper");
-    let quorum = match action {
-        _ if needs_zookeeper => "coordination = \"zookeeper\"",
-        "upgrade" => "release = \"4.3\"",
-        _ => "observers = 1",
+    let quorum = if needs_zookeeper {
+        "coordination = \"zookeeper\""
+    } else {
+        match action {
+            "upgrade" => "release = \"4.3\"",
+            _ => "observers = 1",
+        }
     };
     let text = format!(
         r#"

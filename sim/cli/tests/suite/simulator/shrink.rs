@@ -79,9 +79,10 @@ fn shrunk(parsed: &Parsed, outcome: &RunOutcome, runs: u64) -> Shrinker {
 /// Shrinks to completion and returns the file. Asserts that it is no larger, fails on every seed that it
 /// names, and does not change when shrunk again.
 fn shrinks_well(parsed: &Parsed, outcome: &RunOutcome) -> String {
-    let (small, symptom) =
-        (shrunk(parsed, outcome, u64::MAX), Symptom::main(&parsed.scenario, outcome).unwrap());
-    let (text, file) = (small.file(), parse(&small.file()));
+    let small = shrunk(parsed, outcome, u64::MAX);
+    let symptom = Symptom::main(&parsed.scenario, outcome).unwrap();
+    let text = small.file();
+    let file = parse(&small.file());
     assert!(small.is_done && small.size() <= small.original, "{text}");
     let own = run(&file, file.scenario.seed.unwrap());
     assert_eq!((own.conclusion.exit_code, own.events), (1, small.size().events), "{text}");

@@ -35,7 +35,8 @@ fn assert_none(count: usize, problem: impl Fn(usize, &RunSetup<'_>) -> Option<St
 
 /// Returns the verdict, and the number of records of each permitted anomaly.
 fn results(plan: &Plan, stage: &RunSetup<'_>) -> (Verdict, BTreeMap<String, u64>) {
-    let (outcome, mut records) = (simulate(plan, stage, RunOptions::default()), BTreeMap::new());
+    let outcome = simulate(plan, stage, RunOptions::default());
+    let mut records = BTreeMap::new();
     for (_, loss) in outcome.losses() {
         *records.entry(format!("{} in {}", loss.anomaly, loss.partition)).or_default() += loss.records;
     }
@@ -43,12 +44,13 @@ fn results(plan: &Plan, stage: &RunSetup<'_>) -> (Verdict, BTreeMap<String, u64>
 }
 
 fn assert_same_results(seeds: impl Iterator<Item = u64>) {
-    let seeds = Vec::from_iter(seeds);
+    let seeds: Vec<_> = seeds.into_iter().collect();
     assert_none(seeds.len(), |index, stage| {
         let seed = seeds[index];
         let parsed = LANGUAGE.parse("plan.toml", &file(Kind::Any, seed)).expect("soak writes valid files");
         let plan = Plan::build(&parsed, Seed(seed)).expect("soak writes valid plans");
-        let (found, expected) = (results(&plan, stage), results(&plan, &RunSetup::kafka()));
+        let found = results(&plan, stage);
+        let expected = results(&plan, &RunSetup::kafka());
         if found == expected && found.0 != Verdict::Violation {
             return None;
         }
@@ -95,7 +97,7 @@ fn summaries_change_no_result_in_many_plans() {
 #[test]
 #[ignore = "a campaign"]
 fn summaries_hide_no_museum_bug() {
-    let defects = Vec::from_iter(rotated(broker::defects::Defect::ALL));
+    let defects: Vec<_> = rotated(broker::defects::Defect::ALL).collect();
     assert_none(defects.len(), |index, stage| {
         let name = format!("museum/{}-{}.toml", defects[index].id(), defects[index].name());
         let planned_runs = planned_runs(&scenario(&name, &Overrides::default()), 1..=3);

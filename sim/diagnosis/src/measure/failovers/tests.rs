@@ -224,7 +224,10 @@ fn isr_changes_have_a_reason() {
     trace.node(0, propose(&[0, 1, 2])).elect(Some(0), 0, &[0, 1, 2]);
     trace.elect(Some(1), 1, &[1, 2]).node(1, propose(&[0, 1, 2])).elect(Some(1), 1, &[0, 1, 2]);
     trace.commit_metadata(MetadataEvent::BrokerShuttingDown { broker: NodeId(2) }).elect(Some(1), 1, &[0, 1]);
-    trace.register_partition(|state| (state.replicas, state.isr) = (nodes(&[0, 1]), nodes(&[1])));
+    trace.register_partition(|state| {
+        state.replicas = nodes(&[0, 1]);
+        state.isr = nodes(&[1]);
+    });
     let changes = diagnosed(&trace).0.isr_changes;
     let reasons: Vec<&str> = changes.iter().map(|change| change.reason.as_str()).collect();
     let wanted = [

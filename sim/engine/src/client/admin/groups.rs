@@ -83,7 +83,7 @@ impl GroupCall {
         let known = |(partition, offset): &(TopicPartition, Offset)| PartitionReset {
             partition: partition.clone(),
             committed: None,
-            listed: VecMap::from_iter([(EARLIEST, *offset)]),
+            listed: [(EARLIEST, *offset)].into_iter().collect(),
         };
         let action = GroupAction::Reset { partitions: None, to: ResetTo::Earliest };
         GroupCall {
@@ -110,7 +110,8 @@ impl GroupCall {
 
     /// Builds the next request, and returns it with the node that it must go to.
     pub fn request(&self, timeout_ms: i32) -> (Request, Destination) {
-        let (targets, id) = (self.targets(), StrBytes::from_string(self.group.to_string()));
+        let targets = self.targets();
+        let id = StrBytes::from_string(self.group.to_string());
         if let (Some(Err((index, timestamp))), Some(partitions)) = (&targets, &self.partitions) {
             let partition = &partitions[*index].partition;
             return (list_offsets(partition, *timestamp, timeout_ms), Destination::Leader(partition.clone()));
@@ -142,8 +143,13 @@ impl GroupCall {
             ErrorCode::UnknownTopicOrPartition if matches!(response, Response::OffsetCommit(_)) => {
                 StepOutcome::Rejected(error, None)
             }
-            _ if error.is_retriable() || error == ErrorCode::RebalanceInProgress => StepOutcome::Retry,
-            _ => StepOutcome::Rejected(error, None),
+            _ => {
+                if error.is_retriable() || error == ErrorCode::RebalanceInProgress {
+                    StepOutcome::Retry
+                } else {
+                    StepOutcome::Rejected(error, None)
+                }
+            }
         })
     }
 

@@ -229,7 +229,8 @@ impl Operator {
         if let (Some(node), Some(work)) = (node, &mut self.work) {
             work.is_in_flight = true;
             if let (Request::OffsetCommit(_), Some((group, offsets))) = (&request, work.reset_offsets()) {
-                let (fault, n) = (work.task.fault.clone(), work.task.n);
+                let fault = work.task.fault.clone();
+                let n = work.task.n;
                 out.history.push(HistoryEvent::ResetRequested { fault, n, group, offsets });
             }
             self.cluster.send(node, request, (), now, out);
@@ -315,7 +316,9 @@ impl Operator {
                 }
                 work.group_call = None;
                 work.step += 1;
-                (work.is_retry, work.failures, work.retry_at) = (false, 0, now);
+                work.is_retry = false;
+                work.failures = 0;
+                work.retry_at = now;
                 work.missing_since = None;
                 if work.step == work.task.steps.len() {
                     self.finish_task(None, now, out);
@@ -501,7 +504,9 @@ mod tests {
 
     /// Returns a task that reassigns partition 0 to replicas 2 and 1.
     fn reassignment() -> Input {
-        let (topic, partitions, replicas) = (TOPIC.to_owned(), vec![0], vec![2, 1]);
+        let topic = TOPIC.to_owned();
+        let partitions = vec![0];
+        let replicas = vec![2, 1];
         let reassign = AdminStep::Reassign {
             topic: topic.clone(),
             partitions: partitions.clone(),

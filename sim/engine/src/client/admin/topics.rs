@@ -240,7 +240,8 @@ impl Admin {
         match result.map(|response| call.handle_response(&response, false)) {
             Ok(StepOutcome::Continue) => {}
             Ok(StepOutcome::Done) => {
-                let (group, offsets) = (call.group.clone(), call.offsets().unwrap_or_default());
+                let group = call.group.clone();
+                let offsets = call.offsets().unwrap_or_default();
                 out.history.push(HistoryEvent::OffsetsCommitted { group, offsets });
                 self.commits.pop();
             }
@@ -345,7 +346,7 @@ mod tests {
             name: topic(),
             partitions: 1,
             replication_factor: 1,
-            assignments: VecMap::from_iter([(0, vec![NodeId(2), NodeId(1)])]),
+            assignments: [(0, vec![NodeId(2), NodeId(1)])].into_iter().collect(),
             configs: BTreeMap::from([("min.insync.replicas".to_string(), "2".to_string())]),
         };
         let admin = Admin::new(AdminConfig::default(), "admin", &bootstrap(), 3, vec![wanted], 3);
@@ -389,7 +390,7 @@ mod tests {
             cluster.advance_ms(10);
             let received = cluster.next();
             let Request::CreateTopics(request) = &received.request else { panic!("{:?}", received.request) };
-            assert_eq!(Vec::from_iter(request.topics.iter().map(|topic| topic.name.as_str())), expected);
+            assert_eq!(request.topics.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>(), expected);
             let created =
                 |topic: &CreatableTopic| CreatableTopicResult::default().with_name(topic.name.clone());
             let response =

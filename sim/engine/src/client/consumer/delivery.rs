@@ -34,8 +34,9 @@ pub struct Polled {
 fn add(polled: &mut Vec<Polled>, more: Polled) {
     match polled.iter_mut().find(|earlier| earlier.partition == more.partition) {
         Some(earlier) => {
-            (earlier.next, earlier.leader_epoch, earlier.count) =
-                (more.next, more.leader_epoch, earlier.count + more.count);
+            earlier.next = more.next;
+            earlier.leader_epoch = more.leader_epoch;
+            earlier.count += more.count;
             earlier.later_batches.push(more.batches);
         }
         None => polled.push(more),
@@ -57,7 +58,8 @@ impl Consumer {
 
     /// Delivers at most `limit` fetched records, taking partitions in the order in which they were fetched.
     pub fn poll(&mut self, limit: usize, now: Instant, out: &mut Outputs) -> Vec<Polled> {
-        let (mut polled, mut left) = (Vec::new(), limit);
+        let mut polled = Vec::new();
+        let mut left = limit;
         let mut paused = Vec::new();
         while left > 0
             && let Some(number) = self.fetched.front().copied()

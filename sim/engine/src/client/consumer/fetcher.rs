@@ -219,7 +219,8 @@ impl Consumer {
         let mut by_leader: VecMap<NodeId, Vec<i32>> = VecMap::new();
         for number in std::mem::take(&mut self.changed) {
             let Some(position) = self.positions.get(&number) else { continue };
-            let (is_due, stage) = (position.is_due(now), position.stage);
+            let is_due = position.is_due(now);
+            let stage = position.stage;
             let is_fetched = is_due && stage == Stage::Fetch && !position.is_paused;
             let leader = self.cluster.metadata().leader(&self.topic_partition(number)).map(|(node, _)| node);
             let source = if is_fetched { leader } else { None };
@@ -266,7 +267,8 @@ impl Consumer {
             // As in the Java consumer, positions are kept whether or not they are in range in the re-created
             // topic (KAFKA-12257), and fetched records are still delivered. Only the end offsets are reset.
             for position in self.positions.values_mut() {
-                (position.caught_up_at, position.end) = (None, -1);
+                position.caught_up_at = None;
+                position.end = -1;
             }
         }
         // Iterate over the assignment: a member of a large group reads only a few of the partitions.
@@ -325,13 +327,18 @@ impl Consumer {
         if requested.is_empty() {
             return;
         }
-        let timestamp = |asked: &RequestedPosition| match self.config.auto_offset_reset {
-            _ if self.keeps_position(asked.partition) => EARLIEST,
-            OffsetReset::ByDuration(age) if !self.positions[&asked.partition].is_all_too_old => {
-                (now.as_unix_ms() - age.as_millis() as i64).max(0)
+        let timestamp = |asked: &RequestedPosition| {
+            if self.keeps_position(asked.partition) {
+                EARLIEST
+            } else {
+                match self.config.auto_offset_reset {
+                    OffsetReset::ByDuration(age) if !self.positions[&asked.partition].is_all_too_old => {
+                        (now.as_unix_ms() - age.as_millis() as i64).max(0)
+                    }
+                    OffsetReset::ByDuration(_) | OffsetReset::Latest => LATEST,
+                    OffsetReset::Earliest | OffsetReset::None => EARLIEST,
+                }
             }
-            OffsetReset::ByDuration(_) | OffsetReset::Latest => LATEST,
-            OffsetReset::Earliest | OffsetReset::None => EARLIEST,
         };
         let partitions = requested.iter().map(|asked| {
             ListOffsetsPartition::default()

@@ -44,7 +44,8 @@ impl Position {
 
     /// Returns the number of offsets and of bytes in the queue; `None` if nothing can be added to it.
     fn queued(&self) -> Option<(u64, u64)> {
-        let (first, end) = (self.fetched.front()?, self.queue_end()?);
+        let first = self.fetched.front()?;
+        let end = self.queue_end()?;
         let bytes = end.total_bytes - first.end?.total_bytes + first.records.len();
         Some(((end.offset - self.offset).max(0) as u64, bytes as u64))
     }

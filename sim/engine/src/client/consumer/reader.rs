@@ -65,14 +65,16 @@ fn read_into(
             for run in batch.records().runs() {
                 let (first, count) = run?;
                 let Value(id) = Value::of_record(&first).unwrap_or(Value::NONE);
-                let (from, end) = (first.offset.max(position.offset), first.offset + count as Offset);
+                let from = first.offset.max(position.offset);
+                let end = first.offset + count as Offset;
                 let remaining = limit - delivered.len();
                 let to = end.min(from.saturating_add_unsigned(remaining as u64));
                 if from < to {
                     delivered.extend(
                         (from..to).map(|offset| (offset, Value(id + (offset - first.offset) as u64))),
                     );
-                    (position.offset, position.offset_epoch) = (to, batch.header.leader_epoch);
+                    position.offset = to;
+                    position.offset_epoch = batch.header.leader_epoch;
                 }
                 if remaining == 0 || to < end {
                     return Ok(());

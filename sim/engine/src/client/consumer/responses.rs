@@ -89,7 +89,8 @@ impl Consumer {
     ) {
         let partition = self.topic_partition(number);
         let Some(position) = self.positions.get_mut(&number) else { return };
-        (position.is_all_too_old, position.retry_at) = (false, now + self.config.request_timeout);
+        position.is_all_too_old = false;
+        position.retry_at = now + self.config.request_timeout;
         self.retries.insert((position.retry_at, number));
         out.history.push(HistoryEvent::Positioned { partition: partition.clone(), offset, reason });
         out.history.push(HistoryEvent::CaughtUp { partition, offset });
@@ -245,7 +246,8 @@ impl Consumer {
         let mut redirected = VecSet::new();
         for topic in &response.responses {
             for data in &topic.partitions {
-                let (leader, epoch) = (data.current_leader.leader_id, data.current_leader.leader_epoch);
+                let leader = data.current_leader.leader_id;
+                let epoch = data.current_leader.leader_epoch;
                 let endpoint = response.node_endpoints.iter().find(|known| known.node_id == leader);
                 let endpoint = endpoint.map(|known| (known.host.as_str(), known.port));
                 let Some(hint) = LeaderHint::from_response(leader.0, epoch, endpoint) else { continue };
@@ -269,7 +271,8 @@ impl Consumer {
         }
         let preferred = NodeId(data.preferred_read_replica.0);
         let until = now + self.config.fixed_replica_lease().unwrap_or(self.config.metadata_max_age);
-        let (partition, topic_id) = (self.topic_partition(asked.partition), self.topic_id());
+        let partition = self.topic_partition(asked.partition);
+        let topic_id = self.topic_id();
         let Some(position) = self.positions.get_mut(&asked.partition) else { return };
         let records = data.records.clone().unwrap_or_default();
         if preferred.0 >= 0 {

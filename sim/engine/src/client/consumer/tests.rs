@@ -575,7 +575,8 @@ fn transactional(offset: i64, producer: i64, marker: Option<i16>) -> Bytes {
 fn of_transactions_only_committed_records_are_delivered() {
     use broker::wire::messages::ProducerId;
     use broker::wire::messages::fetch_response::AbortedTransaction;
-    let (commit, abort) = (Some(1), Some(0));
+    let commit = Some(1);
+    let abort = Some(0);
     // Producer 5 aborts and then commits, producer 6 commits in between.
     let log = [
         (5, None),

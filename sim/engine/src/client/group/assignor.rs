@@ -49,10 +49,13 @@ fn assign_stateless(
         let readers: Vec<usize> =
             (0..members.len()).filter(|member| members[*member].topics.contains(topic)).collect();
         for partition in 0..*count {
-            let reader = match assignor {
-                _ if readers.is_empty() => break,
-                Assignor::RoundRobin => next_reader(members, topic, &mut turn),
-                _ => readers[range_owner(partition as usize, *count as usize, readers.len())],
+            let reader = if readers.is_empty() {
+                break;
+            } else {
+                match assignor {
+                    Assignor::RoundRobin => next_reader(members, topic, &mut turn),
+                    _ => readers[range_owner(partition as usize, *count as usize, readers.len())],
+                }
             };
             assignments[reader].push(TopicPartition::new(topic.clone(), partition));
         }
@@ -63,7 +66,8 @@ fn assign_stateless(
 /// Returns the index of the reader that gets `partition` when `count` partitions are split into consecutive
 /// ranges, larger ranges first.
 fn range_owner(partition: usize, count: usize, readers: usize) -> usize {
-    let (least, larger) = (count / readers, count % readers);
+    let least = count / readers;
+    let larger = count % readers;
     let in_larger = larger * (least + 1);
     if partition < in_larger { partition / (least + 1) } else { larger + (partition - in_larger) / least }
 }
@@ -176,80 +180,81 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn every_subscribed_partition_goes_to_exactly_one_subscriber((members, counts) in group()) {
-            let is_wanted = |topic: &Arc<str>| members.iter().any(|member| member.topics.contains(topic));
-            let wanted: Vec<TopicPartition> = counts
-                .iter()
-                .filter(|(topic, _)| is_wanted(topic))
-                .flat_map(|(topic, count)| (0..*count).map(|n| TopicPartition::new(topic.clone(), n)))
-                .collect();
-            for assignor in Assignor::ALL {
-                let mut rounds = vec![super::assign(assignor, &members, &counts, false)];
-                // A cooperative group needs further rounds for partitions that change owner.
-                while assignor == Assignor::CooperativeSticky && rounds.len() < 8 {
-                    rounds.push(super::assign(assignor, &after(&members, &rounds[rounds.len() - 1]), &counts, false));
-                }
-                for (round, assignments) in rounds.iter().enumerate() {
-                    let is_last = round + 1 == rounds.len();
-                    let mut given: Vec<TopicPartition> = assignments.values().flatten().cloned().collect();
-                    given.sort();
-                    prop_assert!(given.windows(2).all(|two| two[0] != two[1]), "{assignor:?} assigns twice");
-                    prop_assert!(!is_last || given == wanted, "{assignor:?}: {given:?} of {wanted:?}");
-                    for member in &members {
-                        let topics = &member.topics;
-                        prop_assert!(assignments[&member.id].iter().all(|partition| topics.contains(&partition.topic)));
+            #[test]
+            fn every_subscribed_partition_goes_to_exactly_one_subscriber((members, counts) in group()) {
+                let is_wanted = |topic: &Arc<str>| members.iter().any(|member| member.topics.contains(topic));
+                let wanted: Vec<TopicPartition> = counts
+                    .iter()
+                    .filter(|(topic, _)| is_wanted(topic))
+                    .flat_map(|(topic, count)| (0..*count).map(|n| TopicPartition::new(topic.clone(), n)))
+                    .collect();
+                for assignor in Assignor::ALL {
+                    let mut rounds = vec![super::assign(assignor, &members, &counts, false)];
+                    // A cooperative group needs further rounds for partitions that change owner.
+                    while assignor == Assignor::CooperativeSticky && rounds.len() < 8 {
+                        rounds.push(super::assign(assignor, &after(&members, &rounds[rounds.len() - 1]), &counts, false));
+                    }
+                    for (round, assignments) in rounds.iter().enumerate() {
+                        let is_last = round + 1 == rounds.len();
+                        let mut given: Vec<TopicPartition> = assignments.values().flatten().cloned().collect();
+                        given.sort();
+                        prop_assert!(given.windows(2).all(|two| two[0] != two[1]), "{assignor:?} assigns twice");
+                        prop_assert!(!is_last || given == wanted, "{assignor:?}: {given:?} of {wanted:?}");
+                        for member in &members {
+                            let topics = &member.topics;
+                            prop_assert!(assignments[&member.id].iter().all(|partition| topics.contains(&partition.topic)));
+                        }
                     }
                 }
             }
-        }
 
-        #[test]
-        fn no_partition_is_assigned_while_another_member_may_own_it((members, counts) in group()) {
-            let assignments = super::assign(Assignor::CooperativeSticky, &members, &counts, false);
-            for member in &members {
-                let new = assignments[&member.id].difference(&member.claim.partitions);
-                let others = || members.iter().filter(|other| other.id != member.id);
-                for partition in new {
-                    prop_assert!(others().all(|other| !other.claim.partitions.contains(partition)), "{partition}");
+            #[test]
+            fn no_partition_is_assigned_while_another_member_may_own_it((members, counts) in group()) {
+                let assignments = super::assign(Assignor::CooperativeSticky, &members, &counts, false);
+                for member in &members {
+                    let new = assignments[&member.id].difference(&member.claim.partitions);
+                    let others = || members.iter().filter(|other| other.id != member.id);
+                    for partition in new {
+                        prop_assert!(others().all(|other| !other.claim.partitions.contains(partition)), "{partition}");
+                    }
+                }
+            }
+
+            #[test]
+            fn assignments_are_balanced_with_minimal_movement(
+                owners in prop::collection::vec(prop::option::of(0..5_usize), 1..40),
+                size in 1..5_usize,
+            ) {
+                let mut members = members(&vec![&["a"][..]; size]);
+                for (n, owner) in owners.iter().enumerate().filter_map(|(n, owner)| Some((n, (*owner)?))) {
+                    if let Some(member) = members.get_mut(owner) {
+                        member.claim.generation = 1;
+                        member.claim.partitions.insert(TopicPartition::new("a", n as i32));
+                    }
+                }
+                let assignments = super::assign(Assignor::Sticky, &members, &counts(&[("a", owners.len() as i32)]), false);
+                let least = owners.len() / size;
+    let most = owners.len().div_ceil(size);
+                prop_assert!(assignments.values().all(|assignment| (least..=most).contains(&assignment.len())), "{assignments:?}");
+                // Partitions above the largest quota must move, as must those needed beyond the unowned ones to
+                // fill the smallest.
+                let had = || members.iter().map(|member| member.claim.partitions.len());
+                let free = owners.len() - had().sum::<usize>();
+                let missing = had().map(|had| least.saturating_sub(had)).sum::<usize>();
+                let above = had().map(|had| had.saturating_sub(most)).sum::<usize>();
+                let lost = |member: &Subscriber| member.claim.partitions.difference(&assignments[&member.id]).count();
+                let moved: usize = members.iter().map(lost).sum();
+                prop_assert_eq!(moved, above.max(missing.saturating_sub(free)));
+            }
+
+            #[test]
+            fn the_order_of_the_members_does_not_matter((members, counts) in group()) {
+                let mut reversed = members.clone();
+                reversed.reverse();
+                for assignor in Assignor::ALL {
+                    let assignments = super::assign(assignor, &members, &counts, false);
+                    prop_assert_eq!(&assignments, &super::assign(assignor, &reversed, &counts, false));
                 }
             }
         }
-
-        #[test]
-        fn assignments_are_balanced_with_minimal_movement(
-            owners in prop::collection::vec(prop::option::of(0..5_usize), 1..40),
-            size in 1..5_usize,
-        ) {
-            let mut members = members(&vec![&["a"][..]; size]);
-            for (n, owner) in owners.iter().enumerate().filter_map(|(n, owner)| Some((n, (*owner)?))) {
-                if let Some(member) = members.get_mut(owner) {
-                    member.claim.generation = 1;
-                    member.claim.partitions.insert(TopicPartition::new("a", n as i32));
-                }
-            }
-            let assignments = super::assign(Assignor::Sticky, &members, &counts(&[("a", owners.len() as i32)]), false);
-            let (least, most) = (owners.len() / size, owners.len().div_ceil(size));
-            prop_assert!(assignments.values().all(|assignment| (least..=most).contains(&assignment.len())), "{assignments:?}");
-            // Partitions above the largest quota must move, as must those needed beyond the unowned ones to
-            // fill the smallest.
-            let had = || members.iter().map(|member| member.claim.partitions.len());
-            let free = owners.len() - had().sum::<usize>();
-            let missing = had().map(|had| least.saturating_sub(had)).sum::<usize>();
-            let above = had().map(|had| had.saturating_sub(most)).sum::<usize>();
-            let lost = |member: &Subscriber| member.claim.partitions.difference(&assignments[&member.id]).count();
-            let moved: usize = members.iter().map(lost).sum();
-            prop_assert_eq!(moved, above.max(missing.saturating_sub(free)));
-        }
-
-        #[test]
-        fn the_order_of_the_members_does_not_matter((members, counts) in group()) {
-            let mut reversed = members.clone();
-            reversed.reverse();
-            for assignor in Assignor::ALL {
-                let assignments = super::assign(assignor, &members, &counts, false);
-                prop_assert_eq!(&assignments, &super::assign(assignor, &reversed, &counts, false));
-            }
-        }
-    }
 }

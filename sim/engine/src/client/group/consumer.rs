@@ -101,7 +101,8 @@ impl GroupConsumer {
     /// Creates a consumer that connects through `bootstrap` and joins its group when it is polled.
     pub fn new(member: GroupMember, config: ConsumerConfig, bootstrap: &[Address], seed: u64) -> Self {
         let reader = |topic: &Arc<str>| {
-            let (config, name) = (config.clone(), &member.client_id);
+            let config = config.clone();
+            let name = &member.client_id;
             let mut reader = Consumer::new(config, name, bootstrap, topic.clone(), Some(Vec::new()), seed);
             reader.deliver_on_poll();
             reader.library = member.library;
@@ -176,7 +177,8 @@ impl GroupConsumer {
         self.now = now;
         if let Some(error) = self.membership.fatal_error.take() {
             if error == ErrorCode::FencedInstanceId {
-                let (group, is_written) = (self.group.clone(), self.membership.is_id_persisted());
+                let group = self.group.clone();
+                let is_written = self.membership.is_id_persisted();
                 out.history.push(HistoryEvent::GroupFenced { group, is_written });
             }
             exit(error, out);
@@ -527,7 +529,8 @@ impl GroupConsumer {
             self.revoke_all(true, out);
         }
         if self.membership.has_new_assignment && self.may_apply_assignment(now, out) {
-            (self.membership.has_new_assignment, self.final_commit_deadline) = (false, None);
+            self.membership.has_new_assignment = false;
+            self.final_commit_deadline = None;
             self.apply_assignment(now, out);
         }
         if self.membership.needs_rejoin(&self.coordinator)
@@ -572,7 +575,8 @@ impl GroupConsumer {
     /// ones.
     fn apply_assignment(&mut self, now: Instant, out: &mut Outputs) {
         let assignment = self.membership.last_assignment.clone();
-        let (group, partitions) = (self.group.clone(), assignment.partitions.iter().cloned().collect());
+        let group = self.group.clone();
+        let partitions = assignment.partitions.iter().cloned().collect();
         out.history.push(HistoryEvent::GroupAssigned {
             group,
             generation: assignment.generation,
@@ -587,7 +591,8 @@ impl GroupConsumer {
         for partition in assignment.partitions.difference(&self.owned) {
             self.offsets.look_up(partition.clone());
         }
-        (self.owned, self.has_assignment) = (assignment.partitions, true);
+        self.owned = assignment.partitions;
+        self.has_assignment = true;
         self.remember_metadata();
         // A timer runs regardless of rebalances.
         if self.behaviour().commit_point != CommitPoint::Timer {
@@ -652,7 +657,7 @@ impl GroupConsumer {
         if self.renews_offsets {
             self.offsets.forget_committed(|_| true);
         }
-        let positions = Vec::from_iter(self.positions_to_commit());
+        let positions: Vec<_> = self.positions_to_commit().collect();
         if positions.iter().any(|position| self.offsets.is_new(position)) {
             let offsets = positions.iter().map(|(partition, (offset, _))| (partition.clone(), *offset));
             out.history.push(HistoryEvent::AutoCommitStarted { offsets: offsets.collect() });

@@ -108,10 +108,8 @@ impl Membership {
     /// Builds a heartbeat for this epoch with the fields that the coordinator may not know. A leave request
     /// has none of them.
     fn heartbeat_request(&self, remote: &HeartbeatState, epoch: i32) -> Request {
-        let (is_full, has_changed) = (
-            epoch >= JOIN && remote.acknowledged.is_none(),
-            epoch >= JOIN && remote.acknowledged != Some(remote.local_epoch),
-        );
+        let is_full = epoch >= JOIN && remote.acknowledged.is_none();
+        let has_changed = epoch >= JOIN && remote.acknowledged != Some(remote.local_epoch);
         let rebalance_timeout_ms = if is_full { millis(self.config.max_poll_interval) } else { -1 };
         if let Some(tasks) = &remote.tasks {
             let mut request = StreamsGroupHeartbeatRequest {
@@ -164,8 +162,8 @@ impl Membership {
         let is_due = is_joining || (self.stage == Stage::Stable && self.heartbeat_at <= now);
         if is_due && remote.in_flight.is_none() && coordinator.ready(now, out) {
             if remote.acknowledged_coordinator != coordinator.discovery_count() {
-                (remote.acknowledged, remote.acknowledged_coordinator) =
-                    (None, coordinator.discovery_count());
+                remote.acknowledged = None;
+                remote.acknowledged_coordinator = coordinator.discovery_count();
             }
             let epoch = if is_joining { JOIN } else { self.generation };
             let request = self.heartbeat_request(&remote, epoch);
@@ -190,10 +188,13 @@ impl Membership {
         let name = |(topic, number): &(TopicId, i32)| {
             coordinator.name_of(*topic).map(|topic| TopicPartition::new(topic.clone(), *number))
         };
-        let target = match &remote.tasks {
-            _ if self.has_new_assignment => None,
-            Some(tasks) => tasks.target(coordinator),
-            None => remote.target.as_ref().map(|target| target.iter().map(name).collect()),
+        let target = if self.has_new_assignment {
+            None
+        } else {
+            match &remote.tasks {
+                Some(tasks) => tasks.target(coordinator),
+                None => remote.target.as_ref().map(|target| target.iter().map(name).collect()),
+            }
         };
         let Some(named) = target else { return };
         match named {
@@ -250,9 +251,11 @@ impl Membership {
             }
             return self.on_error_code(ApiKey::ConsumerGroupHeartbeat, error_code, coordinator, now);
         }
-        (remote.acknowledged, remote.interval) =
-            (acknowledged, Duration::from_millis(u64::try_from(interval_ms).unwrap_or(0)));
-        (self.member_id, self.persisted_id, self.generation) = (remote.id.clone(), remote.id.clone(), epoch);
+        remote.acknowledged = acknowledged;
+        remote.interval = Duration::from_millis(u64::try_from(interval_ms).unwrap_or(0));
+        self.member_id = remote.id.clone();
+        self.persisted_id = remote.id.clone();
+        self.generation = epoch;
         if self.stage == Stage::Joining {
             self.stage = Stage::Stable;
             self.heartbeat_at = self.timing.next(Periodic::MemberHeartbeat, remote.interval, now);
@@ -274,7 +277,8 @@ impl Membership {
             if let Some(tasks) = &mut remote.tasks {
                 tasks.forget();
             }
-            let (id, tasks) = (remote.id.clone(), remote.tasks.take());
+            let id = remote.id.clone();
+            let tasks = remote.tasks.take();
             *remote = HeartbeatState { id, interval: remote.interval, tasks, ..HeartbeatState::new(0) };
         }
     }

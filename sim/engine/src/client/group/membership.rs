@@ -177,7 +177,8 @@ impl Membership {
     pub fn expire_session(&mut self, now: Instant) {
         if self.session_deadline().is_some_and(|deadline| deadline <= now) {
             self.reset_generation();
-            (self.is_lost, self.stage) = (true, Stage::Unjoined);
+            self.is_lost = true;
+            self.stage = Stage::Unjoined;
         }
     }
 
@@ -311,7 +312,8 @@ impl Membership {
             return self.leave_and_reset(coordinator, now, out);
         }
         self.reset_generation();
-        (self.is_lost, self.stage) = (true, Stage::Unjoined);
+        self.is_lost = true;
+        self.stage = Stage::Unjoined;
     }
 
     /// Leaves the group so that others take over the partitions. The member may rejoin.

@@ -149,7 +149,8 @@ impl Offsets {
             topic.partitions.iter().map(move |p| ((topic.name.as_str(), p.partition_index), p.error_code))
         });
         let error_codes: VecMap<(&str, i32), i16> = error_codes.collect();
-        let (mut committed, mut first) = (Vec::new(), NO_ERROR);
+        let mut committed = Vec::new();
+        let mut first = NO_ERROR;
         for (partition, position) in self.in_flight.take().into_iter().flatten() {
             match error_codes.get(&(&*partition.topic, partition.partition)).copied() {
                 Some(NO_ERROR) => committed.push((partition, position)),
@@ -216,7 +217,8 @@ impl Offsets {
                 .iter()
                 .map(|(partition, position)| (partition.clone(), position.map(|position| position.0)))
                 .collect();
-            let (group, (by, sent_at)) = (group.clone(), sent);
+            let group = group.clone();
+            let (by, sent_at) = sent;
             out.history.push(HistoryEvent::OffsetsFetched { group, by, sent_at, offsets });
         }
         let committed =
@@ -277,7 +279,8 @@ mod tests {
 
     #[test]
     fn the_same_offset_is_committed_again_only_in_a_later_leader_epoch() {
-        let (partition, mut offsets) = (TopicPartition::new("t", 0), Offsets::default());
+        let partition = TopicPartition::new("t", 0);
+        let mut offsets = Offsets::default();
         offsets.committed.insert(partition.clone(), (181, 0));
         offsets.commit([(partition.clone(), (181, 0))]);
         assert!(!offsets.is_committing());

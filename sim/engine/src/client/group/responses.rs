@@ -136,7 +136,8 @@ impl Membership {
         now: Instant,
         out: &mut Outputs,
     ) {
-        let (attempt, is_syncing) = (self.attempt, self.stage == Stage::Syncing);
+        let attempt = self.attempt;
+        let is_syncing = self.stage == Stage::Syncing;
         self.deferred_assignment.take_if(|deferred| deferred.attempt != attempt || !is_syncing);
         let is_due = |deferred: &mut DeferredAssignment| {
             deferred.metadata_version < coordinator.metadata_version() && coordinator.ready(now, out)
@@ -214,7 +215,9 @@ impl Membership {
     }
 
     fn fail(&mut self, error: ErrorCode) {
-        (self.is_lost, self.fatal_error, self.stage) = (true, Some(error), Stage::Closed);
+        self.is_lost = true;
+        self.fatal_error = Some(error);
+        self.stage = Stage::Closed;
     }
 
     /// Handles an error code from the coordinator, or [`NO_ERROR`] in response to a heartbeat or a commit.

@@ -112,7 +112,6 @@ fn find_imbalance(
 
 #[cfg(test)]
 mod tests {
-    use broker::collections::VecSet;
 
     use super::super::subscription::MemberAssignment;
     use super::*;
@@ -123,7 +122,7 @@ mod tests {
             let id: Arc<str> = ["a", "b", "c", "d"][n].into();
             let partitions = claimed.iter().map(|n| TopicPartition::new("t", *n)).collect();
             let claim = MemberAssignment { generation: *generation, partitions };
-            Subscriber { order: id.clone(), id, topics: VecSet::from_iter(["t".into()]), claim }
+            Subscriber { order: id.clone(), id, topics: ["t".into()].into_iter().collect(), claim }
         };
         claims.iter().enumerate().map(member).collect()
     }
@@ -139,7 +138,10 @@ mod tests {
 
     fn assignments(claims: &[(i32, &[i32])], count: i32) -> Vec<Vec<i32>> {
         let members = members(claims);
-        numbers(&assign(&Claims::of(&members, false), &VecMap::from_iter([("t".into(), count)])))
+        numbers(&assign(
+            &Claims::of(&members, false),
+            &[("t".into(), count)].into_iter().collect::<VecMap<_, _>>(),
+        ))
     }
 
     #[test]
@@ -171,7 +173,7 @@ mod tests {
         ] {
             let members = members(claims);
             let claims = Claims::of(&members, false);
-            let mut assignments = assign(&claims, &VecMap::from_iter([("t".into(), 4)]));
+            let mut assignments = assign(&claims, &[("t".into(), 4)].into_iter().collect::<VecMap<_, _>>());
             claims.withhold(&mut assignments);
             assert_eq!(numbers(&assignments), wanted);
         }
@@ -181,7 +183,7 @@ mod tests {
     fn g09_accepting_stale_claims_assigns_a_partition_twice() {
         let members = members(&[(4, &[0, 1]), (5, &[0, 1])]);
         let claims = Claims::of(&members, true);
-        let mut assignments = assign(&claims, &VecMap::from_iter([("t".into(), 2)]));
+        let mut assignments = assign(&claims, &[("t".into(), 2)].into_iter().collect::<VecMap<_, _>>());
         claims.withhold(&mut assignments);
         assert_eq!(numbers(&assignments), [vec![0, 1], vec![0, 1]]);
     }

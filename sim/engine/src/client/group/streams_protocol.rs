@@ -63,13 +63,15 @@ impl StreamsMembership {
         has_changed: bool,
     ) {
         if is_joining {
-            (request.topology, request.process_id) =
-                (Some(self.topology.clone()), Some(self.process.clone()));
+            request.topology = Some(self.topology.clone());
+            request.process_id = Some(self.process.clone());
         }
         if has_changed {
             let TaskAssignment { active, standby } = self.owned.clone();
-            (request.active_tasks, request.standby_tasks) = (Some(active), Some(standby));
-            (request.warmup_tasks, request.task_offsets) = (Some(Tasks::new()), Some(self.offsets.clone()));
+            request.active_tasks = Some(active);
+            request.standby_tasks = Some(standby);
+            request.warmup_tasks = Some(Tasks::new());
+            request.task_offsets = Some(self.offsets.clone());
         }
     }
 
@@ -97,7 +99,8 @@ impl StreamsMembership {
     /// Returns the source partitions of the target tasks. The outer `None` means no target; the inner one
     /// that the metadata lacks a partition.
     pub fn target(&self, coordinator: &Coordinator) -> Option<Option<VecSet<TopicPartition>>> {
-        let (target, counts) = (self.target.as_ref()?, coordinator.partition_counts());
+        let target = self.target.as_ref()?;
+        let counts = coordinator.partition_counts();
         let of_tasks = target.iter().flat_map(|assignment| &assignment.active).map(|(id, number)| {
             let parts = self.topology.subtopologies.iter().filter(|part| part.id == *id);
             let sources = parts.flat_map(|part| part.sources());
@@ -120,7 +123,8 @@ impl StreamsMembership {
 
     /// Clears the owned and the target tasks.
     pub fn forget(&mut self) {
-        (self.target, self.owned) = (None, TaskAssignment::default());
+        self.target = None;
+        self.owned = TaskAssignment::default();
     }
 }
 
@@ -128,7 +132,9 @@ impl GroupConsumer {
     /// Lets the coordinator assign the tasks of this topology. The config must have `group.protocol=streams`.
     pub fn with_tasks(mut self, topology: Topology, process: &str) -> Self {
         if let Some(remote) = &mut self.membership.remote {
-            let (process, offsets, owned) = (process.into(), Vec::new(), TaskAssignment::default());
+            let process = process.into();
+            let offsets = Vec::new();
+            let owned = TaskAssignment::default();
             let state = StreamsMembership {
                 topology,
                 process,

@@ -92,7 +92,9 @@ impl AdminClient {
         request: impl Into<Request>,
         read: impl Fn(Response) -> AdminResult<T>,
     ) -> AdminResult<T> {
-        let (context, request, mut backoff) = (self.context.clone(), request.into(), BACKOFF);
+        let context = self.context.clone();
+        let request = request.into();
+        let mut backoff = BACKOFF;
         let attempts = async {
             loop {
                 let timeout = Duration::from_millis(REQUEST_TIMEOUT_MS as u64);
@@ -156,7 +158,8 @@ impl AdminClient {
 
     async fn exchange(&mut self, to: To<'_>, request: Request, timeout: Duration) -> AdminResult<Response> {
         self.last_tag += 1;
-        let (tag, mut unsent) = (self.last_tag, Some(request));
+        let tag = self.last_tag;
+        let mut unsent = Some(request);
         loop {
             let mut responses = Vec::new();
             self.cluster.handle_input(ClusterClient::next_deadline, |cluster, now, input, out| {
@@ -253,7 +256,8 @@ impl AdminClient {
         let all = OffsetFetchRequestGroup::default().with_group_id(GroupId(text(group))).with_topics(None);
         let read = |response| {
             let body = body!(OffsetFetch, response);
-            let (group, mut offsets) = (only(&body.groups)?, VecMap::new());
+            let group = only(&body.groups)?;
+            let mut offsets = VecMap::new();
             check(group.error_code)?;
             for topic in &group.topics {
                 for partition in topic.partitions.iter().filter(|partition| partition.committed_offset >= 0) {

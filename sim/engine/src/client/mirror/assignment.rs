@@ -129,7 +129,8 @@ impl Assignment {
         let is_lost = |node| !present.contains(node) && !next.jobs_of(node, config).is_empty();
         let remaining = next.delay.unwrap_or(config.rebalance_delay);
         let waits = next.leader == *leader && next.nodes.iter().any(is_lost) && !remaining.is_zero();
-        (next.leader, next.delay) = (leader.clone(), waits.then_some(remaining));
+        next.leader = leader.clone();
+        next.delay = waits.then_some(remaining);
         if next.delay.is_none() && next.nodes != present {
             next.node_changes = [next.version, next.node_changes[0]];
             next.nodes = present;

@@ -94,7 +94,8 @@ async fn refresh_groups(
     source: &mut AdminClient,
     worker: &WorkerHandle,
 ) -> AdminResult<()> {
-    let (config, mut listed) = (&context.config, VecSet::new());
+    let config = &context.config;
+    let mut listed = VecSet::new();
     for broker in source.metadata().await?.brokers {
         let request = ListGroupsRequest::default().with_types_filter(vec![text("classic"), text("consumer")]);
         let read = |response| {
@@ -122,7 +123,8 @@ async fn refresh_groups(
 
 /// Runs a checkpoint task for these groups.
 pub(super) async fn run_task(context: &Context, groups: Vec<String>) {
-    let (config, stores) = (&context.config, Shared::<Stores>::default());
+    let config = &context.config;
+    let stores = Shared::<Stores>::default();
     let _reader = context.spawn(|context| read_stores(context, groups.clone(), stores.clone()));
     let mut source = AdminClient::new(context, &context.source);
     let mut writer =
@@ -141,7 +143,8 @@ pub(super) async fn run_task(context: &Context, groups: Vec<String>) {
                     && let Some(downstream) = stores.with(|stores| stores.checkpoint(context, &key, upstream))
                 {
                     writer.write(key, OffsetPair { upstream, downstream });
-                    let (topic, group) = (partition.topic.clone(), group.as_str().into());
+                    let topic = partition.topic.clone();
+                    let group = group.as_str().into();
                     context.report_about(
                         &topic,
                         MirrorEvent::Checkpointed { group, partition, upstream, downstream },
@@ -182,7 +185,8 @@ async fn read_stores(context: Context, groups: Vec<String>, stores: Shared<Store
 /// Differs from Kafka: the offsets of a group that cannot be described on the target are synced at the next
 /// interval. Kafka commits all its checkpoints.
 async fn sync_groups(context: Context, groups: Vec<String>, stores: Shared<Stores>) {
-    let (mut target, mut due) = (AdminClient::new(&context, &context.target), context.now());
+    let mut target = AdminClient::new(&context, &context.target);
+    let mut due = context.now();
     loop {
         due = context
             .timing
@@ -198,7 +202,8 @@ async fn sync_groups(context: Context, groups: Vec<String>, stores: Shared<Store
                 let current = own.get(&copy).copied();
                 if current < Some(downstream) {
                     offsets.push((copy, downstream));
-                    let (group, partition) = (group.as_str().into(), partition_of(&key));
+                    let group = group.as_str().into();
+                    let partition = partition_of(&key);
                     context.report_about(
                         &key.0,
                         MirrorEvent::GroupOffsetSent { group, partition, downstream, current },
@@ -226,7 +231,8 @@ async fn offsets_if_empty(
 
 /// Returns the state of a classic or consumer group.
 async fn state_of(admin: &mut AdminClient, group: &str) -> AdminResult<String> {
-    let (to, ids) = (To::Coordinator(group), vec![GroupId(text(group))]);
+    let to = To::Coordinator(group);
+    let ids = vec![GroupId(text(group))];
     let read = |response| {
         let body = body!(DescribeGroups, response);
         let group = only(&body.groups)?;

@@ -150,7 +150,8 @@ impl<K: Serialize, V: Serialize> TopicWriter<K, V> {
         let topic = Arc::from(self.topic.name.as_str());
         self.producer.call(|producer, now, out| {
             while let Some(entry) = self.queued.pop_front() {
-                let (key, value) = (encode(&entry.0), encode(&entry.1));
+                let key = encode(&entry.0);
+                let value = encode(&entry.1);
                 let record = record(self.next_id, &key, &value, now);
                 if producer.send_to_partition(now, &topic, Some(0), record, out).is_err() {
                     self.queued.push_front(entry);
@@ -224,7 +225,8 @@ impl TopicReader {
     pub async fn read_to_end<K: DeserializeOwned, V: DeserializeOwned>(&mut self) -> Vec<(K, V)> {
         let mut admin = AdminClient::new(&self.context, self.context.cluster_of(&self.topic));
         let partition = TopicPartition::new(self.topic.name.as_str(), 0);
-        let (mut entries, mut end) = (Vec::new(), Offset::MAX);
+        let mut entries = Vec::new();
+        let mut end = Offset::MAX;
         loop {
             // The end is looked up again, because an unclean election can lower it.
             end = end.min(admin.end_offset(&partition).await.unwrap_or(end));

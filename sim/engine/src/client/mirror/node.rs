@@ -256,7 +256,8 @@ impl Context {
 
     /// Returns the result of `work`, or abandons it when `limit` has passed.
     pub async fn timeout<T>(&self, limit: Duration, work: impl Future<Output = T>) -> Option<T> {
-        let (end, mut work) = (self.now() + limit, pin!(work));
+        let end = self.now() + limit;
+        let mut work = pin!(work);
         poll_fn(|waker| match work.as_mut().poll(waker) {
             Poll::Ready(result) => Poll::Ready(Some(result)),
             Poll::Pending if self.now() >= end => Poll::Ready(None),

@@ -45,8 +45,8 @@ pub(super) async fn run(context: &Context, worker: &WorkerHandle) {
     if config.emits_heartbeats {
         internal_topics::create(context, &config.heartbeats_topic()).await;
     }
-    let (source, target) =
-        (AdminClient::new(context, &context.source), AdminClient::new(context, &context.target));
+    let source = AdminClient::new(context, &context.source);
+    let target = AdminClient::new(context, &context.target);
     let mut connector = SourceConnector { context, source, target, topics: Topics::new() };
     while connector.refresh(worker).await.is_err() {
         context.sleep(MAX_BACKOFF).await;
@@ -168,7 +168,8 @@ impl SourceConnector<'_> {
             deleted: Vec::new(),
         };
         context.report_about(topic, event);
-        let (copy, factor) = (context.remote_topic(topic), context.config.replication_factor);
+        let copy = context.remote_topic(topic);
+        let factor = context.config.replication_factor;
         let result = self.target.create_topic(&copy, partitions, factor, set).await;
         self.report_refusal(topic, result)
     }
@@ -196,13 +197,16 @@ impl SourceConnector<'_> {
 
     /// Returns the configs to set on the copy of a topic, and those to delete from it.
     async fn configs_of_copy(&mut self, topic: &str) -> AdminResult<(ConfigMap, Vec<String>)> {
-        let (config, mut set, mut deleted) = (&self.context.config, ConfigMap::new(), Vec::new());
+        let config = &self.context.config;
+        let mut set = ConfigMap::new();
+        let mut deleted = Vec::new();
         for (name, value, source) in describe_configs(&mut self.source, topic).await? {
-            match source {
-                _ if !config.copies_config(&name) => {}
-                STATIC_BROKER_CONFIG => {}
-                DEFAULT_CONFIG if !config.uses_source_defaults => deleted.push(name),
-                _ => _ = set.insert(name, value),
+            if config.copies_config(&name) {
+                match source {
+                    STATIC_BROKER_CONFIG => {}
+                    DEFAULT_CONFIG if !config.uses_source_defaults => deleted.push(name),
+                    _ => _ = set.insert(name, value),
+                }
             }
         }
         Ok((set, deleted))

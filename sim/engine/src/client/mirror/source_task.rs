@@ -142,7 +142,8 @@ impl<'a> SourceTask<'a> {
         task: usize,
         partitions: &[TopicPartition],
     ) -> TaskResult<Self> {
-        let (config, producer) = (&context.config, create_producer(context, task).await?);
+        let config = &context.config;
+        let producer = create_producer(context, task).await?;
         if config.is_exactly_once {
             // A task that was replaced before it had a producer has not been fenced.
             worker.confirm_assignment(context).await;
@@ -182,7 +183,8 @@ impl<'a> SourceTask<'a> {
 
     /// Adds the partitions of one topic, each with its stored offset.
     fn add_topic(&mut self, partitions: &[(TopicPartition, Option<Offset>)]) {
-        let (context, topic) = (self.context, &partitions[0].0.topic);
+        let context = self.context;
+        let topic = &partitions[0].0.topic;
         let mut consumer = context.consumer(&context.source, context.config.consumer.clone(), topic.clone());
         let remote_topic: Arc<str> = context.remote_topic(topic).into();
         for (source, stored) in partitions.iter().cloned() {
@@ -228,7 +230,8 @@ impl<'a> SourceTask<'a> {
 
     fn poll(&mut self) -> TaskResult<Vec<Fetched>> {
         self.error.clone().map_or(Ok(()), Err)?;
-        let (limit, mut all) = (self.context.config.consumer.max_poll_records as usize, Vec::new());
+        let limit = self.context.config.consumer.max_poll_records as usize;
+        let mut all = Vec::new();
         for (consumer, has_more) in &mut self.consumers {
             if !consumer.handle_input(Consumer::next_deadline, Consumer::step) && !*has_more {
                 continue;
@@ -273,7 +276,9 @@ impl<'a> SourceTask<'a> {
                 MirrorEvent::Read { partition: source.clone(), records: with_ids },
             );
         }
-        let (copy, mut rest, mut now) = (copy.clone(), &records[..], self.context.now());
+        let copy = copy.clone();
+        let mut rest = &records[..];
+        let mut now = self.context.now();
         for batch in readable_batches(bytes.clone()) {
             let Some((first, _)) = rest.first() else { break };
             if batch.header.next_offset() <= *first {
@@ -287,7 +292,8 @@ impl<'a> SourceTask<'a> {
                 let own = &mut self.partitions[*index];
                 let id = Value(own.first_id + own.submitted.len() as u64);
                 own.submitted.push_back(Submitted { upstream, value, is_acknowledged: false });
-                let (timestamp_ms, headers) = (record.timestamp, Some(&record.headers[..]));
+                let timestamp_ms = record.timestamp;
+                let headers = Some(&record.headers[..]);
                 let record = NewRecord { id, timestamp_ms, key: record.key, value: record.value, headers };
                 now = self.send(&copy, record, now).await?;
                 rest = &rest[1..];
@@ -328,7 +334,8 @@ impl<'a> SourceTask<'a> {
             let Some(&(offset, _)) = records.last() else { continue };
             self.uncommitted_positions.push((*index, offset));
             if self.positions.is_none() {
-                let (key, value) = (encode(&key_of(&self.partitions[*index].source)), encode(&offset));
+                let key = encode(&key_of(&self.partitions[*index].source));
+                let value = encode(&offset);
                 let now = self.context.now();
                 self.send(&to, internal_topics::record(0, &key, &value, now), now).await?;
             }
@@ -412,7 +419,8 @@ impl<'a> SourceTask<'a> {
 
     /// Handles an acknowledged batch. Without a base offset (`acks=0`) it gives no offset syncs.
     fn on_acknowledged(&mut self, index: usize, base_offset: Option<Offset>, ids: &[Value]) {
-        let (own, is_exactly_once) = (&mut self.partitions[index], self.context.config.is_exactly_once);
+        let own = &mut self.partitions[index];
+        let is_exactly_once = self.context.config.is_exactly_once;
         let mut copied = Vec::with_capacity(ids.len());
         for (id, place) in ids.iter().zip(0..) {
             let record = own.record(*id);

@@ -50,7 +50,8 @@ impl KeptSyncs {
         if sync.upstream < old[0].sync.upstream {
             return *self = KeptSyncs::new(sync);
         }
-        let (mut carry, mut next) = (Slot { number: old[0].number + 1, sync }, 0);
+        let mut carry = Slot { number: old[0].number + 1, sync };
+        let mut next = 0;
         self.0[0] = carry;
         for index in 1..SLOTS {
             let newer = self.0[index - 1];

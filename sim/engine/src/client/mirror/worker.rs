@@ -296,9 +296,11 @@ impl Worker {
     }
 
     fn start(&self, job: Job) -> Thread {
-        let (worker, assignment) = (self.handle.clone(), self.assignment.clone());
+        let worker = self.handle.clone();
+        let assignment = self.assignment.clone();
         self.context.spawn(|context| async move {
-            let (context, config) = (&context, &context.config);
+            let config = &context.config;
+            let context = &context;
             match job {
                 Job::SourceConnector => {
                     _ = context.until_stopped(source_connector::run(context, &worker)).await

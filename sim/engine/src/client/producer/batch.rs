@@ -35,7 +35,8 @@ pub struct NewRecord<'a> {
 impl<'a> NewRecord<'a> {
     /// Returns a record that was already encoded with this id.
     fn decoded((id, record): &'a (Value, Record<'a>)) -> NewRecord<'a> {
-        let (timestamp_ms, headers) = (record.timestamp, Some(&record.headers[..]));
+        let timestamp_ms = record.timestamp;
+        let headers = Some(&record.headers[..]);
         NewRecord { id: *id, timestamp_ms, key: record.key, value: record.value, headers }
     }
 
@@ -213,7 +214,7 @@ impl ProducerBatch {
         let bytes = self.builder.clone().build();
         let Ok(whole) = Batch::parse(&bytes) else { return Vec::new() };
         let decoded = self.records(&whole);
-        let records = Vec::from_iter(decoded.iter().map(NewRecord::decoded));
+        let records: Vec<_> = decoded.iter().map(NewRecord::decoded).collect();
         let largest = records.iter().map(NewRecord::size_bound).max().unwrap_or(0);
         let limit = if self.is_split { largest.max(self.size_bytes / 2) } else { batch_size };
         let mut parts: Vec<ProducerBatch> = Vec::new();
@@ -230,8 +231,11 @@ impl ProducerBatch {
         let id_span = self.id_span / parts.len().max(1) as u64;
         let mut sent = 0;
         for (part, place) in parts.iter_mut().zip(0..) {
-            (part.id, part.id_span, part.is_split) = (self.id + place * id_span, id_span, true);
-            (part.memory, part.is_uncertain) = (part.size_bytes as u64, self.is_uncertain);
+            part.id = self.id + place * id_span;
+            part.id_span = id_span;
+            part.is_split = true;
+            part.memory = part.size_bytes as u64;
+            part.is_uncertain = self.is_uncertain;
             part.identity = self
                 .identity
                 .map(|whole| Identity { base_sequence: advance(whole.base_sequence, sent), ..whole });

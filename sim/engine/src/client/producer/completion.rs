@@ -97,7 +97,8 @@ impl Producer {
             let topic_id = self.topic_id(topic);
             let Some(name) = self.cluster.metadata().name_of(topic_id).cloned() else { continue };
             for entry in &topic.partition_responses {
-                let (leader, epoch) = (entry.current_leader.leader_id, entry.current_leader.leader_epoch);
+                let leader = entry.current_leader.leader_id;
+                let epoch = entry.current_leader.leader_epoch;
                 let endpoint = response.node_endpoints.iter().find(|known| known.node_id == leader);
                 let endpoint = endpoint.map(|known| (known.host.as_str(), known.port));
                 if let Some(hint) = LeaderHint::from_response(leader.0, epoch, endpoint) {
@@ -129,7 +130,8 @@ impl Producer {
                         && let Some(own) = batch.identity
                     {
                         let identity = (own.producer_id, own.producer_epoch, own.base_sequence);
-                        let (partition, first) = (batch.partition.clone(), batch.values[0]);
+                        let partition = batch.partition.clone();
+                        let first = batch.values[0];
                         out.history.push(HistoryEvent::OutOfSequence {
                             partition,
                             first,
@@ -249,8 +251,8 @@ impl Producer {
             return;
         }
         let Some(batch) = self.accumulator.get(id) else { return };
-        let (partition, records) =
-            (batch.partition.clone(), (batch.values[0], batch.values[batch.values.len() - 1]));
+        let partition = batch.partition.clone();
+        let records = (batch.values[0], batch.values[batch.values.len() - 1]);
         out.history.push(HistoryEvent::Retried { partition, records, error: error.into() });
     }
 
@@ -351,6 +353,7 @@ fn report_failure(
     setting: Option<RetryLimit>,
     out: &mut Outputs,
 ) {
-    let (partition, values) = (batch.partition, batch.values);
+    let partition = batch.partition;
+    let values = batch.values;
     out.history.push(HistoryEvent::Failed { partition, is_definite, error, setting, values });
 }

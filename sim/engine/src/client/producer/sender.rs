@@ -542,9 +542,12 @@ impl Producer {
             sent.push(InFlightBatch { to: node, topic_id, partition: partition.partition, batch: batch.id });
             topics
                 .entry(partition.topic.clone())
-                .or_insert_with(|| match has_names {
-                    false => TopicProduceData::default().with_topic_id(topic_id),
-                    true => TopicProduceData::default().with_name(TopicName(text(&partition.topic))),
+                .or_insert_with(|| {
+                    if has_names {
+                        TopicProduceData::default().with_name(TopicName(text(&partition.topic)))
+                    } else {
+                        TopicProduceData::default().with_topic_id(topic_id)
+                    }
                 })
                 .partition_data
                 .push(data);

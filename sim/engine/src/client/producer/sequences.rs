@@ -132,11 +132,15 @@ impl Sequences {
             ErrorCode::OutOfOrderSequenceNumber => self.request_reset(&batch.partition),
             ErrorCode::UnknownProducerId => {
                 if let Some(own) = self.partitions.get_mut(&batch.partition) {
-                    (own.next, own.last_acked) = (0, NOTHING_ACKED);
+                    own.next = 0;
+                    own.last_acked = NOTHING_ACKED;
                 }
             }
-            _ if is_sequence_lost => self.request_reset(&batch.partition),
-            _ => {}
+            _ => {
+                if is_sequence_lost {
+                    self.request_reset(&batch.partition);
+                }
+            }
         }
     }
 
@@ -251,7 +255,9 @@ impl Sequences {
                 batch.is_sequence_reset = true;
                 next = advance(next, batch.values.len());
             }
-            (own.producer, own.next, own.last_acked) = (producer, next, NOTHING_ACKED);
+            own.producer = producer;
+            own.next = next;
+            own.last_acked = NOTHING_ACKED;
         }
     }
 

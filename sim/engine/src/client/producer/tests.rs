@@ -123,7 +123,7 @@ fn java_expires_a_whole_batch_and_librdkafka_each_record_by_its_age() {
             send(&mut cluster, n);
             cluster.advance_ms(11_000);
         }
-        assert_eq!(Vec::from_iter(failed(&cluster).iter().map(|(n, _)| *n)), expired, "{library:?}");
+        assert_eq!(failed(&cluster).iter().map(|(n, _)| *n).collect::<Vec<_>>(), expired, "{library:?}");
         cluster.advance_ms(21_000);
         assert_eq!(failed(&cluster), [(1, true), (2, true), (3, true)], "{library:?}");
     }
@@ -478,7 +478,8 @@ fn kip_219_throttling_delays_requests_and_extends_in_flight_timeouts() {
     let mut cluster = fake(&[("linger.ms", "0"), ("request.timeout.ms", "2000")]);
     send(&mut cluster, 1);
     send(&mut cluster, 2);
-    let (first, second) = (cluster.next(), cluster.next());
+    let first = cluster.next();
+    let second = cluster.next();
     accept_and_throttle(&mut cluster, &first, 5_000);
     send(&mut cluster, 3);
     cluster.advance_ms(4_900);

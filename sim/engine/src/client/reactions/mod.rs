@@ -29,7 +29,10 @@ static CELLS: LazyLock<BTreeMap<[&str; 4], &str>> = LazyLock::new(|| {
 });
 
 fn rows<const N: usize>(table: &str) -> impl Iterator<Item = [&str; N]> {
-    table.lines().skip(1).map(|line| Vec::from_iter(line.split('\t')).try_into().expect("rows are complete"))
+    table
+        .lines()
+        .skip(1)
+        .map(|line| line.split('\t').collect::<Vec<_>>().try_into().expect("rows are complete"))
 }
 
 /// Returns the requests and errors that the table lists for a kind of client, such as `"idempotent"`.

@@ -76,7 +76,8 @@ pub(super) struct Fetcher {
 
 fn fail(acknowledgements: ByPartition, error: ErrorCode, out: &mut Outputs) {
     for (log, offsets) in acknowledgements {
-        let (count, error) = (offsets.len() as u64, error.into());
+        let count = offsets.len() as u64;
+        let error = error.into();
         record(ShareMemberEvent::AcknowledgeFailed { log, count, error }, out);
     }
 }
@@ -133,7 +134,8 @@ impl Fetcher {
 
     /// Takes whole batches from the buffer until they reach `max.poll.records`, and passes the acknowledgements on.
     pub fn poll(&mut self) -> Vec<ShareRecords> {
-        let (mut polled, mut count): (Vec<ShareRecords>, _) = (Vec::new(), 0);
+        let mut polled: Vec<ShareRecords> = Vec::new();
+        let mut count = 0;
         self.polled_from.clear();
         while count < self.config.consumer.max_poll_records as usize
             && let Some((node, batch)) = self.buffer.pop_front_if(|(node, batch)| {
@@ -148,7 +150,8 @@ impl Fetcher {
             }
         }
         self.wants_records |= polled.is_empty();
-        (self.is_renewing, self.commit_deadline) = (false, None);
+        self.is_renewing = false;
+        self.commit_deadline = None;
         self.queue_unsent(!polled.is_empty());
         polled
     }
@@ -191,7 +194,8 @@ impl Fetcher {
             self.unsent.clear();
         }
         self.queue_unsent(true);
-        (self.is_closing, self.wants_records) = (true, false);
+        self.is_closing = true;
+        self.wants_records = false;
     }
 
     /// Returns whether [`Fetcher::close`] was called, and all sessions have ended.
@@ -208,7 +212,7 @@ impl Fetcher {
     /// Sends each broker that has no request in flight the one that is due.
     pub fn pump(&mut self, assignment: &[LogId], now: Instant, out: &mut Outputs) {
         self.commit_deadline.take_if(|at| *at <= now);
-        let leaders = Vec::from_iter(assignment.iter().map(|log| self.leader(log)));
+        let leaders: Vec<_> = assignment.iter().map(|log| self.leader(log)).collect();
         if leaders.contains(&None) {
             self.cluster.request_update();
         }
@@ -222,12 +226,12 @@ impl Fetcher {
                 self.turn.0 = usable().filter(|node| Some(*node) > self.turn.0).min().or(usable().min());
             }
         }
-        for node in Vec::from_iter(self.sessions.keys().copied()) {
+        for node in self.sessions.keys().copied().collect::<Vec<_>>() {
             let session = &self.sessions[&node];
             if !session.is_in_flight && session.retry_at <= now {
                 let led = assignment.iter().zip(&leaders).filter(|(_, leader)| **leader == Some(node));
                 self.fail_unsendable(node, out);
-                self.send(node, &Vec::from_iter(led.map(|(log, _)| log.clone())), now, out);
+                self.send(node, &led.map(|(log, _)| log.clone()).collect::<Vec<_>>(), now, out);
             }
         }
     }
@@ -237,7 +241,8 @@ impl Fetcher {
         let Some(session) = self.sessions.get_mut(&node).filter(|session| !session.queued.is_empty()) else {
             return;
         };
-        let (queued, is_open) = (std::mem::take(&mut session.queued), session.epoch != INITIAL_EPOCH);
+        let queued = std::mem::take(&mut session.queued);
+        let is_open = session.epoch != INITIAL_EPOCH;
         let (moved, mut kept): (ByPartition, ByPartition) =
             queued.into_iter().partition(|(log, _)| self.leader(log).is_some_and(|leader| leader != node));
         fail(moved, ErrorCode::NotLeaderOrFollower, out);
@@ -245,7 +250,8 @@ impl Fetcher {
             fail(std::mem::take(&mut kept), ErrorCode::ShareSessionNotFound, out);
         }
         let session = self.sessions.entry(node).or_default();
-        (session.is_urgent, session.queued) = (session.is_urgent && !kept.is_empty(), kept);
+        session.is_urgent = session.is_urgent && !kept.is_empty();
+        session.queued = kept;
     }
 
     /// Sends a broker a request, if it needs one. It leads the assigned partitions in `led`.
@@ -267,16 +273,18 @@ impl Fetcher {
             return;
         }
         let acknowledgements = std::mem::take(&mut session.queued);
-        let (group_id, member_id) = (Some(self.group.clone()), Some(self.member.clone()));
-        let (share_session_epoch, is_renewal) =
-            (if closes { FINAL_EPOCH } else { session.epoch }, renews(&acknowledgements));
+        let group_id = Some(self.group.clone());
+        let member_id = Some(self.member.clone());
+        let share_session_epoch = if closes { FINAL_EPOCH } else { session.epoch };
+        let is_renewal = renews(&acknowledgements);
         let is_renew_ack = InVersion(is_renewal);
         session.is_commit_in_flight =
             std::mem::take(&mut session.is_urgent) && self.commit_deadline.is_some();
-        (session.is_in_flight, session.epoch) = (true, share_session_epoch.checked_add(1).unwrap_or(1));
+        session.is_in_flight = true;
+        session.epoch = share_session_epoch.checked_add(1).unwrap_or(1);
         let request: Request = if fetches {
             let known = std::mem::replace(&mut session.partitions, led.iter().cloned().collect());
-            let added = Vec::from_iter(led.iter().filter(|log| !known.contains(*log)).cloned());
+            let added: Vec<_> = led.iter().filter(|log| !known.contains(*log)).cloned().collect();
             // The broker adds the partitions of acknowledgements to the session.
             let gone = known.iter().chain(acknowledgements.keys()).filter(|log| !led.contains(log));
             let forgotten_topics = by_topic(gone.map(|log| (log.topic_id, log.partition.partition)));
@@ -302,7 +310,8 @@ impl Fetcher {
 
     /// Returns a request with the limits of a fetch that acquires records.
     fn limits(&self) -> ShareFetchRequest {
-        let (config, int) = (&self.config.consumer, |value: u32| i32::try_from(value).unwrap_or(i32::MAX));
+        let config = &self.config.consumer;
+        let int = |value: u32| i32::try_from(value).unwrap_or(i32::MAX);
         ShareFetchRequest {
             max_wait_ms: i32::try_from(config.fetch_max_wait.as_millis()).unwrap_or(i32::MAX),
             min_bytes: int(config.fetch_min_bytes),
@@ -325,9 +334,11 @@ impl Fetcher {
                 _ => Err(ErrorCode::NetworkException),
             };
             let session = self.sessions.entry(node).or_default();
-            (session.is_in_flight, session.is_commit_in_flight) = (false, false);
+            session.is_in_flight = false;
+            session.is_commit_in_flight = false;
             if let Err(error) = result {
-                (session.epoch, session.partitions) = (INITIAL_EPOCH, VecSet::new());
+                session.epoch = INITIAL_EPOCH;
+                session.partitions = VecSet::new();
                 fail(sent, error, out);
             }
             if result != Ok(true) {
@@ -350,7 +361,7 @@ impl Fetcher {
     ) -> bool {
         let mut is_clean = true;
         for (topic, fetched) in each_partition(&response.responses) {
-            self.on_result((node, topic, fetched.partition), fetched.acknowledge_error_code, sent, now, out);
+            self.on_result(node, topic, fetched.partition, fetched.acknowledge_error_code, sent, now, out);
             let mut known =
                 self.sessions.get(&node).into_iter().flat_map(|session| session.partitions.iter());
             let Some(log) = known.find(|log| is_partition(log, topic, fetched.partition)).cloned() else {
@@ -396,7 +407,7 @@ impl Fetcher {
     ) -> bool {
         let mut is_clean = true;
         for (topic, result) in each_partition(&response.responses) {
-            is_clean &= self.on_result((node, topic, result.partition), result.error_code, sent, now, out);
+            is_clean &= self.on_result(node, topic, result.partition, result.error_code, sent, now, out);
         }
         is_clean
     }
@@ -405,7 +416,9 @@ impl Fetcher {
     /// share coordinator. Returns `false` if they are retried.
     fn on_result(
         &mut self,
-        (node, topic, partition): (NodeId, TopicId, i32),
+        node: NodeId,
+        topic: TopicId,
+        partition: i32,
         code: i16,
         sent: &mut ByPartition,
         now: Instant,

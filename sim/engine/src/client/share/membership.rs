@@ -90,7 +90,8 @@ impl Membership {
     pub fn on_poll(&mut self, now: Instant, is_waiting: bool) {
         self.poll_deadline = (!is_waiting).then_some(now + self.max_poll_interval);
         if self.stage != Stage::Active {
-            (self.stage, self.heartbeat_at) = (Stage::Active, now);
+            self.stage = Stage::Active;
+            self.heartbeat_at = now;
         }
     }
 
@@ -108,11 +109,13 @@ impl Membership {
             if matches!(response.tag, RequestTag::FindCoordinator) {
                 continue;
             }
-            (self.is_in_flight, self.is_in_sync) = (false, false);
-            match response.result {
-                _ if self.stage != Stage::Active || matches!(response.tag, RequestTag::LeaveGroup) => {}
-                Ok(Response::ShareGroupHeartbeat(response)) => self.on_response(*response, now),
-                _ => self.coordinator.back_off(now),
+            self.is_in_flight = false;
+            self.is_in_sync = false;
+            if !(self.stage != Stage::Active || matches!(response.tag, RequestTag::LeaveGroup)) {
+                match response.result {
+                    Ok(Response::ShareGroupHeartbeat(response)) => self.on_response(*response, now),
+                    _ => self.coordinator.back_off(now),
+                }
             }
         }
     }
@@ -122,7 +125,8 @@ impl Membership {
         match ErrorCode::try_from_code(response.error_code) {
             None => {
                 self.coordinator.on_success(now);
-                (self.epoch, self.is_in_sync) = (response.member_epoch, true);
+                self.epoch = response.member_epoch;
+                self.is_in_sync = true;
                 let interval = Duration::from_millis(response.heartbeat_interval_ms.unsigned_abs().into());
                 self.heartbeat_at = self.timing.next(Periodic::MemberHeartbeat, interval, now);
                 self.target =
@@ -135,7 +139,8 @@ impl Membership {
                 self.forget_assignment();
             }
             Some(error) => {
-                (self.fatal_error, self.stage) = (Some(error), Stage::Outside);
+                self.fatal_error = Some(error);
+                self.stage = Stage::Outside;
                 self.forget_assignment();
             }
         }
@@ -164,12 +169,15 @@ impl Membership {
     /// Makes the last assignment the current one, as far as the metadata has its topics.
     pub fn apply_assignment(&mut self, out: &mut Outputs) {
         let Some(target) = self.target.take() else { return };
-        let known = Vec::from_iter(target.iter().filter_map(|&(topic_id, number)| {
-            Some(LogId {
-                partition: TopicPartition::new(self.coordinator.name_of(topic_id)?.clone(), number),
-                topic_id,
+        let known: Vec<_> = target
+            .iter()
+            .filter_map(|&(topic_id, number)| {
+                Some(LogId {
+                    partition: TopicPartition::new(self.coordinator.name_of(topic_id)?.clone(), number),
+                    topic_id,
+                })
             })
-        }));
+            .collect();
         if known.len() < target.len() {
             self.coordinator.request_update();
             self.target = Some(target);

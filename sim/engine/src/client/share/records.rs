@@ -22,7 +22,8 @@ pub(super) type Acknowledgements = VecMap<Offset, i8>;
 pub(super) fn read(fetched: &FetchedPartition) -> (Vec<Vec<(Offset, Value)>>, Vec<Offset>) {
     let ranges = fetched.acquired_records.iter();
     let mut acquired = ranges.flat_map(|range| range.first_offset..=range.last_offset).peekable();
-    let (mut lists, mut gaps) = (Vec::new(), Vec::new());
+    let mut lists = Vec::new();
+    let mut gaps = Vec::new();
     for batch in readable_batches(fetched.records.clone()).filter(|batch| !batch.header.is_control()) {
         let mut records = Vec::new();
         for (first, count) in batch.records().runs().map_while(Result::ok) {
@@ -83,6 +84,6 @@ mod tests {
         let batches = encode(&[(1, 1), (2, 1), (3, 2), (5, 2)].into_iter().collect());
         let ranges =
             batches.iter().map(|batch| (batch.first_offset, batch.last_offset, batch.acknowledge_types[0]));
-        assert_eq!(Vec::from_iter(ranges), [(1, 2, 1), (3, 3, 2), (5, 5, 2)]);
+        assert_eq!(ranges.into_iter().collect::<Vec<_>>(), [(1, 2, 1), (3, 3, 2), (5, 5, 2)]);
     }
 }

@@ -153,27 +153,33 @@ fn assign(
     members: &[MemberPayload],
 ) -> (Vec<InstanceTasks>, bool) {
     let subscriptions: Vec<Subscription> = members.iter().map(decode_user_data).collect();
-    let instances = Vec::from_iter(subscriptions.chunk_by(|subscription, next| {
-        subscription.thread.is_some() && subscription.instance == next.instance
-    }));
-    let progress = Vec::from_iter(instances.iter().map(|threads| {
-        let mut sums = TaskOffsetSums::new();
-        for (task, sum) in threads.iter().flat_map(|thread| &thread.progress) {
-            sums.entry(*task).and_modify(|known| *known = *sum.max(known)).or_insert(*sum);
-        }
-        sums
-    }));
+    let instances: Vec<_> = subscriptions
+        .chunk_by(|subscription, next| {
+            subscription.thread.is_some() && subscription.instance == next.instance
+        })
+        .collect();
+    let progress: Vec<_> = instances
+        .iter()
+        .map(|threads| {
+            let mut sums = TaskOffsetSums::new();
+            for (task, sum) in threads.iter().flat_map(|thread| &thread.progress) {
+                sums.entry(*task).and_modify(|known| *known = *sum.max(known)).or_insert(*sum);
+            }
+            sums
+        })
+        .collect();
     let config = &application.config;
-    let (standbys, warmups) = (config.standby_replicas, config.warmup_replicas);
+    let standbys = config.standby_replicas;
+    let warmups = config.warmup_replicas;
     let (assignments, is_warming) =
         Assignor { standbys, warmups, acceptable_lag: config.acceptable_recovery_lag }.assign(
             tasks,
             &progress,
-            &Vec::from_iter(instances.iter().map(|threads| threads.len())),
+            &instances.iter().map(|threads| threads.len()).collect::<Vec<_>>(),
         );
     let of_threads = instances.iter().zip(assignments).flat_map(|(threads, tasks)| {
         let held = threads.iter().map(|subscription| subscription.thread.clone().unwrap_or_default().1);
-        tasks.divide(&Vec::from_iter(held))
+        tasks.divide(&held.into_iter().collect::<Vec<_>>())
     });
     (of_threads.collect(), is_warming)
 }

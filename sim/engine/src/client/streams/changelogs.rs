@@ -70,7 +70,8 @@ impl ChangelogReader {
         input: &Input,
         out: &mut Outputs,
     ) -> (Vec<Delivery>, Vec<TopicPartition>) {
-        let (events, mut polled) = (out.history.len(), Vec::new());
+        let events = out.history.len();
+        let mut polled = Vec::new();
         self.ends.step(now, input.clone(), out);
         for reader in self.readers.values_mut() {
             reader.step(now, input.clone(), out);

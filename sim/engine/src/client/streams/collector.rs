@@ -91,7 +91,8 @@ impl RecordCollector {
         now: Instant,
         out: &mut Outputs,
     ) -> Result<(), SendError> {
-        let (mut written, mut result) = (Vec::new(), Ok(()));
+        let mut written = Vec::new();
+        let mut result = Ok(());
         while let Some((partition, TaskOutput { topic, content, .. })) = self.waiting.front() {
             let RawRecord { key, value, timestamp } = content;
             self.producer.begin(out);

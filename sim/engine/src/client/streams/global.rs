@@ -123,8 +123,8 @@ impl GlobalThread {
             }
             if is_restoring || is_due {
                 self.report_at = now + REPORT_INTERVAL;
-                let (changelog, digest) =
-                    (partition.clone(), store_of(stores, global.topic, partition).digest());
+                let changelog = partition.clone();
+                let digest = store_of(stores, global.topic, partition).digest();
                 record_event(
                     StreamEvent::Holds { changelog, offset: global.applied, digest, is_standby: false },
                     out,

@@ -68,8 +68,8 @@ impl StreamInstance {
         global_thread: Option<HostId>,
         Boot { now, disk, seed, timing, out, incarnation, .. }: Boot<'_>,
     ) -> StreamInstance {
-        let (mut global_stores, name) =
-            (GlobalStores::new(), format!("{}-global", specs[0].member.client_id));
+        let mut global_stores = GlobalStores::new();
+        let name = format!("{}-global", specs[0].member.client_id);
         let global = global_thread.map(|host| {
             (
                 host,
@@ -104,7 +104,8 @@ impl StreamInstance {
             return;
         }
         for (spec, tag) in self.specs.iter().zip(0..) {
-            let (place, seed) = ((self.specs[0].member.client_id.clone(), tag), thread_seed(self.seed, tag));
+            let place = (self.specs[0].member.client_id.clone(), tag);
+            let seed = thread_seed(self.seed, tag);
             let mut thread =
                 StreamThread::new(self.application.clone(), spec, place, self.is_first_start, seed, now);
             thread.set_timing(self.timing);

@@ -89,7 +89,8 @@ impl PullClient {
         let owners = self.config.partitions[query]
             .iter()
             .filter_map(|partition| self.owners.get(&(query, *partition)));
-        let (owners, id) = (owners.copied().collect(), self.take_id());
+        let owners = owners.copied().collect();
+        let id = self.take_id();
         let (asked, awaited, stores, not_running) = Default::default();
         let mut pending =
             PendingQuery { query, sent_at: now, deadline: now, asked, awaited, stores, not_running };
@@ -119,7 +120,8 @@ impl PullClient {
             out.effects.push(Effect::Send { connection: self.connections[instance], frame: frame.clone() });
         }
         pending.asked.extend(to.iter().copied());
-        (pending.awaited, pending.deadline) = (to, now + self.config.timeout);
+        pending.awaited = to;
+        pending.deadline = now + self.config.timeout;
     }
 
     fn instance_of(&self, connection: ConnectionId) -> Option<HostId> {
@@ -223,7 +225,7 @@ impl Machine for PullClient {
             _ => {}
         }
         let overdue = self.pending.values().filter(|pending| pending.deadline <= now);
-        for instance in VecSet::from_iter(overdue.flat_map(|pending| pending.awaited.iter().copied())) {
+        for instance in overdue.flat_map(|pending| pending.awaited.iter().copied()).collect::<VecSet<_>>() {
             out.effects.list.extend(self.disconnect(instance).map(|connection| Effect::Close { connection }));
         }
         if self.send_at <= now {

@@ -55,13 +55,13 @@ pub(super) fn respond<'a>(
     out: &mut Outputs,
 ) -> Option<()> {
     let Input::FrameReceived { connection, frame } = input else { return None };
-    let (Request { id, query, partitions }, topology) = (decode(frame)?, &application.topology);
+    let Request { id, query, partitions } = decode(frame)?;
+    let topology = &application.topology;
     let pull = topology.script.pulls.get(query)?;
-    let (store, key) = (topology.queried_store(pull).ok()?, pull.key(&topology.script));
-    let (part, mut response) = (
-        topology.subtopology_of(store)? as u32,
-        Response { id, stores: Vec::new(), not_running: Vec::new() },
-    );
+    let store = topology.queried_store(pull).ok()?;
+    let key = pull.key(&topology.script);
+    let part = topology.subtopology_of(store)? as u32;
+    let mut response = Response { id, stores: Vec::new(), not_running: Vec::new() };
     let ignores_state = application.defects.has(Defect::RestoringStoreQueried);
     for (host, tasks) in threads {
         for (partition, local) in partitions.iter().filter_map(|n| Some((*n, tasks.get((part, *n))?))) {

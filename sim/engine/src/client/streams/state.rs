@@ -47,7 +47,8 @@ pub(super) struct TaskState {
 impl TaskState {
     /// Loads a task's state from disk if it is valid; otherwise returns empty stores.
     pub fn load(application: &Application, id: TaskId, disk: &mut dyn Disk) -> TaskState {
-        let (path, empty) = (task_name(id), Task::new(application.config.cache_bytes));
+        let path = task_name(id);
+        let empty = Task::new(application.config.cache_bytes);
         let needs_checkpoint =
             application.config.is_exactly_once && !application.defects.has(Defect::StoreSurvivesCrash);
         let declared = application.changelogs(id).next().map_or(0, |_| application.data.task_state);
@@ -129,7 +130,8 @@ fn read(
     path: &str,
     disk: &dyn Disk,
 ) -> Option<(Task, Option<Offsets>, Option<u64>)> {
-    let (mut checkpoint, mut missing_bytes) = (None, None);
+    let mut checkpoint = None;
+    let mut missing_bytes = None;
     for batch in batches(disk.read_file(path).ok()??) {
         let batch = batch.ok().filter(|batch| batch.validate().is_ok())?;
         for record in batch.records().map_while(Result::ok) {

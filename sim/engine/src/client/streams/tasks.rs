@@ -104,7 +104,7 @@ impl TaskManager {
         let sum =
             |task: &LocalTask| if task.role == Role::Running { RUNNING } else { task.state.offset_sum() };
         let own = self.all.values().filter(|task| task.has_lock).map(|task| (task.id, sum(task)));
-        VecMap::from_iter(directory.offset_sums().chain(own)).into_iter().collect()
+        directory.offset_sums().chain(own).collect::<VecMap<_, _>>().into_iter().collect()
     }
 
     /// Returns an active or standby task.
@@ -258,7 +258,8 @@ impl TaskManager {
 
     /// Tries again to lock the state of the tasks that another thread had, once the backoff has passed.
     pub fn retry_locks(&mut self, now: Instant, shared: &mut Shared<'_>) {
-        let (application, is_due) = (&*self.application, self.lock_at.take_if(|at| *at <= now).is_some());
+        let application = &*self.application;
+        let is_due = self.lock_at.take_if(|at| *at <= now).is_some();
         for task in self.all.values_mut().filter(|task| !task.has_lock) {
             let state = if is_due { shared.directory.lock(application, task.id, shared.disk) } else { None };
             let Some(state) = state else {
@@ -266,7 +267,8 @@ impl TaskManager {
                 continue;
             };
             let role = std::mem::replace(&mut task.role, Role::Unassigned);
-            (task.state, task.has_lock) = (state, true);
+            task.state = state;
+            task.has_lock = true;
             task.begin(role, application, &mut self.changelogs);
         }
     }
@@ -291,23 +293,34 @@ impl TaskManager {
         now: Instant,
         out: &mut Outputs,
     ) -> Option<(TaskId, BlockingCall)> {
-        let (application, ends) = (&*self.application, &self.changelogs.ends);
+        let application = &*self.application;
+        let ends = &self.changelogs.ends;
         let api_timeout = application.config.api_timeout;
         self.all.values_mut().find_map(|task| {
-            let call = match task.role {
-                _ if !task.is_active() => None,
-                _ if let Some(timeout) = init_timeout => Some((BlockingCall::InitTransactions, timeout)),
-                Role::Running => {
-                    if task.awaits_offsets(consumer) {
-                        Some((BlockingCall::CommittedOffsets, api_timeout))
-                    } else {
-                        None
+            let call = if !task.is_active() {
+                None
+            } else if let Some(timeout) = init_timeout {
+                Some((BlockingCall::InitTransactions, timeout))
+            } else {
+                match task.role {
+                    Role::Running => {
+                        if task.awaits_offsets(consumer) {
+                            Some((BlockingCall::CommittedOffsets, api_timeout))
+                        } else {
+                            None
+                        }
+                    }
+                    _ => {
+                        if application
+                            .changelogs(task.id)
+                            .any(|(_, changelog)| ends.get(&changelog).is_none())
+                        {
+                            Some((BlockingCall::EndOffsets, api_timeout))
+                        } else {
+                            None
+                        }
                     }
                 }
-                _ if application.changelogs(task.id).any(|(_, changelog)| ends.get(&changelog).is_none()) => {
-                    Some((BlockingCall::EndOffsets, api_timeout))
-                }
-                _ => None,
             };
             let call = task.timer.wait_for(call, now)?;
             if task.time_out(call, application, now, out) { Some((task.id, call)) } else { None }
@@ -519,8 +532,10 @@ impl LocalTask {
 
     /// Returns the role in which the stores can be queried; `None` if they are not open.
     pub fn store_role(&self) -> Option<StoreRole> {
+        if !self.has_lock {
+            return None;
+        }
         match self.role {
-            _ if !self.has_lock => None,
             Role::Unassigned => None,
             Role::Standby { .. } => Some(StoreRole::Standby),
             Role::Restoring { .. } => Some(StoreRole::Restoring),
@@ -563,12 +578,19 @@ impl LocalTask {
         global_stores: &GlobalStores,
         now: Instant,
     ) -> Option<(TopicId, Position)> {
-        let (source, record) = inputs::next(&mut self.queues, consumer)?;
+        let ((topic, position), record) = inputs::next(&mut self.queues, consumer)?;
         self.timer.reset();
         if let Some(record) = record {
-            self.state.task.process(&application.topology, global_stores, source, record, now.as_unix_ms());
+            self.state.task.process(
+                &application.topology,
+                global_stores,
+                topic,
+                position,
+                record,
+                now.as_unix_ms(),
+            );
         }
-        Some(source)
+        Some((topic, position))
     }
 
     /// Gives the task a role. An active task looks up the end offsets up to which it must restore.
@@ -651,8 +673,8 @@ impl LocalTask {
     /// Records the store digests in the history. Skipped with at-least-once after the task has run, because
     /// the stores may then have rows that never reached the changelog.
     fn record_store_digests(&mut self, application: &Application, out: &mut Outputs) {
-        let (is_standby, claims) =
-            (!self.is_active(), application.config.is_exactly_once || self.state.is_restored_only);
+        let is_standby = !self.is_active();
+        let claims = application.config.is_exactly_once || self.state.is_restored_only;
         if claims {
             for (store, changelog) in application.changelogs(self.id) {
                 let digest = self.state.task.stores.entry(store).or_default().digest();

@@ -300,7 +300,8 @@ impl StreamThread {
         if self.consumer.is_lost() {
             self.handle_lost_tasks(shared, out);
         }
-        let (now, has_work) = (self.now, self.tasks.uncommitted().next().is_some());
+        let now = self.now;
+        let has_work = self.tasks.uncommitted().next().is_some();
         let assignment = self.next_assignment();
         let revokes_tasks = assignment.as_ref().is_some_and(|(given, _)| self.tasks.loses_any(given));
         let member = self.consumer.stable_metadata();
@@ -362,7 +363,8 @@ impl StreamThread {
 
     /// Computes the task assignment, if this thread is the group leader.
     fn assign_if_leader(&mut self, out: &mut Outputs) {
-        let (now, ends) = (self.now, &mut self.tasks.changelogs.ends);
+        let now = self.now;
+        let ends = &mut self.tasks.changelogs.ends;
         if let Some(round) = self.consumer.take_round() {
             self.pending_assignment = Some(PendingAssignment::begin(round, &self.application, ends, now));
         }
@@ -414,7 +416,8 @@ impl StreamThread {
     /// Commits the offsets, within the transaction if there is one. Returns whether the producer was ready.
     fn commit(&mut self, mut member: GroupMetadata, out: &mut Outputs) -> bool {
         if self.application.defects.has(Defect::ZombieCommits) {
-            (member.generation, member.member_id) = (-1, Arc::from(""));
+            member.generation = -1;
+            member.member_id = Arc::from("");
         }
         let producer = &mut self.collector.producer;
         producer.begin(out);
@@ -443,7 +446,8 @@ impl StreamThread {
     /// Handles one input. The consumer's heartbeats, the producer and the restoration run in the background, also while
     /// the thread is blocked.
     pub fn step(&mut self, now: Instant, input: Input, shared: &mut Shared<'_>, out: &mut Outputs) {
-        let (first, mut handled) = (out.history.len(), out.history.len());
+        let first = out.history.len();
+        let mut handled = out.history.len();
         self.now = now;
         if matches!(input, Input::ShutdownRequested) {
             self.is_stopping = true;

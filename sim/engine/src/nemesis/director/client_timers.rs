@@ -58,7 +58,7 @@ impl ClientTimers {
 
     /// Returns the refreshes, sessions and slow polls.
     pub fn pending(&self, plan: &Plan, view: &ClusterView) -> Vec<Pending> {
-        let mut pending = Vec::from_iter(self.slow_polls());
+        let mut pending: Vec<_> = self.slow_polls().collect();
         for (partition, refresh) in &self.refreshes {
             if view.partition(partition).is_some() && !has_sent_all(refresh.client, plan, view) {
                 pending.push(*refresh);

@@ -18,7 +18,8 @@ impl Director {
         control: &mut dyn Control,
         act: impl FnOnce(&mut Migration, &mut Context<'_>) -> T,
     ) -> T {
-        let (active_faults, events) = (&mut self.active_faults, &mut self.pending_events);
+        let active_faults = &mut self.active_faults;
+        let events = &mut self.pending_events;
         act(&mut self.migration, &mut Context { plan: &self.plan, view, active_faults, control, events })
     }
 

@@ -138,7 +138,8 @@ impl Director {
             PendingKind::TransactionTimeout => "the transaction timeout",
             PendingKind::SlowPoll => "the commit after a slow poll",
         };
-        let (name, seconds) = (self.plan.host_name(item.client), item.due.0.div_ceil(1_000_000));
+        let name = self.plan.host_name(item.client);
+        let seconds = item.due.0.div_ceil(1_000_000);
         let clause = format!("{what} of {name}, due by {seconds}s");
         if item.due > now && !self.is_site_lost && !self.operations.pending.contains(&clause) {
             self.operations.pending.push(clause);

@@ -103,7 +103,7 @@ impl Director {
 
     /// Kills the processes whose grace period has ended. The fault that shut them down decides when they return.
     pub(super) fn enforce_grace_periods(&mut self, now: Instant, control: &mut dyn Control) {
-        for (host, _) in Vec::from_iter(self.grace_deadlines().filter(|(_, at)| now >= *at)) {
+        for (host, _) in self.grace_deadlines().filter(|(_, at)| now >= *at).collect::<Vec<_>>() {
             self.active_faults.stopping.remove(&host);
             if control.crash(host, CrashMode::Process) {
                 self.exits.record(host, self.plan.host_name(host), ProcessExit::GRACE_PERIOD, None, now);
@@ -156,7 +156,8 @@ impl Director {
     /// Records a kill by a probe as an exit, and as a fault so that checks and timelines see its reason.
     fn record_kill(&mut self, host: HostId, reason: &str, now: Instant) {
         self.probe_kills += 1;
-        let (name, n) = (self.plan.host_name(host), self.probe_kills);
+        let name = self.plan.host_name(host);
+        let n = self.probe_kills;
         self.exits.record(host, name, ProcessExit::PROBE, Some(reason), now);
         self.pending_events.push(WorldEvent::FaultFired {
             id: ProcessExit::PROBE.to_owned(),

@@ -106,22 +106,26 @@ impl Director {
             }
             let missed = failure.or(watch.missed).unwrap_or(UnfiredReason::ConditionUnmet);
             let reason = if is_empty { UnfiredReason::NoEffect } else { missed };
-            let detail = match reason {
-                _ if let Some(id) = absent_client => format!("no client with client.id={id} has connected"),
-                _ if is_empty => "the fault fired, but no matching message was sent".to_owned(),
-                UnfiredReason::Rejected => watch.refusal.clone().unwrap_or_default(),
-                UnfiredReason::Unfinished if self.migration.is_pending(index) => {
-                    self.migration.describe_wait(&self.plan, view).unwrap_or_default()
+            let detail = if let Some(id) = absent_client {
+                format!("no client with client.id={id} has connected")
+            } else if is_empty {
+                "the fault fired, but no matching message was sent".to_owned()
+            } else {
+                match reason {
+                    UnfiredReason::Rejected => watch.refusal.clone().unwrap_or_default(),
+                    UnfiredReason::Unfinished if self.migration.is_pending(index) => {
+                        self.migration.describe_wait(&self.plan, view).unwrap_or_default()
+                    }
+                    UnfiredReason::Unfinished => {
+                        "the admin operation was still in progress when the run ended".to_owned()
+                    }
+                    UnfiredReason::ConditionUnmet => format!("the trigger never fired: {}", fault.trigger),
+                    UnfiredReason::NoTarget => "the fault was due, but no host matched its target".to_owned(),
+                    UnfiredReason::NoEffect => "the fault was due, but changed nothing".to_owned(),
                 }
-                UnfiredReason::Unfinished => {
-                    "the admin operation was still in progress when the run ended".to_owned()
-                }
-                UnfiredReason::ConditionUnmet => format!("the trigger never fired: {}", fault.trigger),
-                UnfiredReason::NoTarget => "the fault was due, but no host matched its target".to_owned(),
-                UnfiredReason::NoEffect => "the fault was due, but changed nothing".to_owned(),
             };
-            let (kind, trigger) =
-                (fault.action.fault_type().key().to_owned(), Some(fault.trigger.to_string()));
+            let kind = fault.action.fault_type().key().to_owned();
+            let trigger = Some(fault.trigger.to_string());
             unfired.push(UnfiredFault { id: fault.id.clone(), kind, trigger, reason, detail });
         }
         unfired

@@ -92,9 +92,12 @@ impl Director {
         broker::collections::sort(&mut hosts);
         hosts.dedup();
         for host in hosts.into_iter().filter(|host| !view.is_out_of_service(*host)) {
-            let failure = self.exits.last_of(host).map(|exit| match exit.crash_loop {
-                true => HostFailure::CrashLoop { error: exit.error.clone() },
-                false => HostFailure::Exit { error: exit.error.clone() },
+            let failure = self.exits.last_of(host).map(|exit| {
+                if exit.crash_loop {
+                    HostFailure::CrashLoop { error: exit.error.clone() }
+                } else {
+                    HostFailure::Exit { error: exit.error.clone() }
+                }
             });
             let is_given_up = self.supervisors.get(&host).is_some_and(|supervisor| supervisor.has_given_up());
             let failure = if failure.is_none() && is_given_up { Some(HostFailure::Crash) } else { failure };

@@ -61,7 +61,8 @@ impl SettleProgress {
     /// Notes the current value of the progress counter.
     pub(super) fn note_progress(&mut self, count: u64, now: Instant) {
         if count > self.progress_count {
-            (self.progress_count, self.progressed_at) = (count, now);
+            self.progress_count = count;
+            self.progressed_at = now;
         }
     }
 
@@ -76,7 +77,8 @@ impl SettleProgress {
     /// Notes whether any broker is recovering logs or loading a coordinator partition.
     pub(super) fn note_loading(&mut self, is_loading: bool, now: Instant) {
         if is_loading || self.is_loading {
-            (self.is_loading, self.loaded_at) = (is_loading, Some(now));
+            self.is_loading = is_loading;
+            self.loaded_at = Some(now);
         }
     }
 

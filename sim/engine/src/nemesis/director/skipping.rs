@@ -70,7 +70,8 @@ impl Director {
     }
 
     fn window_until(&self, now: Instant, end: Instant) -> Option<SkipWindow> {
-        let (phase, length) = (self.current()?, end - now);
+        let phase = self.current()?;
+        let length = end - now;
         let is_timed = phase.kind != PhaseKind::Settle && !matches!(phase.end, PhaseEnd::Until { .. });
         // A rolling restart has fired once, but goes on.
         let may_fire = |fault: usize| !self.triggers[fault].is_over || !self.rolling.is_empty();

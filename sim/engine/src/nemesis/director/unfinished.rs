@@ -32,7 +32,8 @@ impl Director {
 
     /// Notes the rolling restarts, migrations, repetitions and producers that the settle phase cuts short.
     pub(super) fn note_cut_work(&mut self, view: &ClusterView, now: Instant) {
-        let (mut cut, at) = (Vec::new(), seconds(now.0));
+        let mut cut = Vec::new();
+        let at = seconds(now.0);
         for rolling in &self.rolling {
             let left: Vec<&str> = rolling.unfinished().map(|host| self.plan.host_name(host)).collect();
             if let Some(stuck) = self.stuck_update(rolling, view) {
@@ -44,7 +45,8 @@ impl Director {
                     "rolling restart `{id}` still waited at {at} to stop {next}: {partition} would fall below min.insync.replicas"
                 ));
             } else if !left.is_empty() {
-                let (id, left) = (&self.plan.faults[rolling.fault].id, left.join(", "));
+                let id = &self.plan.faults[rolling.fault].id;
+                let left = left.join(", ");
                 cut.push(match rolling.awaited().and_then(|host| Some((host, view.why_not_ready(host)?))) {
                     Some((host, why)) => {
                         let name = self.plan.host_name(host);
@@ -76,7 +78,8 @@ impl Director {
             }
         }
         for (producer, records) in self.unfinished_producers(view) {
-            let (name, sent) = (self.plan.host_name(producer.host), view.sent(producer.host).unwrap_or(0));
+            let name = self.plan.host_name(producer.host);
+            let sent = view.sent(producer.host).unwrap_or(0);
             cut.push(format!("producer {name} was cut short at {at}, after {sent} of {records} records"));
         }
         cut.extend(self.unsent_slow_record(now).map(|group| {
@@ -139,7 +142,9 @@ impl Director {
             );
             let is_running = self.expiries.iter().any(|(_, other, _)| *other == index);
             if is_running && !(is_endless && self.triggers[index].completed.is_some()) {
-                let (id, at, length) = (&fault.id, seconds(now.0), Micros(fault.hold_us.unwrap_or(0)));
+                let id = &fault.id;
+                let at = seconds(now.0);
+                let length = Micros(fault.hold_us.unwrap_or(0));
                 let text = format!("fault `{id}` was cut short at {at}, before it had lasted {length}");
                 self.operations.cut_short.push(text);
             }

@@ -198,7 +198,8 @@ impl Migration {
 
     /// Begins a step, if its precondition holds.
     fn begin(&mut self, step: MigrationStep, of: &mut Procedure, cx: &mut Context<'_>) -> Result<(), Wait> {
-        let (brokers, controllers) = (cx.plan.brokers(), cx.plan.controllers());
+        let brokers = cx.plan.brokers();
+        let controllers = cx.plan.controllers();
         let roll = match step {
             MigrationStep::RollMigrating => Some(Roll::new(brokers, NodeMode::Migrating)),
             MigrationStep::RollKRaft => Some(Roll::new(brokers, NodeMode::KRaft)),
@@ -217,12 +218,14 @@ impl Migration {
         }
         let n = self.firings.entry(of.fault).or_default();
         *n += 1;
-        let (id, n) = (cx.plan.faults[of.fault].id.clone(), *n);
+        let id = cx.plan.faults[of.fault].id.clone();
+        let n = *n;
         let (kind, what, targets) = describe(step, &of.action, cx.plan);
         let what = format!("{}: {what}", if of.is_rollback() { "rollback" } else { "migration" });
         cx.events.push(WorldEvent::MigrationStep { step });
         cx.events.push(WorldEvent::FaultFired { id: id.clone(), n, kind, what, targets });
-        (of.firing, of.roll) = (Some(n), roll);
+        of.firing = Some(n);
+        of.roll = roll;
         self.begun = if of.is_rollback() { self.begun } else { Some(step) };
         match step {
             MigrationStep::Provision => provision(cx),
@@ -249,7 +252,8 @@ impl Migration {
         cx: &mut Context<'_>,
     ) -> Result<(), Wait> {
         self.advance_roll(step, of, cx)?;
-        let (migration, driver) = (cx.view.migration(), cx.view.driver_state());
+        let migration = cx.view.migration();
+        let driver = cx.view.driver_state();
         let (is_complete, wait) = match step {
             MigrationStep::Provision => {
                 (driver.is_some_and(|state| state != DriverState::WaitForControllerQuorum), Wait::Driver)
@@ -284,7 +288,8 @@ impl Migration {
                 && cx.control.state(*host) == HostState::Up
                 && !cx.view.has_started(*host)
         };
-        let (stuck, next) = (roll.remaining(cx).find(is_stuck), roll.remaining(cx).next());
+        let stuck = roll.remaining(cx).find(is_stuck);
+        let next = roll.remaining(cx).next();
         let Some(host) = stuck.or(next) else {
             roll.configure_all(cx);
             return cx.check_isrs();
@@ -317,11 +322,15 @@ impl Migration {
 
     /// Checks that ZooKeeper has every change of the quorum (`ZkWriteBehindLag`), or will never get it.
     fn check_write_behind(&self, cx: &Context<'_>) -> Result<(), Wait> {
-        let (migration, now) = (cx.view.migration(), cx.control.now());
-        let deadline = match self.wait {
-            _ if cx.view.driver_state().is_some() => None,
-            Some(Wait::WriteBehind(Some(deadline))) => Some(deadline),
-            _ => Some(now + WAIT_TIMEOUT),
+        let migration = cx.view.migration();
+        let now = cx.control.now();
+        let deadline = if cx.view.driver_state().is_some() {
+            None
+        } else {
+            match self.wait {
+                Some(Wait::WriteBehind(Some(deadline))) => Some(deadline),
+                _ => Some(now + WAIT_TIMEOUT),
+            }
         };
         let waits = migration.is_zookeeper_behind() && deadline.is_none_or(|deadline| now < deadline);
         if waits { Err(Wait::WriteBehind(deadline)) } else { Ok(()) }
@@ -355,7 +364,8 @@ impl Migration {
     /// Ends the action that is in progress, and returns its fault.
     pub fn abandon(&mut self, cx: &mut Context<'_>) -> Option<usize> {
         let procedure = self.procedures.pop_front()?;
-        (self.last_progress, self.deadline) = (cx.control.now(), None);
+        self.last_progress = cx.control.now();
+        self.deadline = None;
         self.wait = Some(Wait::Until(self.last_progress + DOWN_TIME));
         Some(procedure.cancel(cx))
     }
@@ -385,7 +395,7 @@ impl Migration {
             (Wait::Controller, _) | (Wait::Driver, None) => "an active controller".to_owned(),
             (Wait::Driver, Some(DriverState::WaitForBrokers)) => {
                 let hosts = view.awaited_brokers().iter().filter_map(|node| plan.node(*node));
-                format!("{} to register with the quorum", names(plan, &Vec::from_iter(hosts)))
+                format!("{} to register with the quorum", names(plan, &hosts.into_iter().collect::<Vec<_>>()))
             }
             (Wait::Driver, Some(state)) => format!("the migration driver to leave {state}"),
             (Wait::WriteBehind(_), _) => "ZooKeeper to have all changes of the quorum".to_owned(),
@@ -425,12 +435,13 @@ fn remove_quorum(cx: &mut Context<'_>) {
 }
 
 fn names(plan: &Plan, hosts: &[HostId]) -> String {
-    Vec::from_iter(hosts.iter().map(|host| plan.host_name(*host))).join(", ")
+    hosts.iter().map(|host| plan.host_name(*host)).collect::<Vec<_>>().join(", ")
 }
 
 /// Returns the type of fault that a step resembles, a description, and the nodes that it affects.
 fn describe(step: MigrationStep, action: &Migrate, plan: &Plan) -> (FaultType, &'static str, Vec<HostId>) {
-    let (brokers, controllers) = (plan.brokers(), plan.controllers());
+    let brokers = plan.brokers();
+    let controllers = plan.controllers();
     match step {
         MigrationStep::Provision => (FaultType::Restart, "start of the KRaft controllers", controllers),
         MigrationStep::RollMigrating => {

@@ -29,7 +29,8 @@ impl Context<'_> {
 
     /// Returns whether a fault without `for` has stopped a node, in a plan that starts no stopped node again.
     fn is_never_restarted(&self, host: HostId) -> bool {
-        let (faults, phases) = (&self.plan.faults, &self.plan.phases);
+        let faults = &self.plan.faults;
+        let phases = &self.plan.phases;
         let mut endless = faults.iter().filter(|fault| !fault.is_chaos && fault.hold_us.is_none());
         endless.any(|fault| self.active_faults.stopped_by(&fault.id).any(|stopped| stopped == host))
             && phases.iter().all(|phase| phase.heal.is_none())
@@ -122,7 +123,8 @@ impl Roll {
     /// fault has stopped is left to that fault.
     pub fn finish_restart(&mut self, cx: &mut Context<'_>) -> Result<(), Wait> {
         let Some((host, start_at)) = &mut self.current else { return Ok(()) };
-        let (host, now) = (*host, cx.control.now());
+        let host = *host;
+        let now = cx.control.now();
         if cx.is_left_out(host) || cx.view.migration().mode(host) == Some(self.mode) && cx.is_serving(host) {
             self.current = None;
             return Ok(());

@@ -155,7 +155,8 @@ fn a_machine_that_shuts_down_boots_again_when_its_time_is_over_and_it_is_down() 
 }
 
 fn rolling(mode: RollingMode) -> FaultAction {
-    let (gap, down) = (Micros::from_secs(5), Micros::from_secs(1));
+    let gap = Micros::from_secs(5);
+    let down = Micros::from_secs(1);
     FaultAction::RollingRestart {
         release: None,
         target: Target::Brokers,
@@ -172,10 +173,12 @@ fn rolling(mode: RollingMode) -> FaultAction {
 /// Commits a broker's registration and fencing state.
 fn is_known(fixture: &mut Fixture, broker: i32, is_fenced: bool) {
     fixture.offset += 1;
-    let (offset, broker) = (fixture.offset, NodeId(broker));
-    let record = match is_fenced {
-        true => MetadataEvent::BrokerRegistered { broker, broker_epoch: offset },
-        false => MetadataEvent::BrokerUnfenced { broker },
+    let offset = fixture.offset;
+    let broker = NodeId(broker);
+    let record = if is_fenced {
+        MetadataEvent::BrokerRegistered { broker, broker_epoch: offset }
+    } else {
+        MetadataEvent::BrokerUnfenced { broker }
     };
     fixture.observe(Some(HostId(0)), EventData::Node(Observation::MetadataCommitted { offset, record }));
 }

@@ -11,7 +11,8 @@ fn random_faults_respect_the_limits() {
         injection.is_chaos = true;
         injection
     };
-    let (first, second) = (injection("c-1", Target::Broker(0)), injection("c-2", Target::Broker(1)));
+    let first = injection("c-1", Target::Broker(0));
+    let second = injection("c-2", Target::Broker(1));
     let mut fixture = Fixture::new(vec![first, second]);
     fixture.wait(11);
     assert_eq!(fixture.fired().len(), 1, "max_down is one of three");
@@ -188,8 +189,12 @@ fn a_cluster_settles_only_when_every_transaction_is_complete() {
 #[test]
 fn reads_of_a_former_member_do_not_count_for_settling() {
     let member = HostId(5);
-    let (group, topics, config) = ("billing".to_owned(), vec!["orders".to_owned()], ConfigMap::new());
-    let (pattern, processing, transform) = (None, None, None);
+    let group = "billing".to_owned();
+    let topics = vec!["orders".to_owned()];
+    let config = ConfigMap::new();
+    let pattern = None;
+    let processing = None;
+    let transform = None;
     let planned = PlannedMember {
         client: Default::default(),
         host: member,
@@ -205,14 +210,16 @@ fn reads_of_a_former_member_do_not_count_for_settling() {
     };
     let mut fixture = Fixture::planned(Vec::new(), |plan| plan.members = vec![planned]);
     fixture.lead_in(broker::group::OFFSETS_TOPIC, 0, 1, &[1]);
-    let (log, leader) = (log(0), None);
+    let log = log(0);
+    let leader = None;
     let grows = Observation::HighWatermark { log, from: 0, to: 5, log_start: 0, log_end: 5, leader };
     fixture.observe(Some(HostId(0)), EventData::Node(grows));
     let unread = |fixture: &Fixture| {
         let lines = fixture.view.unsettled();
         lines.into_iter().filter(|line| line.starts_with("group billing: orders/0")).count()
     };
-    let (group, partition): (std::sync::Arc<str>, _) = ("billing".into(), TopicPartition::new("orders", 0));
+    let group: std::sync::Arc<str> = "billing".into();
+    let partition = TopicPartition::new("orders", 0);
     let partitions = vec![partition.clone()];
     for data in [
         HistoryEvent::GroupAssigned { group: group.clone(), generation: 1, partitions },
@@ -234,7 +241,8 @@ fn five_records_to_read() -> (Fixture, HostId, LogId) {
         plan.consumers[0].is_verifier = false;
         reader = plan.consumers[0].host;
     });
-    let (log, leader) = (log(0), None);
+    let log = log(0);
+    let leader = None;
     let grows =
         Observation::HighWatermark { log: log.clone(), from: 0, to: 5, log_start: 0, log_end: 5, leader };
     fixture.observe(Some(HostId(0)), EventData::Node(grows));

@@ -166,8 +166,9 @@ impl Fixture {
     fn take_over(&mut self) {
         for number in 0..2 {
             let state = self.view.partition(&TopicPartition::new("orders", number)).expect("it exists");
-            let (log, leader_epoch, leader) =
-                (log(number), state.leader_epoch, state.leader.expect("it is led"));
+            let log = log(number);
+            let leader_epoch = state.leader_epoch;
+            let leader = state.leader.expect("it is led");
             let leads = Observation::BecameLeader { log, leader_epoch, partition_epoch: 0, epoch_start: 0 };
             self.observe(self.view.host_of(leader), EventData::Node(leads));
         }

@@ -129,7 +129,8 @@ fn records_are_deleted_from_each_matching_partition() {
 fn a_rejection_is_reported_with_the_error_message() {
     let mut fixture = Fixture::new(vec![fault("plain", at(10), elect(None))]);
     fixture.wait(11);
-    let (refused, description) = (Some("INVALID_REQUEST".to_owned()), Some("Not that one.".to_owned()));
+    let refused = Some("INVALID_REQUEST".to_owned());
+    let description = Some("Not that one.".to_owned());
     let event = HistoryEvent::Operated { fault: "plain".to_owned(), n: 1, refused, message: description };
     fixture.observe(Some(HostId(0)), EventData::Client(event));
     let unfired = fixture.director.unfired(&fixture.view);
@@ -138,7 +139,8 @@ fn a_rejection_is_reported_with_the_error_message() {
 
 #[test]
 fn node_operations_use_node_ids() {
-    let (topic, count) = ("orders".to_owned(), 6);
+    let topic = "orders".to_owned();
+    let count = 6;
     let (steps, _) = order(Operation::AddPartitions { topic: topic.clone(), count: 6 }).expect("it exists");
     assert_eq!(steps, [AdminStep::AddPartitions { topic, count }]);
     let unregister = |target| order(Operation::Unregister { target });

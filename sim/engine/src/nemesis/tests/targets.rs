@@ -68,7 +68,8 @@ fn conditions_read_the_committed_state() {
     fixture.lead(1, -1, &[1]);
     let now = Instant(5 * SECOND);
     let is = |condition: Condition| {
-        let (view, bindings) = (&fixture.view, &Bindings::new());
+        let view = &fixture.view;
+        let bindings = &Bindings::new();
         ConditionContext { plan: &plan, view, bindings, events: &[], now }.holds(&condition)
     };
     use Compare::*;
@@ -120,7 +121,8 @@ fn a_stale_controller_does_not_turn_the_view_back() {
 fn voters_named(fixture: &mut Fixture, offset: i64, voters: &[i32], committed: i64) {
     let voters = voters.iter().map(|id| NodeId(*id)).collect();
     fixture.observe(Some(HostId(0)), EventData::Node(Observation::VotersChanged { offset, voters }));
-    let (log, to) = (LogId::metadata(), committed);
+    let log = LogId::metadata();
+    let to = committed;
     let moved = Observation::HighWatermark { log, from: 0, to, log_start: 0, log_end: to, leader: None };
     fixture.observe(Some(HostId(0)), EventData::Node(moved));
 }

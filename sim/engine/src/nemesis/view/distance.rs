@@ -60,8 +60,8 @@ mod tests {
     #[test]
     fn each_lost_replica_reduces_the_distance_to_loss() {
         let whole = ReplicaStatus { has_all: true, may_lead: true, is_in_service: true };
-        let (down, empty) =
-            (ReplicaStatus { is_in_service: false, ..whole }, ReplicaStatus { has_all: false, ..whole });
+        let down = ReplicaStatus { is_in_service: false, ..whole };
+        let empty = ReplicaStatus { has_all: false, ..whole };
         assert_eq!(distance(&[whole, whole, whole]), Some(3));
         assert_eq!(distance(&[whole, whole, down]), Some(2));
         assert_eq!(distance(&[down, down, ReplicaStatus { may_lead: false, ..empty }]), Some(1));

@@ -36,10 +36,12 @@ impl BatchLocation {
     /// simulated.
     fn corruptible(&self) -> Option<Range<usize>> {
         let is_internal = self.batch.header.is_control() || self.log.partition.topic.starts_with("__");
-        let from = match self.is_in_open_segment {
-            true => CHECKED_FROM,
-            false if is_internal => return None,
-            false => HEADER_BYTES,
+        let from = if self.is_in_open_segment {
+            CHECKED_FROM
+        } else if is_internal {
+            return None;
+        } else {
+            HEADER_BYTES
         };
         if from >= self.batch.bytes.len() {
             return None;
@@ -60,7 +62,8 @@ pub(super) fn damage(
         .filter(|(log, location)| !log.is_metadata() && only.is_none_or(|only| only == location.log_dir));
     let batch_locations: Vec<BatchLocation> =
         logs.flat_map(|(log, location)| batch_locations(disk, &log, location.log_dir)).collect();
-    let (place, other) = (batch_locations.choose(rng)?, batch_locations.choose(rng)?);
+    let place = batch_locations.choose(rng)?;
+    let other = batch_locations.choose(rng)?;
     let mut file = BytesMut::from(disk.files().find(|(path, _)| *path == place.path)?.1);
     let bytes = &mut file[place.corruptible()?];
     let at = rng.gen_range(0..=bytes.iter().rposition(|byte| *byte != 0)?);
@@ -74,7 +77,8 @@ pub(super) fn damage(
         _ => bytes[at] ^= 1 << rng.gen_range(0..8),
     }
     disk.preload(place.path.clone(), file.freeze());
-    let (log, batch) = (place.log.clone(), place.batch.header.summary());
+    let log = place.log.clone();
+    let batch = place.batch.header.summary();
     Some(WorldEvent::BatchDamaged { log, batch, is_in_open_segment: place.is_in_open_segment })
 }
 
@@ -89,7 +93,8 @@ fn batch_locations(disk: &MemoryDisk, log: &LogId, log_dir: LogDir) -> Vec<Batch
     let is_unclean = !disk.exists(&log_dir.path(CLEAN_SHUTDOWN));
     let mut by_offset = VecMap::new();
     for (number, (path, bytes)) in files.iter().enumerate() {
-        let (mut position, is_in_open_segment) = (0, is_unclean && number + 1 == files.len());
+        let mut position = 0;
+        let is_in_open_segment = is_unclean && number + 1 == files.len();
         for batch in batches(bytes.clone()).flatten() {
             let place =
                 BatchLocation { log: log.clone(), path: path.clone(), position, batch, is_in_open_segment };

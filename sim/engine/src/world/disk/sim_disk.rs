@@ -66,7 +66,8 @@ impl SimDisk {
     /// Switches to the random streams of this seed.
     pub(crate) fn reseed(&mut self, seed: Seed, host: u32) {
         let fresh = SimDisk::new(seed, host, self.write.clone(), self.fsync.clone());
-        (self.latency_rng, self.loss_rng) = (fresh.latency_rng, fresh.loss_rng);
+        self.latency_rng = fresh.latency_rng;
+        self.loss_rng = fresh.loss_rng;
         if let Some(store) = &mut self.store {
             store.reseed(seed, host);
         }

@@ -164,7 +164,8 @@ fn scrape_group(
         if topic.iter().all(|(partition, _)| committed(partition).is_none()) {
             continue;
         }
-        let (mut offset_sum, mut lag_sum) = (0_i64, 0_i64);
+        let mut offset_sum = 0_i64;
+        let mut lag_sum = 0_i64;
         for (partition, end) in topic {
             let offset = committed(partition);
             let lag = offset.map(|offset| end.saturating_sub(offset));

@@ -147,7 +147,8 @@ impl Core {
         if !self.net.links.has_fault() {
             return false;
         }
-        let (mut others, mut cut) = ([0; 2], [0; 2]);
+        let mut others = [0; 2];
+        let mut cut = [0; 2];
         for (slot, other) in self.hosts.iter().zip(0..) {
             if other != host.0 && slot.site == self.hosts[host.0 as usize].site {
                 let kind = usize::from(slot.is_node);

@@ -81,7 +81,8 @@ impl CoordinatorRequest {
             Request::StreamsGroupHeartbeat(request) => request.instance_id,
             _ => None,
         };
-        let (api, requested_at) = (self.api, self.sent_at);
+        let api = self.api;
+        let requested_at = self.sent_at;
         Some(WorldEvent::ErrorReceived(CoordinatorError { broker, api, error, requested_at, instance }))
     }
 }

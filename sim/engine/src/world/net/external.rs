@@ -47,7 +47,7 @@ impl SimNet {
         self.external.hosts.insert(client_id.into(), host);
         let all = self.external.connections.iter();
         let own = all.filter(|(_, (_, known))| known.as_deref() == Some(client_id.as_bytes()));
-        for id in Vec::from_iter(own.map(|(id, _)| *id)) {
+        for id in own.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.move_external(id, host);
         }
     }

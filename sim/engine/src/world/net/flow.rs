@@ -46,7 +46,9 @@ impl SimNet {
                 let (source, target, _) = connection.route(from);
                 let flow = &mut connection.flows[from];
                 if flow.in_flight > 0 && queued.contains(&(source, target)) {
-                    (flow.window, flow.in_flight, flow.last_arrival) = (flow.window + 1, 0, ctx.now);
+                    flow.window += 1;
+                    flow.in_flight = 0;
+                    flow.last_arrival = ctx.now;
                     self.transmit(ctx, slot, from);
                 }
             }

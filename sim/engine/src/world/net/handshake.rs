@@ -99,10 +99,8 @@ impl SimNet {
         let accepts = host.state == HostState::Up
             && (host.is_node || host.program.listens())
             && connection.listener.is_some();
-        let reply = match accepts {
-            true => NetEvent::SynAck { incarnation: host.incarnation },
-            false => NetEvent::Refused,
-        };
+        let reply =
+            if accepts { NetEvent::SynAck { incarnation: host.incarnation } } else { NetEvent::Refused };
         if let Some(latency) = self.links.transmit(target, opener, class) {
             ctx.event_queue.schedule(ctx.now + latency, Event::Net(self.handle(slot), reply));
         }

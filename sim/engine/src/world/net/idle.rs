@@ -74,7 +74,8 @@ impl SimNet {
         let closes = |end| is_due(self.close_time(connection, end)) && self.can_close(ctx, connection, end);
         if closes(CLIENT) {
             let end = &connection.ends[CLIENT];
-            let (host, id) = (end.host, end.id);
+            let host = end.host;
+            let id = end.id;
             self.close(ctx, host, id);
             ctx.hosts[host as usize].enqueue(broker::io::Input::ConnectionClosed { connection: id });
         } else if closes(BROKER) {
@@ -162,7 +163,8 @@ impl SimNet {
         if self.keeps_idle_connections {
             return None;
         }
-        let (timeout, idle) = (self.idle.drop_after_us?, &connection.idle);
+        let timeout = self.idle.drop_after_us?;
+        let idle = &connection.idle;
         let is_kept_alive = self.limits(connection, CLIENT).keepalive_us.is_some_and(|us| us < timeout);
         if idle.is_dropped || is_kept_alive || connection.is_over() {
             return None;

@@ -68,16 +68,16 @@ impl Replacement {
             return None;
         }
         let (head, request) = decode_request(frame.clone()).ok()?;
-        let (client_id, correlation_id) = (head.client_id.unwrap_or_default(), head.correlation_id);
+        let client_id = head.client_id.unwrap_or_default();
+        let correlation_id = head.correlation_id;
         let error = ErrorCode::try_from_code(rule.code)?;
         let response =
             encode_response(&error_response(&request, error)?, head.api_version, correlation_id).ok()?;
         let parts = parts_of(&request);
-        let request = match rule.is_applied {
-            true => frame.clone(),
-            false => {
-                encode_request(&ApiVersionsRequest::default().into(), 0, correlation_id, &client_id).ok()?
-            }
+        let request = if rule.is_applied {
+            frame.clone()
+        } else {
+            encode_request(&ApiVersionsRequest::default().into(), 0, correlation_id, &client_id).ok()?
         };
         let event = WorldEvent::ErrorInjected {
             fault: fault.to_owned(),

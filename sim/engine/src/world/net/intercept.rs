@@ -111,7 +111,8 @@ impl Connection {
     /// Identifies the Kafka message in a segment from this end, if there is one.
     fn message(&self, from: usize, segment: &Segment) -> Option<InFlightMessage> {
         let Segment::Frame { frame, .. } = segment else { return None };
-        let ((source, target, class), is_response) = (self.route(from), from == 1);
+        let (source, target, class) = self.route(from);
+        let is_response = from == 1;
         if class == TrafficClass::ZooKeeper {
             return None;
         }
@@ -257,7 +258,8 @@ impl SimNet {
                     break;
                 }
             } else if rule.count() {
-                let (fault, message) = (rule.what.fault.to_string(), rule.what.message.to_string());
+                let fault = rule.what.fault.to_string();
+                let message = rule.what.message.to_string();
                 let data = match rule.what.action {
                     InterceptAction::Hold => WorldEvent::MessageHeld { fault, message, from, to },
                     _ => WorldEvent::MessageDropped { fault, message, from, to },

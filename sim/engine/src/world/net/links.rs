@@ -116,7 +116,8 @@ impl Links {
     pub(crate) fn reseed(&mut self, seed: Seed) {
         self.seed = seed;
         for link in self.links.iter_mut() {
-            (link.rng, link.delay_rng) = (None, None);
+            link.rng = None;
+            link.delay_rng = None;
         }
     }
 
@@ -237,7 +238,8 @@ impl Links {
     fn recompute_effects(&mut self) {
         for link in self.links.iter_mut() {
             link.delays.clear();
-            (link.bandwidth_bps, link.loss_ppm) = (None, link.base_loss_ppm);
+            link.bandwidth_bps = None;
+            link.loss_ppm = link.base_loss_ppm;
         }
         for effect in self.effects.values() {
             let delay = effect.delay.as_ref().map(|delay| Arc::new(Sampler::new(delay)));
@@ -296,7 +298,8 @@ mod tests {
             classes: vec![TrafficClass::Replication],
         };
         let all = NetworkPartition { classes: vec![], ..partition.clone() };
-        let (a, b) = (links.partition(partition), links.partition(all));
+        let a = links.partition(partition);
+        let b = links.partition(all);
         assert!(
             links.is_partitioned(0, 1, TrafficClass::Replication)
                 && links.is_partitioned(0, 1, TrafficClass::Client)
@@ -364,7 +367,8 @@ mod tests {
         let draws = |links: &mut Links| {
             (0..20).map(|_| links.transmit(0, 1, TrafficClass::Client).unwrap_or(0)).collect::<Vec<_>>()
         };
-        let (mut plain, mut slow) = (Links::new(Seed(1), 3, &spec), Links::new(Seed(1), 3, &spec));
+        let mut plain = Links::new(Seed(1), 3, &spec);
+        let mut slow = Links::new(Seed(1), 3, &spec);
         slow.degrade(LinkEffect {
             from: vec![HostId(0)],
             to: vec![HostId(1)],

@@ -244,8 +244,9 @@ impl SimNet {
     pub(super) fn end_closed(&mut self, ctx: &mut NetContext<'_>, slot: u32, end: usize) {
         self.report_close(ctx, slot, end);
         let connection = &mut self.connections[slot as usize];
-        let (host, id, state) =
-            (connection.ends[end].host, connection.ends[end].id, connection.ends[end].state);
+        let host = connection.ends[end].host;
+        let id = connection.ends[end].id;
+        let state = connection.ends[end].state;
         connection.ends[end].state = EndState::Closed;
         if state == EndState::Open {
             self.forget_port(host, id);

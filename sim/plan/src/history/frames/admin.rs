@@ -20,7 +20,7 @@ pub(super) fn request(request: &Request, topics: &TopicNames) -> Option<AdminReq
             Some(AdminRequest::ElectUnclean(names))
         }
         Request::DeleteTopics(delete) => {
-            let mut names = Vec::from_iter(delete.topic_names.iter().map(|name| Arc::from(name.as_str())));
+            let mut names: Vec<_> = delete.topic_names.iter().map(|name| Arc::from(name.as_str())).collect();
             for topic in &delete.topics {
                 let name = topic.name.clone().unwrap_or_default();
                 names.extend(topics.partition(&name, topic.topic_id, 0).map(|partition| partition.topic));

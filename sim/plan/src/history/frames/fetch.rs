@@ -105,7 +105,9 @@ fn of_partition(
     let from = fetch_offset.unwrap_or(batches.peek()?.header.base_offset);
     let aborted = aborted_in(data);
     let mut filter = AbortedFilter::new(&aborted);
-    let (mut end, mut records, mut delivered) = (from, 0, Vec::<Range<Offset>>::new());
+    let mut end = from;
+    let mut records = 0;
+    let mut delivered = Vec::<Range<Offset>>::new();
     let mut epochs = Vec::<(Range<Offset>, LeaderEpoch)>::new();
     for batch in batches {
         let offsets = batch.header.base_offset.max(from)..batch.header.next_offset();

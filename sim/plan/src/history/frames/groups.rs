@@ -52,9 +52,9 @@ impl Groups {
         }
         match (request, response) {
             (Request::OffsetCommit(request), Response::OffsetCommit(response)) => {
-                let (offsets, is_member) =
-                    (committed(request, response, topics), request.generation_id_or_member_epoch >= 0);
-                return Vec::from_iter(commit(client, &request.group_id, offsets, is_member));
+                let offsets = committed(request, response, topics);
+                let is_member = request.generation_id_or_member_epoch >= 0;
+                return commit(client, &request.group_id, offsets, is_member).into_iter().collect::<Vec<_>>();
             }
             (Request::OffsetFetch(request), Response::OffsetFetch(response)) => {
                 return fetched(client, request, response, topics);
@@ -106,7 +106,8 @@ fn commit(
     offsets: Vec<(TopicPartition, Offset)>,
     is_member: bool,
 ) -> Option<ExternalEvent> {
-    let (client, group) = (client.clone(), group.into());
+    let client = client.clone();
+    let group = group.into();
     if offsets.is_empty() {
         return None;
     }
@@ -176,9 +177,9 @@ fn fetched(
                 Some((partition, known(answer.committed_offset)))
             })
         });
-        (group.group_id.as_str(), Vec::from_iter(offsets))
+        (group.group_id.as_str(), offsets.into_iter().collect::<Vec<_>>())
     });
-    let all = several.chain([(request.group_id.as_str(), Vec::from_iter(single))]);
+    let all = several.chain([(request.group_id.as_str(), single.into_iter().collect::<Vec<_>>())]);
     let event = |(group, offsets): (&str, _)| ExternalEvent::OffsetsFetched {
         client: client.clone(),
         group: group.into(),

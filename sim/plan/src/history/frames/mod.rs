@@ -166,7 +166,8 @@ impl FrameDecoder {
                 }
             }
         };
-        let (correlation_id, api) = (head.correlation_id, (head.api_key, head.api_version));
+        let correlation_id = head.correlation_id;
+        let api = (head.api_key, head.api_version);
         connection.pending.extend(awaited.map(|awaited| PendingRequest {
             correlation_id,
             api,

@@ -140,7 +140,7 @@ impl Producer {
 
     /// Marks the records of a batch that repeat, or may repeat, one that has failed in another partition.
     fn mark_moved(&self, sent: &mut SentBatch, first_failures: &FirstFailures, first_new: i64) {
-        for (number, content) in Vec::from_iter(sent.numbered_contents()) {
+        for (number, content) in sent.numbered_contents().collect::<Vec<_>>() {
             let first = first_failures.get(&(self.identity.client.clone(), content));
             match first.filter(|((producer, _), _)| *producer != self.identity.number) {
                 Some((origin, RetryMatch::Retry)) => {
@@ -162,8 +162,9 @@ impl Producer {
         now: Instant,
     ) -> Arc<SentBatch> {
         let records = self.contents_and_timestamps(batch);
-        let contents = Vec::from_iter(records.iter().map(|(content, _)| *content));
-        let (sequence, crc) = (sequence_at(batch, 0), batch.header.crc);
+        let contents: Vec<_> = records.iter().map(|(content, _)| *content).collect();
+        let sequence = sequence_at(batch, 0);
+        let crc = batch.header.crc;
         let earlier =
             self.recent.iter().rfind(|other| self.identity.is_idempotent && other.sequence == sequence);
         let same_sequence = earlier.filter(|other| other.sent.crc == crc || other.sent.contents == contents);
@@ -225,7 +226,8 @@ impl Producer {
     fn contents_and_timestamps(&self, batch: &Batch) -> Vec<(ContentDigest, i64)> {
         let topic = &self.identity.partition.topic;
         let records = batch.map_records(|record| {
-            let (key, value) = (record.key.unwrap_or_default(), record.value.unwrap_or_default());
+            let key = record.key.unwrap_or_default();
+            let value = record.value.unwrap_or_default();
             (ContentDigest::of(topic, key, value), record.timestamp)
         });
         records.unwrap_or_default()
@@ -233,7 +235,8 @@ impl Producer {
 
     /// Returns the contents that several records of the recent batches have.
     fn repeated_contents(&self) -> BTreeSet<ContentDigest> {
-        let (mut numbers, mut repeated) = (BTreeMap::new(), BTreeSet::new());
+        let mut numbers = BTreeMap::new();
+        let mut repeated = BTreeSet::new();
         for (number, content) in self.recent.iter().flat_map(|batch| batch.sent.numbered_contents()) {
             if *numbers.entry(content).or_insert(number) != number {
                 repeated.insert(content);
@@ -302,7 +305,8 @@ impl Producers {
                 1 => Acks::Leader,
                 _ => Acks::All,
             };
-            let (client, is_idempotent) = (client.clone(), batch.header.has_producer());
+            let client = client.clone();
+            let is_idempotent = batch.header.has_producer();
             let identity = ExternalProducer { number: number as u32, client, partition, acks, is_idempotent };
             let (failed, recent) = Default::default();
             self.all.push(Producer { identity: Arc::new(identity), next_record: 0, failed, recent });

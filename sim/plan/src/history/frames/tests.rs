@@ -88,7 +88,8 @@ fn a_simulated_retry_keeps_its_number_in_another_batch_but_not_with_another_time
 
 #[test]
 fn a_retry_with_its_sequence_number_may_have_another_timestamp_but_not_another_value() {
-    let (mut decoder, first) = (FrameDecoder::default(), || BatchBuilder::new().producer(1, 0, 0));
+    let mut decoder = FrameDecoder::default();
+    let first = || BatchBuilder::new().producer(1, 0, 0);
     assert_eq!(send_in(first(), &mut decoder, 1, &[(5, "a")]), [0]);
     assert_eq!(send_in(first(), &mut decoder, 2, &[(6, "a")]), [0]);
     assert_eq!(send_in(first(), &mut decoder, 3, &[(6, "b")]), [1]);
@@ -149,7 +150,8 @@ fn is_evicted(decoder: &mut FrameDecoder, connection: u64, (request, response): 
 
 #[test]
 fn a_member_is_evicted_if_it_is_unknown_or_joins_where_it_has_left() {
-    let (group, member) = (|| GroupId("g".into()), || StrBytes::from("m"));
+    let group = || GroupId("g".into());
+    let member = || StrBytes::from("m");
     let join = || {
         let joined =
             JoinGroupResponse::default().with_member_id(member()).with_protocol_name(Some("range".into()));

@@ -29,7 +29,8 @@ impl Evictions {
         let ExternalEvent::Evicted { client, group } = event else { return };
         let series = self.0.entry((group.clone(), client.clone())).or_default();
         if series.faults != model.firings.0.len() {
-            (series.faults, series.count) = (model.firings.0.len(), 0);
+            series.faults = model.firings.0.len();
+            series.count = 0;
         }
         series.count += 1;
         series.longest = series.longest.max(series.count);
@@ -37,10 +38,12 @@ impl Evictions {
 
     pub(super) fn repeated(&self) -> Vec<RepeatedEviction> {
         let repeated = self.0.iter().filter(|(_, series)| series.longest >= MIN_REPORTED);
-        Vec::from_iter(repeated.map(|((group, client), series)| RepeatedEviction {
-            group: group.to_string(),
-            client: client.to_string(),
-            count: series.longest,
-        }))
+        repeated
+            .map(|((group, client), series)| RepeatedEviction {
+                group: group.to_string(),
+                client: client.to_string(),
+                count: series.longest,
+            })
+            .collect()
     }
 }

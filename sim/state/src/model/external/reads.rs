@@ -223,9 +223,10 @@ impl ExternalReads {
         let log = deleted.chain([newest]).filter(is_awaited).max().unwrap_or(newest);
         let progress = self.groups.entry((log, id.clone())).or_default();
         progress.start.get_or_insert(offset);
-        match progress.processed.insert(offset) {
-            true => progress.reports.processed += 1,
-            false => progress.reports.processed_again += 1,
+        if progress.processed.insert(offset) {
+            progress.reports.processed += 1;
+        } else {
+            progress.reports.processed_again += 1;
         }
     }
 
@@ -256,7 +257,8 @@ impl ExternalReads {
     /// Returns the offsets of a log that the readers of a group have passed, and whether any of them reads with
     /// `isolation.level=read_committed`.
     pub fn passed_by(&self, log: usize, group: &GroupProgress) -> (RangeSet, bool) {
-        let (mut passed, mut is_read_committed) = (RangeSet::default(), false);
+        let mut passed = RangeSet::default();
+        let mut is_read_committed = false;
         for (client, level) in group.readers.iter().flat_map(|client| [(client, false), (client, true)]) {
             let Some(reads) = self.clients.get(&(log, client.clone(), level)) else { continue };
             passed.extend(reads.passed.ranges());

@@ -115,7 +115,7 @@ impl ReportedSends {
 
     /// Returns the topics that clients have written to, and for which no send was reported.
     pub(super) fn unreported_topics(&self) -> BTreeSet<String> {
-        let reported = BTreeSet::from_iter(self.reports.iter().map(|(send, _)| send.topic.clone()));
+        let reported: BTreeSet<_> = self.reports.iter().map(|(send, _)| send.topic.clone()).collect();
         self.written_topics.difference(&reported).map(ToString::to_string).collect()
     }
 
@@ -130,12 +130,14 @@ impl ReportedSends {
             return;
         }
         let contents = self.by_content();
-        let (mut duplicates, mut late) = (split(duplicated), split(reordered));
+        let mut duplicates = split(duplicated);
+        let mut late = split(reordered);
         for equal in contents.values() {
             equal.correct(&mut duplicates, &mut late);
         }
         add_overtaken(&contents, &duplicates, &mut late);
-        (*duplicated, *reordered) = (join(duplicates, model), join(late, model));
+        *duplicated = join(duplicates, model);
+        *reordered = join(late, model);
         (self.unwritten, self.undecided) = self.find_unwritten(&contents);
     }
 
@@ -174,8 +176,10 @@ impl ReportedSends {
         &self,
         contents: &BTreeMap<ContentDigest, EqualRecords<'_>>,
     ) -> (Vec<UnwrittenSends>, u64) {
-        let (mut unwritten, mut undecided) = (BTreeMap::new(), 0);
-        let (mut successes, mut acks) = (BTreeMap::<_, usize>::new(), BTreeMap::new());
+        let mut unwritten = BTreeMap::new();
+        let mut undecided = 0;
+        let mut successes = BTreeMap::<_, usize>::new();
+        let mut acks = BTreeMap::new();
         for (send, seen) in &self.reports {
             let equal = &contents[&send.content];
             acks.extend(equal.acks.map(|value| ((&send.producer, &send.topic), value)));

@@ -96,7 +96,8 @@ impl Placed {
 
     /// Returns the parts of the batch that `select` finds in each of its runs of record numbers.
     fn parts(&self, log: usize, mut select: impl FnMut(&Range<i64>) -> Vec<(i64, i64)>) -> Vec<Affected> {
-        let (mut parts, mut base) = (Vec::new(), self.base);
+        let mut parts = Vec::new();
+        let mut base = self.base;
         for run in &self.batch.records {
             parts.extend(select(run).into_iter().map(|(from, to)| Affected {
                 producer: self.batch.producer.clone(),
@@ -314,12 +315,13 @@ impl ExternalWrites {
     /// Decides for the batches of a log that end at or below an offset whether they have lasted.
     fn resolve_below(&mut self, log: usize, offset: Offset, model: &Model) {
         let appends = self.appends.entry(log).or_default();
-        let mut appends = Vec::from_iter(appends.extract_if(.., |append| append.placed.end() <= offset));
+        let mut appends: Vec<_> = appends.extract_if(.., |append| append.placed.end() <= offset).collect();
         sort_by_key(&mut appends, |append| append.placed.base);
         for append in appends {
-            match append.has_lasted(model.log(log), model) {
-                true => self.keep(log, &append.placed, model),
-                false => self.discard(log, &append, model),
+            if append.has_lasted(model.log(log), model) {
+                self.keep(log, &append.placed, model)
+            } else {
+                self.discard(log, &append, model)
             }
         }
         // The others may yet be found at higher offsets, if they were retried.
@@ -378,8 +380,9 @@ impl ExternalWrites {
     fn keep_moved(&mut self, log: usize, placed: &Placed) {
         let in_log = &self.producers.entry(placed.batch.producer.number).or_default().in_log;
         for &(number, origin) in placed.batch.moved.iter().filter(|(number, _)| !in_log.contains(*number)) {
-            let parts = placed
-                .parts(log, |run| Vec::from_iter(run.contains(&number).then_some((number, number + 1))));
+            let parts = placed.parts(log, |run| {
+                run.contains(&number).then_some((number, number + 1)).into_iter().collect::<Vec<_>>()
+            });
             self.moved
                 .extend(parts.into_iter().map(|part| (Affected { is_by_client: true, ..part }, origin)));
         }
@@ -447,10 +450,8 @@ impl ExternalWrites {
     /// Adds the records of an acknowledged batch that are not in the log, and were not reported before.
     fn add_missing(&mut self, log: usize, ack: &Placed, model: &Model) {
         let number = ack.batch.producer.number;
-        let (known, former_leader) = (
-            &mut self.producers.entry(number).or_default().in_log,
-            self.discarded.get(&(number, ack.base)).copied(),
-        );
+        let known = &mut self.producers.entry(number).or_default().in_log;
+        let former_leader = self.discarded.get(&(number, ack.base)).copied();
         self.expected += ack.batch.record_count();
         let missing = ack.parts(log, |run| {
             let missing = known.gaps(run.start, run.end);

@@ -170,7 +170,8 @@ impl SiteModel {
 
     /// Returns whether a record's transaction was aborted, or was open when its site was lost.
     pub fn is_never_committed(&self, record: &Record) -> bool {
-        let (log, offset) = (self.log(record.log), record.offset);
+        let log = self.log(record.log);
+        let offset = record.offset;
         let is_transactional = || {
             log.producer_at(offset).is_some_and(|id| self.transactions.contains_key(&(log.key.cluster, id)))
         };
@@ -187,7 +188,8 @@ impl SiteModel {
         flow: Option<usize>,
     ) -> CopiedPartition {
         let mut records = self.acked_records(cluster, partition, flow.is_some());
-        let (mut target, mut unknown_copies) = (None, Vec::new());
+        let mut target = None;
+        let mut unknown_copies = Vec::new();
         if let Some(flow) = flow.map(|flow| &self.flows[flow]) {
             target = self.target_log(flow, partition);
             if let Some(history) = flow.partitions.get(partition) {
@@ -209,7 +211,7 @@ impl SiteModel {
                 }
             }
         }
-        let mut records = Vec::from_iter(records.into_values());
+        let mut records: Vec<_> = records.into_values().collect();
         records.sort_by_key(|record| (record.log, record.offset));
         let mut compacted_since = None;
         for record in &mut records {
@@ -232,7 +234,8 @@ impl SiteModel {
 
     /// Assigns a record with `acks=0` to its deleted log, if the fetch response arrived after the topic was re-created.
     fn correct_log(&self, record: &mut Record) {
-        let (read_from, value) = (self.log(record.log), record.value());
+        let read_from = self.log(record.log);
+        let value = record.value();
         let mut logs = self.logs(record.log.cluster);
         let sent_to = logs
             .find(|log| log.is_deleted && log.history.sent_without_acks.contains_key(&value))
@@ -252,7 +255,9 @@ impl SiteModel {
             let is_durable = log.has_kept(ack.offset, ack.value)
                 && !log.is_compacted_at(ack.offset)
                 && (!ack.is_transactional || log.is_committed(ack.offset));
-            let (id, offset, acked_at) = (ack.value.0, ack.offset, Some(ack.at));
+            let id = ack.value.0;
+            let offset = ack.offset;
+            let acked_at = Some(ack.at);
             (ack.value, Record { id, log: log.key, offset, acked_at, is_durable, ..Record::default() })
         });
         records.collect()
@@ -270,7 +275,8 @@ impl SiteModel {
         let is_visible =
             |log: LogKey, offset| !flow.config().is_exactly_once || self.log(log).is_committed(offset);
         for copy in &history.copies {
-            let (log, offset) = (self.log(copy.log), copy.record.downstream);
+            let log = self.log(copy.log);
+            let offset = copy.record.downstream;
             let Some(record) = records.get_mut(&copy.record.value) else { continue };
             record.last_handled_at = record.last_handled_at.max(copy.at);
             if log.is_deleted || !log.has_kept(offset, copy.record.value) {
@@ -309,7 +315,8 @@ fn add_reads(records: &mut Records, history: &FlowPartition) {
         record.last_handled_at =
             record.last_handled_at.max(read.at).max(retry.map_or(read.at, |(_, at)| *at));
         if record.first_read.is_none() {
-            (record.first_read, record.offset) = (Some(index), read.offset);
+            record.first_read = Some(index);
+            record.offset = read.offset;
         } else if record.offset == read.offset || record.other_offsets.contains(&read.offset) {
             record.read_again_by = record
                 .read_again_by

@@ -197,7 +197,9 @@ impl Flow {
                         format!("{} starts to copy {partition} {from}", self.name),
                     );
                     let own = self.partition(partition);
-                    let (host, task, stored) = (event.host, *task, own.start_position(*stored, event.host));
+                    let host = event.host;
+                    let task = *task;
+                    let stored = own.start_position(*stored, event.host);
                     own.passes.push(Pass {
                         host,
                         task,

@@ -238,11 +238,19 @@ impl SiteModel {
         let config = flow.config();
         let first = flow.partitions.get(partition).and_then(|own| own.checkpoints.get(group)?.first());
         let first_sync = flow.partitions.get(partition).and_then(|own| own.syncs.first());
+        if self.is_streams_group(flow, group) {
+            return MissingOffset::StreamsGroup;
+        }
+        if !config.syncs_group_offsets {
+            return MissingOffset::SyncDisabled;
+        }
+        if !config.mirrors_group(group) {
+            return MissingOffset::Excluded;
+        }
+        if first_sync.is_none_or(|sync| sync.at > at) {
+            return MissingOffset::NoSync;
+        }
         match first {
-            _ if self.is_streams_group(flow, group) => MissingOffset::StreamsGroup,
-            _ if !config.syncs_group_offsets => MissingOffset::SyncDisabled,
-            _ if !config.mirrors_group(group) => MissingOffset::Excluded,
-            _ if first_sync.is_none_or(|sync| sync.at > at) => MissingOffset::NoSync,
             Some(first) if first.at < at => MissingOffset::NotCommitted(config.group_sync_interval.as_secs()),
             _ => MissingOffset::NoCheckpoint(
                 config.refresh_groups_interval.as_secs(),
@@ -279,7 +287,8 @@ impl SiteModel {
             return all;
         }
         for (id, group) in &self.groups {
-            let (delivered, mut count) = (group.delivered(..), 0);
+            let delivered = group.delivered(..);
+            let mut count = 0;
             for (_, input) in self.inputs_of(group) {
                 let due = input.records.iter().filter(|record| self.is_due(group, input, record));
                 count += due.filter(|record| !delivered.contains(&record.value())).count() as u64;

@@ -132,7 +132,7 @@ impl TopicConfigs {
         let first =
             self.history.iter().rfind(|(at, _)| at <= period.start()).and_then(|(_, all)| all.get(name));
         let later = self.history.iter().filter(|(at, _)| at > period.start() && at <= period.end());
-        let mut values = Vec::from_iter([first].into_iter().chain(later.map(|(_, all)| all.get(name))));
+        let mut values: Vec<_> = [first].into_iter().chain(later.map(|(_, all)| all.get(name))).collect();
         values.dedup();
         values
     }
@@ -141,7 +141,7 @@ impl TopicConfigs {
 impl SiteModel {
     /// Creates the model for the plan of the first cluster, its sites, and the configuration of each cluster.
     pub fn new(plan: &Plan, sites: &Sites, configs: Vec<CheckerConfig>) -> SiteModel {
-        let plans = Vec::from_iter(plan.clusters().cloned());
+        let plans: Vec<_> = plan.clusters().cloned().collect();
         let flows = sites.mirrors.iter().map(|mirror| Flow {
             name: sites.flow_name(mirror),
             planned: mirror.clone(),
@@ -217,7 +217,8 @@ impl SiteModel {
     fn state_of(&self, flow: &Flow, partition: &TopicPartition) -> StateAtLoss {
         let is_active = |node: &HostId| self.models[0].is_running(*node);
         let copy = self.target_log(flow, partition).map(|log| self.log(log).model);
-        let (target, state) = (&self.models[flow.planned.to], copy.and_then(|log| log.partition.as_ref()));
+        let target = &self.models[flow.planned.to];
+        let state = copy.and_then(|log| log.partition.as_ref());
         StateAtLoss {
             has_task: match flow.partitions.get(partition) {
                 Some(own) => {
@@ -272,7 +273,8 @@ impl SiteModel {
         for group in self.groups.values_mut() {
             group.caught_up.clear();
             group.first_positions.clear();
-            (group.has_exited, group.is_resuming) = (false, true);
+            group.has_exited = false;
+            group.is_resuming = true;
         }
     }
 
@@ -284,7 +286,8 @@ impl SiteModel {
             log.digests = clusters[key.cluster].digests.remove(partition).unwrap_or_default();
             log.finish(clusters[key.cluster].logs.remove(partition));
         }
-        (self.clusters, self.completed_at) = (clusters, completed_at);
+        self.clusters = clusters;
+        self.completed_at = completed_at;
         let mut copied = Vec::new();
         for cluster in 0..self.models.len() {
             for partition in self.models[cluster].log_index.newest.keys() {
@@ -324,10 +327,10 @@ impl SiteModel {
 
     /// Returns every effective config that a topic can have had.
     pub fn past_topic_configs(&self, cluster: usize, topic: &str) -> Vec<TopicConfig> {
-        let (plan, none) = (&self.plans[cluster], ConfigMap::new());
-        let mut brokers = Vec::from_iter(
-            plan.brokers().iter().map(|host| plan.hosts[host.0 as usize].config.typed().clone()),
-        );
+        let plan = &self.plans[cluster];
+        let none = ConfigMap::new();
+        let mut brokers: Vec<_> =
+            plan.brokers().iter().map(|host| plan.hosts[host.0 as usize].config.typed().clone()).collect();
         for operation in plan.operations() {
             if let Operation::Alter { whose: AlterTarget::Brokers | AlterTarget::Broker(_), config } =
                 operation

@@ -86,7 +86,9 @@ impl SiteModel {
 
     /// Follows the start offset of a share-partition, which the checks of its cluster verify.
     fn on_share_event(&mut self, cluster: usize, event: &TraceEvent, share: &ShareEvent) -> Option<()> {
-        let (id, model, partition) = (&share.group, &self.models[cluster], &share.log.partition);
+        let id = &share.group;
+        let model = &self.models[cluster];
+        let partition = &share.log.partition;
         let log = LogKey { cluster, index: model.index_of(&share.log)? };
         let key = (id.clone(), log.index);
         let start = model.first_share_start(&key)?;
@@ -197,7 +199,8 @@ impl SiteModel {
             }
             MirrorEvent::Copied { partition, records } => {
                 let Some(log) = self.target_log(&self.flows[index], partition) else { return };
-                let (at, is_transactional) = (event.at, self.flows[index].config().is_exactly_once);
+                let at = event.at;
+                let is_transactional = self.flows[index].config().is_exactly_once;
                 let own = self.flows[index].partition(partition);
                 let started =
                     own.passes.iter().rposition(|pass| pass.host == event.host && pass.reset_to.is_none());
@@ -235,7 +238,8 @@ impl SiteModel {
             }
             HistoryEvent::Acked { partition, base_offset: Some(base), values, .. } => {
                 let Some(log) = self.log_of(cluster, partition) else { return };
-                let (at, is_transactional) = (event.at, self.transactional.contains(&host));
+                let at = event.at;
+                let is_transactional = self.transactional.contains(&host);
                 let acks = (*base..).zip(values).map(|(offset, &value)| Ack {
                     offset,
                     value,
@@ -259,7 +263,7 @@ impl SiteModel {
             | HistoryEvent::Share(ShareMemberEvent::Polled { log: LogId { partition, .. }, .. })
             | HistoryEvent::CaughtUp { partition, .. }
             | HistoryEvent::Positioned { partition, .. } => {
-                self.on_member_event(cluster, (host, partition), event, data);
+                self.on_member_event(cluster, host, partition, event, data);
             }
             _ => {}
         }
@@ -286,11 +290,13 @@ impl SiteModel {
     fn on_member_event(
         &mut self,
         cluster: usize,
-        (host, partition): (HostId, &TopicPartition),
+        host: HostId,
+        partition: &TopicPartition,
         event: &TraceEvent,
         data: &HistoryEvent,
     ) -> Option<()> {
-        let (id, log) = (self.members.get(&host)?, self.log_of(cluster, partition)?);
+        let id = self.members.get(&host)?;
+        let log = self.log_of(cluster, partition)?;
         if let HistoryEvent::Positioned { offset, .. } = data {
             let first = self.log(log).start.max(*offset);
             let is_translated =

@@ -18,7 +18,9 @@ pub struct MovableProducer {
 impl MovableProducer {
     /// Notes that a failover replaces all producers.
     pub(super) fn on_failover(&mut self) {
-        (self.in_flight, self.waiting_since, self.is_resuming) = (0, None, true);
+        self.in_flight = 0;
+        self.waiting_since = None;
+        self.is_resuming = true;
     }
 
     /// Processes one of its events. A transactional producer waits until its commit.

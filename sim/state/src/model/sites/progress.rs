@@ -29,23 +29,25 @@ impl SiteModel {
         // The offsets of records with `acks=0` are unknown, but below this one.
         let last_plain = log.batches_from(log.start).rfind(|batch| batch.producer_id < 0);
         let unacknowledged_end = last_plain.map_or(0, |batch| batch.end().min(log.committed.end()));
-        let last = match self.is_lost(log.key.cluster) {
-            _ if !flow.topics.contains_key(&log.id.partition.topic) => None,
-            true => history
-                .and_then(|own| own.reads.last().filter(|read| own.passes[read.pass].is_running()))
-                .map(|read| read.value),
-            false
-                if !log.history.sent_without_acks.is_empty()
-                    && !log.is_deleted
-                    && log.start < unacknowledged_end
-                    && newest.is_none_or(|ack| ack.offset < unacknowledged_end) =>
+        let last = if !flow.topics.contains_key(&log.id.partition.topic) {
+            None
+        } else {
+            if self.is_lost(log.key.cluster) {
+                history
+                    .and_then(|own| own.reads.last().filter(|read| own.passes[read.pass].is_running()))
+                    .map(|read| read.value)
+            } else if !log.history.sent_without_acks.is_empty()
+                && !log.is_deleted
+                && log.start < unacknowledged_end
+                && newest.is_none_or(|ack| ack.offset < unacknowledged_end)
             {
                 match history.and_then(|own| own.reads.last()) {
                     Some(read) if read.offset + 1 >= unacknowledged_end => Some(read.value),
                     _ => return history.is_some_and(|own| own.failure().is_some()),
                 }
+            } else {
+                newest.map(|ack| ack.value)
             }
-            false => newest.map(|ack| ack.value),
         };
         let Some((last, history)) = last.zip(history) else { return last.is_none() };
         let mut copies = history.copies.iter().rev().take(RECENT).filter(|copy| copy.record.value == last);
@@ -85,13 +87,14 @@ impl SiteModel {
     }
 
     pub(super) fn has_group_caught_up(&self, cluster: usize, id: &str) -> bool {
-        let (plan, model) = (&self.plans[cluster], &self.models[cluster]);
+        let plan = &self.plans[cluster];
+        let model = &self.models[cluster];
         let members = plan.all_members().filter(|(group, host, _)| {
             *group == id
                 && !plan.standby.contains(host)
                 && plan.multi_cluster.moved_clients.contains(host) == self.groups_at.is_some()
         });
-        let topics = VecSet::from_iter(members.flat_map(|(.., topics)| topics).map(String::as_str));
+        let topics: VecSet<_> = members.flat_map(|(.., topics)| topics).map(String::as_str).collect();
         self.logs(cluster).filter(|log| !log.is_deleted && topics.contains(&*log.id.partition.topic)).all(
             |log| {
                 let end = log.committed.end();

@@ -41,7 +41,8 @@ impl Parser<'_> {
         operators: &[(&str, Operator)],
         operand: fn(&mut Self) -> Parsed<Node>,
     ) -> Parsed<Node> {
-        let (start, mut left) = (self.span(), operand(self)?);
+        let start = self.span();
+        let mut left = operand(self)?;
         while let Some((_, operator)) = operators.iter().find(|(symbol, _)| self.eat(symbol)) {
             let right = operand(self)?;
             left = self.node(start, Form::Operator(*operator), vec![left, right])?;
@@ -58,24 +59,31 @@ impl Parser<'_> {
     }
 
     fn predicate(&mut self) -> Parsed<Node> {
-        let (start, first) = (self.span(), self.value()?);
+        let start = self.span();
+        let first = self.value()?;
         let starts_with_is = self.eat("IS");
         let is_negated = self.eat("NOT");
-        let (operator, others) = match starts_with_is {
-            true if self.either("NULL", "DISTINCT FROM")? => (Operator::IsNull, Vec::new()),
-            true => (Operator::IsDistinct, vec![self.value()?]),
-            false if self.eat("IN") => (Operator::In, self.bracketed(Self::expression)?),
-            false if self.eat("LIKE") => self.like()?,
-            false if self.eat("BETWEEN") => {
-                let low = self.value()?;
-                self.expect("AND")?;
-                (Operator::Between, vec![low, self.value()?])
+        let (operator, others) = if starts_with_is {
+            if self.either("NULL", "DISTINCT FROM")? {
+                (Operator::IsNull, Vec::new())
+            } else {
+                (Operator::IsDistinct, vec![self.value()?])
             }
-            false if is_negated => return self.expected("BETWEEN, IN or LIKE"),
-            false => match COMPARISONS.into_iter().find(|(symbol, _)| self.eat(symbol)) {
+        } else if self.eat("IN") {
+            (Operator::In, self.bracketed(Self::expression)?)
+        } else if self.eat("LIKE") {
+            self.like()?
+        } else if self.eat("BETWEEN") {
+            let low = self.value()?;
+            self.expect("AND")?;
+            (Operator::Between, vec![low, self.value()?])
+        } else if is_negated {
+            return self.expected("BETWEEN, IN or LIKE");
+        } else {
+            match COMPARISONS.into_iter().find(|(symbol, _)| self.eat(symbol)) {
                 Some((_, accepted)) => (Operator::Compare(accepted), vec![self.value()?]),
                 None => return Ok(first),
-            },
+            }
         };
         let node = self.node(start, Form::Operator(operator), [first].into_iter().chain(others).collect())?;
         if is_negated { self.node(start, Form::Operator(Operator::Not), vec![node]) } else { Ok(node) }
@@ -92,7 +100,8 @@ impl Parser<'_> {
 
     /// Reads an expression that is not a condition, unless it is in brackets.
     pub(super) fn value(&mut self) -> Parsed<Node> {
-        let (start, mut left) = (self.span(), self.sum()?);
+        let start = self.span();
+        let mut left = self.sum()?;
         while self.eat("||") {
             let name = Name { text: "CONCAT".to_owned(), written: "||".to_owned(), span: self.since(start) };
             let right = self.sum()?;
@@ -121,7 +130,8 @@ impl Parser<'_> {
     }
 
     fn access(&mut self) -> Parsed<Node> {
-        let (start, mut base) = (self.span(), self.primary()?);
+        let start = self.span();
+        let mut base = self.primary()?;
         loop {
             base = if self.eat("[") {
                 let index = self.expression()?;

@@ -19,7 +19,8 @@ pub(super) enum Token<'a> {
 
 /// Returns the tokens of a text, without white space and comments.
 pub(super) fn tokens(text: &str) -> Vec<Spanned<Token<'_>>> {
-    let (mut all, mut rest) = (Vec::new(), text.trim_start());
+    let mut all = Vec::new();
+    let mut rest = text.trim_start();
     while !rest.is_empty() {
         let (token, length) = next(rest);
         let start = text.len() - rest.len();
@@ -35,28 +36,34 @@ fn next(text: &str) -> (Option<Token<'_>>, usize) {
     let word = text
         .find(|character: char| !character.is_alphanumeric() && !"_@".contains(character))
         .unwrap_or(text.len());
-    let (number, unterminated) = (number_length(text), (Some(Token::Unterminated), text.len()));
+    let number = number_length(text);
+    let unterminated = (Some(Token::Unterminated), text.len());
     match first {
         '-' if text.starts_with("--") => (None, text.find('\n').unwrap_or(text.len())),
         '/' if text.starts_with("/*") => text[2..].find("*/").map_or(unterminated, |end| (None, end + 4)),
         '\'' | '"' | '`' => unquoted(text, first).map_or(unterminated, |(content, length)| {
             (Some(if first == '\'' { Token::Text(content) } else { Token::QuotedName(content) }), length)
         }),
-        _ if number > 0 && number >= word => (Some(Token::Number(&text[..number])), number),
-        _ if word > 0 && first != '@' => (Some(Token::Word(&text[..word])), word),
         _ => {
-            let length = LONG_SYMBOLS
-                .into_iter()
-                .find(|symbol| text.starts_with(symbol))
-                .map_or(first.len_utf8(), str::len);
-            (Some(Token::Symbol(&text[..length])), length)
+            if number > 0 && number >= word {
+                (Some(Token::Number(&text[..number])), number)
+            } else if word > 0 && first != '@' {
+                (Some(Token::Word(&text[..word])), word)
+            } else {
+                let length = LONG_SYMBOLS
+                    .into_iter()
+                    .find(|symbol| text.starts_with(symbol))
+                    .map_or(first.len_utf8(), str::len);
+                (Some(Token::Symbol(&text[..length])), length)
+            }
         }
     }
 }
 
 /// Returns the content and the length of the quoted text at the start, in which a repeated quote stands for one.
 fn unquoted(text: &str, quote: char) -> Option<(String, usize)> {
-    let (mut content, mut rest) = (String::new(), &text[1..]);
+    let mut content = String::new();
+    let mut rest = &text[1..];
     loop {
         let (part, after) = rest.split_once(quote)?;
         content += part;

@@ -87,7 +87,8 @@ impl Parser<'_> {
     }
 
     fn column(&mut self) -> Parsed<ColumnDef> {
-        let (name, kind) = (self.name()?, self.type_name()?);
+        let name = self.name()?;
+        let kind = self.type_name()?;
         self.refuse(&["HEADERS", "HEADER"])?;
         let key = if self.eat("PRIMARY KEY") { Some(true) } else { self.eat("KEY").then_some(false) };
         Ok(ColumnDef { name, kind, key })
@@ -169,7 +170,8 @@ impl Parser<'_> {
         };
         self.eat("OUTER");
         self.expect("JOIN")?;
-        let (with, within) = (self.source()?, self.after("WITHIN", Self::within)?);
+        let with = self.source()?;
+        let within = self.after("WITHIN", Self::within)?;
         self.expect("ON")?;
         Ok(Some(JoinClause { with, is_outer, within, on: self.expression()? }))
     }

@@ -74,8 +74,9 @@ pub fn read(
     documents: &[Value],
     wanted: &[String],
 ) -> Result<(), FileError> {
-    let all = Vec::from_iter(documents.iter().flat_map(resources));
-    let (mut clusters, mut topics) = (Vec::new(), Vec::new());
+    let all: Vec<_> = documents.iter().flat_map(resources).collect();
+    let mut clusters = Vec::new();
+    let mut topics = Vec::new();
     for resource in all.iter().filter(|resource| resource.is_managed) {
         if !wanted.is_empty() && !wanted.iter().any(|address| resource.is_within(address)) {
             continue;

@@ -22,7 +22,7 @@ pub(super) fn read(
     let zones = zones(description, cluster, size);
     let mut settings = custom_settings(description, cluster, all)?;
     let defaults = defaults(cluster, size, zones);
-    let defaults = Vec::from_iter(defaults.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+    let defaults: Vec<_> = defaults.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
     settings.extend(description.assume_defaults("MSK", &defaults, &settings));
     let version = cluster.text("kafka_version")?;
     let Some(Ok(major)) = version.split('.').next().map(str::parse::<u32>) else {
@@ -79,10 +79,10 @@ fn custom_settings(
         return Ok(ConfigMap::new());
     }
     // If a plan creates the configuration, both ARNs are unknown.
-    let mut candidates = Vec::from_iter(
-        all.iter()
-            .filter(|other| other.kind == "aws_msk_configuration" && other.values["arn"] == info["arn"]),
-    );
+    let mut candidates: Vec<_> = all
+        .iter()
+        .filter(|other| other.kind == "aws_msk_configuration" && other.values["arn"] == info["arn"])
+        .collect();
     if info["arn"].is_null() && candidates.len() > 1 {
         candidates.retain(|other| other.module == cluster.module);
         if candidates.len() != 1 {

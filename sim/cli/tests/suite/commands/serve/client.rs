@@ -91,7 +91,7 @@ impl Served {
 
     /// Returns the verdict so far, on one line.
     pub fn verdict(&self) -> String {
-        Vec::from_iter(self.try_ctl(&["verdict"]).out.split_whitespace()).join(" ")
+        self.try_ctl(&["verdict"]).out.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
     /// Closes the standard input of the process, and waits for it to exit.

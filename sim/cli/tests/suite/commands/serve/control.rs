@@ -43,7 +43,8 @@ fn the_isr_is_full_when_the_servers_are_printed() {
 
 #[test]
 fn a_fault_is_injected_and_healed_and_a_reset_keeps_the_ports() {
-    let (served, orders) = (Served::controlled(&[]), name("orders"));
+    let served = Served::controlled(&[]);
+    let orders = name("orders");
     write(&mut served.connect(), &orders, b"one");
     served.ctl(&["wait", "acked(orders) == 1"]);
     assert_eq!(
@@ -73,7 +74,8 @@ fn a_fault_affects_only_the_client_that_it_names() {
     let is_served = |id, stream: &mut TcpStream| {
         try_send_as(id, stream, ApiVersionsRequest::default().into(), 3).is_some()
     };
-    let (mut named, mut other) = (served.connect(), served.connect());
+    let mut named = served.connect();
+    let mut other = served.connect();
     assert!(is_served("one", &mut named) && is_served("other", &mut other));
     served.ctl(&["fault", "reset=client(one)"]);
     assert_eq!((is_served("one", &mut named), is_served("other", &mut other)), (false, true));

@@ -114,7 +114,8 @@ fn records_that_only_the_object_store_has_are_read_after_a_restart() {
         "topic=[{ name = 'orders', config = { remote.storage.enable = true, retention.ms = -1, local.retention.ms = 1 } }]",
     );
     more.extend(configs.iter().map(String::as_str).chain(SHORT_SESSIONS));
-    let (orders, served) = (name("orders"), Served::start(&more));
+    let orders = name("orders");
+    let served = Served::start(&more);
     let mut stream = served.leader(&orders);
     write(&mut stream, &orders, b"remote");
     let is_local = || directory.path().join(format!("broker-0/orders-0/{:020}.log", 0)).exists();

@@ -101,7 +101,8 @@ impl Member {
 
 #[test]
 fn records_that_a_failover_loses_with_acks_1_are_reported() {
-    let (served, orders) = (Served::controlled(&[]), name("orders"));
+    let served = Served::controlled(&[]);
+    let orders = name("orders");
     let mut leader = served.connect();
     assert_eq!(produce_error(&mut leader, produce(&orders, b"kept", -1)), NO_ERROR);
     served.ctl(&["fault", "partition={ isolate = 'leader(orders/0)', links = 'replication' }"]);
@@ -122,7 +123,8 @@ fn records_that_a_failover_loses_with_acks_1_are_reported() {
 #[test]
 fn a_retry_is_recognised_even_if_the_broker_sets_the_timestamp() {
     let served = Served::controlled(&["--set", "broker.config.log.message.timestamp.type=LogAppendTime"]);
-    let (mut leader, orders) = (served.connect(), name("orders"));
+    let mut leader = served.connect();
+    let orders = name("orders");
     for _ in 0..2 {
         write(&mut leader, &orders, b"same");
     }
@@ -138,7 +140,8 @@ fn a_retry_is_recognised_even_if_the_broker_sets_the_timestamp() {
 
 #[test]
 fn committed_records_must_be_processed() {
-    let (served, orders) = (Served::controlled(&[]), name("orders"));
+    let served = Served::controlled(&[]);
+    let orders = name("orders");
     for _ in 0..3 {
         write(&mut served.connect(), &orders, b"order");
     }
@@ -158,7 +161,8 @@ fn committed_records_must_be_processed() {
 #[test]
 fn a_static_member_restarts_and_commits_until_its_session_is_expired() {
     let served = Served::controlled(&[]);
-    let (first, mut second) = (Member::join(&served), Member::join(&served));
+    let first = Member::join(&served);
+    let mut second = Member::join(&served);
     assert!(first.id != second.id && first.generation == second.generation);
     assert_eq!(second.commit(0), NO_ERROR);
     assert_eq!(served.try_ctl(&["fault", "expire={ group = 'billing', client_id = 'other' }"]).code, Some(2));
@@ -171,8 +175,10 @@ fn a_static_member_restarts_and_commits_until_its_session_is_expired() {
 
 #[test]
 fn a_transaction_is_expired_and_its_read_is_reported() {
-    let (served, orders) = (Served::controlled(&[]), name("orders"));
-    let (mut stream, id) = (coordinator(&served, "relay", 1), TransactionalId("relay".into()));
+    let served = Served::controlled(&[]);
+    let orders = name("orders");
+    let mut stream = coordinator(&served, "relay", 1);
+    let id = TransactionalId("relay".into());
     let init = InitProducerIdRequest::default().with_transactional_id(Some(id.clone()));
     let (producer, epoch) =
         until_loaded(&mut stream, init.with_transaction_timeout_ms(60_000).into(), 2, |response| {
@@ -245,15 +251,16 @@ fn retries_with_new_timestamps_and_reported_sends_are_checked() {
 #[test]
 fn an_unclean_election_of_an_admin_client_permits_the_loss_and_the_skip() {
     let topic = "topic=[{ name = 'orders', assignment = [[1, 2]] }]";
-    let (served, orders) =
-        (Served::with(&[&["--control", "0", "--set", topic], &SHORT_SESSIONS[..]].concat()), name("orders"));
+    let served = Served::with(&[&["--control", "0", "--set", topic], &SHORT_SESSIONS[..]].concat());
+    let orders = name("orders");
     let stop = |broker: &str| {
         let fault = served.ctl(&["fault", &format!("shutdown={broker}")]);
         served.ctl(&["wait", &format!("state({broker}) == down")]);
         fault.split(':').next().unwrap().to_owned()
     };
     let first_fault = stop("broker(2)");
-    let (mut old_leader, mut member) = (connect(served.ports[1]), Member::join(&served));
+    let mut old_leader = connect(served.ports[1]);
+    let mut member = Member::join(&served);
     for _ in 0..2 {
         write(&mut old_leader, &orders, b"old");
     }
@@ -291,7 +298,8 @@ fn a_member_that_is_evicted_again_and_again_is_a_warning() {
 
 #[test]
 fn records_of_a_deleted_topic_can_be_reported_and_each_violation_is_named() {
-    let (served, orders) = (Served::controlled(&[]), name("orders"));
+    let served = Served::controlled(&[]);
+    let orders = name("orders");
     for _ in 0..4 {
         write(&mut served.connect(), &orders, b"order");
     }

@@ -8,7 +8,8 @@ use crate::support::assert_has;
 
 /// Returns the response to a scrape.
 fn scrape(target: &str) -> String {
-    let (mut stream, mut response) = (TcpStream::connect(target).unwrap(), String::new());
+    let mut stream = TcpStream::connect(target).unwrap();
+    let mut response = String::new();
     stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
     stream.read_to_string(&mut response).unwrap();
     response

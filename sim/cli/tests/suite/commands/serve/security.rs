@@ -34,7 +34,9 @@ fn write_lines(dir: &Path, name: &str, lines: &[&str]) -> String {
 fn acl_count(stream: &mut (impl Read + Write)) -> Option<Result<usize, i16>> {
     let mut all =
         DescribeAclsRequest::default().with_resource_type_filter(1).with_operation(1).with_permission_type(1);
-    (all.resource_name_filter, all.principal_filter, all.host_filter) = (None, None, None);
+    all.resource_name_filter = None;
+    all.principal_filter = None;
+    all.host_filter = None;
     let Response::DescribeAcls(response) = try_send_request(stream, all, 3)? else {
         panic!("not DescribeAcls")
     };
@@ -53,8 +55,8 @@ fn authority(name: &str) -> CertifiedIssuer<'static, KeyPair> {
 }
 
 fn certificate(name: &str, issuer: &CertifiedIssuer<'_, KeyPair>) -> (rcgen::Certificate, KeyPair) {
-    let (mut params, key) =
-        (CertificateParams::new(["localhost".to_owned()]).unwrap(), KeyPair::generate().unwrap());
+    let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
+    let key = KeyPair::generate().unwrap();
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::OrganizationName, "Shop, Inc");
     params.distinguished_name.push(DnType::CommonName, name);
@@ -63,7 +65,9 @@ fn certificate(name: &str, issuer: &CertifiedIssuer<'_, KeyPair>) -> (rcgen::Cer
 
 #[test]
 fn a_trusted_certificate_names_the_principal_and_others_are_refused() {
-    let (dir, trusted, other) = (tempfile::tempdir().unwrap(), authority("trusted"), authority("other"));
+    let dir = tempfile::tempdir().unwrap();
+    let trusted = authority("trusted");
+    let other = authority("other");
     let (own, key) = certificate("broker", &trusted);
     let keystore = write_lines(dir.path(), "broker.pem", &[&key.serialize_pem(), &own.pem()]);
     let truststore = write_lines(dir.path(), "ca.pem", &[&trusted.pem()]);
@@ -116,7 +120,8 @@ fn acls_and_credentials_survive_a_restart_and_passwords_stay_out_of_the_output()
         "sasl",
         &[SASL, mechanisms, PLAIN_USERS, AUTHORIZER, "super.users=User:admin"],
     );
-    let (data, out) = (dir.path().join("data").display().to_string(), dir.path().display().to_string());
+    let data = dir.path().join("data").display().to_string();
+    let out = dir.path().display().to_string();
     let again =
         [&["--security", &file, "--data-dir", &data, "--out", &out][..], &SHORT_SESSIONS[..]].concat();
     let first = [&again[..], &["--add-scram", "SCRAM-SHA-512=[name=carol,password=swordfish3]"][..]].concat();
@@ -157,7 +162,8 @@ fn acls_and_credentials_survive_a_restart_and_passwords_stay_out_of_the_output()
 #[test]
 fn a_setting_that_would_not_be_enforced_is_refused_at_the_start() {
     let dir = tempfile::tempdir().unwrap();
-    let (plain, scram) = ("sasl.enabled.mechanisms=PLAIN", "sasl.enabled.mechanisms=SCRAM-SHA-256");
+    let plain = "sasl.enabled.mechanisms=PLAIN";
+    let scram = "sasl.enabled.mechanisms=SCRAM-SHA-256";
     let tls = "listener.security.protocol.map=CLIENT:SSL";
     let cases: [(&[&str], &[&str], &str); 12] = [
         (&[plain, PLAIN_USERS], &[], "sasl.jaas.config: it would not be enforced"),
@@ -214,8 +220,10 @@ fn pkcs12((certificate, key): (rcgen::Certificate, KeyPair), password: &str) -> 
 /// `sim/interop/kafka/command_config.py` tries more combinations with Apache Kafka.
 #[test]
 fn init_and_drive_reach_a_secured_cluster_and_write_no_secret() {
-    let (home, trusted) = (tempfile::tempdir().unwrap(), authority("trusted"));
-    let (dir, (own, key)) = (home.path(), certificate("broker", &trusted));
+    let home = tempfile::tempdir().unwrap();
+    let trusted = authority("trusted");
+    let dir = home.path();
+    let (own, key) = certificate("broker", &trusted);
     let keystore = write_lines(dir, "broker.pem", &[&key.serialize_pem(), &own.pem()]);
     let truststore = write_lines(dir, "ca.pem", &[&trusted.pem()]);
     write_lines(dir, "other.pem", &[&authority("other").pem()]);
@@ -237,8 +245,8 @@ fn init_and_drive_reach_a_secured_cluster_and_write_no_secret() {
         ssl.endpoint.identification.algorithm=\nssl.truststore.location=ca.pem\n\
         ssl.keystore.location=client.p12\nssl.keystore.password=swordfish";
     let run = |command: &[&str], change: &str| {
-        let (address, file) =
-            (format!("127.0.0.1:{}", served.ports[0]), write_lines(dir, "client", &[client, change]));
+        let address = format!("127.0.0.1:{}", served.ports[0]);
+        let file = write_lines(dir, "client", &[client, change]);
         let ended = kafkasim(dir, &[command, &["--bootstrap", &address, "--command-config", &file]].concat());
         assert!(!format!("{ended:?}").contains("swordfish"), "{ended:?}");
         ended

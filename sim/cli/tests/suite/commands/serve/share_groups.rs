@@ -12,9 +12,11 @@ use super::external::coordinator;
 
 /// Joins the group `jobs`, and returns the id of `orders` once it is assigned.
 fn join(served: &Served) -> TopicId {
-    let (mut stream, mut member_epoch) = (coordinator(served, "jobs", 0), 0);
+    let mut stream = coordinator(served, "jobs", 0);
+    let mut member_epoch = 0;
     let assigned = attempts().find_map(|_| {
-        let (group_id, member_id) = ("jobs".into(), "m".into());
+        let group_id = "jobs".into();
+        let member_id = "m".into();
         let subscribed_topic_names = Some(vec!["orders".into()]);
         let request = ShareGroupHeartbeatRequest {
             group_id,
@@ -43,7 +45,7 @@ fn fetch(leader: &mut TcpStream, topic: TopicId, share_session_epoch: i32, kind:
         max_bytes: 1_000,
         max_records: 10,
         batch_size: 10,
-        topics: by_topic([(topic, (0, Vec::from_iter(kind.map(batch))))]),
+        topics: by_topic([(topic, (0, kind.map(batch).into_iter().collect::<Vec<_>>()))]),
         ..Default::default()
     };
     let Response::ShareFetch(response) = send_request(leader, request, 1) else { panic!() };
@@ -55,7 +57,8 @@ fn fetch(leader: &mut TcpStream, topic: TopicId, share_session_epoch: i32, kind:
 /// Returns the verdict after a record was delivered, released, delivered again and accepted.
 fn verdict(more: &[&str]) -> String {
     let served = Served::controlled(more);
-    let (topic, mut leader) = (join(&served), served.connect());
+    let topic = join(&served);
+    let mut leader = served.connect();
     let mut epochs = 0..;
     let mut next = |kind| fetch(&mut leader, topic, epochs.next().unwrap(), kind);
     assert_eq!(next(None), [0; 0]);

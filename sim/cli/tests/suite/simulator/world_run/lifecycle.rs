@@ -206,7 +206,8 @@ fn every_run_ends() {
     assert_eq!((end.reason, end.inputs), (EndReason::EventBudget, 1_000));
 
     let mut spec = world(1, spin());
-    (spec.event_budget, spec.wall_watchdog) = (u64::MAX, Duration::from_millis(30));
+    spec.event_budget = u64::MAX;
+    spec.wall_watchdog = Duration::from_millis(30);
     assert_eq!(run(spec, Recorder::default()).1.reason, EndReason::WallWatchdog);
 
     let (_, end) = run(world(1, spin()), Recorder::default().at(3 * MS, |control| control.end_run()));
@@ -226,7 +227,8 @@ fn an_observer_panic_ends_the_run_and_keeps_its_observations() {
 fn a_finished_run_leaks_no_memory() {
     let marker = Arc::new(());
     for end_early in [false, true] {
-        let (a, b) = (marker.clone(), marker.clone());
+        let a = marker.clone();
+        let b = marker.clone();
         let hosts = vec![
             host(0, move |_, _| assert!(Arc::strong_count(&a) > 1)),
             host(1, move |turn, _| {
@@ -274,7 +276,8 @@ fn an_observer_can_inject_a_fault_right_after_a_step_with_frames_in_flight() {
     let recorder = end.observer_as::<Injector>().unwrap().0;
     assert_eq!(recorder.frames(1), [0, 1, 2], "the response was in flight");
     assert_eq!(recorder.times(1, "ConnectionClosed").len(), 1);
-    let (crashed, started) = (recorder.times(0, "Crash(Process)"), recorder.times(0, "Started"));
+    let crashed = recorder.times(0, "Crash(Process)");
+    let started = recorder.times(0, "Started");
     assert_eq!((crashed.len(), started.len()), (1, 2));
     assert_eq!(crashed[0], *recorder.times(0, "frame 2").last().unwrap(), "at the same instant");
 }

@@ -198,8 +198,8 @@ fn the_end_of_a_connection_comes_after_its_frames() {
         spec.net.loss_ppm = 200_000;
         let (recorder, _) = run(spec, Recorder::default());
         assert_eq!(recorder.frames(1), [0, 1, 2, 3, 4]);
-        let (last, closed) =
-            (*recorder.times(1, "frame").last().unwrap(), recorder.times(1, "ConnectionClosed"));
+        let last = *recorder.times(1, "frame").last().unwrap();
+        let closed = recorder.times(1, "ConnectionClosed");
         assert!(closed.len() == 1 && closed[0] >= last);
     }
 }
@@ -355,7 +355,8 @@ fn a_dropped_message_takes_its_connection_with_it() {
         control.intercept(catch(1, true, Some(1), InterceptAction::Reset));
     });
     let (recorder, _) = run(world(1, vec![responder(0), requester(1)]), recorder);
-    let (requests, responses) = (received_requests(&recorder), received_responses(&recorder));
+    let requests = received_requests(&recorder);
+    let responses = received_responses(&recorder);
     let lost: Vec<u64> = requests.iter().copied().filter(|n| !responses.contains(n)).collect();
     assert!(!lost.is_empty() && lost[0].is_multiple_of(2), "handled without a response: {lost:?}");
     for host in [0, 1] {

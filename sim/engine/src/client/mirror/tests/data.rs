@@ -195,12 +195,15 @@ fn heartbeats_are_copied_without_events_and_only_the_listed_topics_are_created()
     sites.pass(10);
     assert_eq!(sites.end(B, "A.heartbeats") - before, 10);
     assert_eq!(
-        Vec::from_iter(sites.events()),
+        sites.events().collect::<Vec<_>>(),
         [&MirrorEvent::TaskStarted { task: 0, partitions: Vec::new() }]
     );
-    let mut listed = Vec::from_iter(
-        sites.config.created_topics("A", "B").into_iter().map(|topic| (topic.is_on_source, topic.name)),
-    );
+    let mut listed: Vec<_> = sites
+        .config
+        .created_topics("A", "B")
+        .into_iter()
+        .map(|topic| (topic.is_on_source, topic.name))
+        .collect();
     let mut found = Vec::new();
     for site in [A, B] {
         let topics = sites.run(site, |_, mut admin| async move { admin.metadata().await }).unwrap().topics;

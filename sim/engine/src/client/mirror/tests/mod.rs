@@ -149,8 +149,8 @@ impl Sites {
     {
         let result = Shared::default();
         let machine = MirrorNode::with_main(flow("client", site, &self.config), 1, |context| {
-            let (work, result) =
-                (client(context.clone(), AdminClient::new(&context, &context.source)), result.clone());
+            let work = client(context.clone(), AdminClient::new(&context, &context.source));
+            let result = result.clone();
             async move {
                 let value = work.await;
                 result.with(|result| *result = Some(value));
@@ -192,7 +192,8 @@ impl Sites {
     }
 
     fn alter(&mut self, site: usize, topic: &str, configs: &str) {
-        let (topic, set) = (topic.to_owned(), map(configs));
+        let topic = topic.to_owned();
+        let set = map(configs);
         self.run(site, |_, mut admin| async move {
             source_connector::alter_configs(&mut admin, topic, &set, &[]).await
         })
@@ -218,7 +219,8 @@ impl Sites {
 
     /// Commits an offset of `t` on A, or of its copy on B.
     fn commit(&mut self, site: usize, group: &str, offset: Offset) {
-        let (group, offsets) = (group.to_owned(), [(TopicPartition::new(["t", "A.t"][site], 0), offset)]);
+        let group = group.to_owned();
+        let offsets = [(TopicPartition::new(["t", "A.t"][site], 0), offset)];
         self.run(site, |_, mut admin| async move { admin.commit_offsets(&group, &offsets).await }).unwrap();
     }
 
@@ -267,17 +269,21 @@ impl Sites {
     }
 
     fn failures(&self) -> Vec<&str> {
-        Vec::from_iter(self.events().filter_map(|event| match event {
-            MirrorEvent::TaskStopped { error, .. } => Some(error.as_ref()?.text.as_str()),
-            _ => None,
-        }))
+        self.events()
+            .filter_map(|event| match event {
+                MirrorEvent::TaskStopped { error, .. } => Some(error.as_ref()?.text.as_str()),
+                _ => None,
+            })
+            .collect()
     }
 
     fn checkpoints(&self) -> Vec<(Offset, Offset)> {
-        Vec::from_iter(self.events().filter_map(|event| match event {
-            MirrorEvent::Checkpointed { upstream, downstream, .. } => Some((*upstream, *downstream)),
-            _ => None,
-        }))
+        self.events()
+            .filter_map(|event| match event {
+                MirrorEvent::Checkpointed { upstream, downstream, .. } => Some((*upstream, *downstream)),
+                _ => None,
+            })
+            .collect()
     }
 }
 
@@ -299,17 +305,16 @@ async fn settle(context: &Context, producer: &mut Client<Producer>) {
 async fn write(context: Context, ids: Range<u64>, how: Write) {
     let config =
         ProducerConfig { max_request_size: 1 << 22, linger: Duration::from_millis(20), ..Default::default() };
-    let (mut producer, topic) =
-        (context.producer(&context.source, config, how.is_aborted.then_some("x")), "t".into());
+    let mut producer = context.producer(&context.source, config, how.is_aborted.then_some("x"));
+    let topic = "t".into();
     producer.inner.add_topic(&topic);
     settle(&context, &mut producer).await;
     producer.call(|producer, _, out| producer.begin(out));
     for id in ids {
-        let (key, value) = (
-            id.checked_rem(how.keys).map(u64::to_be_bytes),
-            [&id.to_be_bytes()[..], &vec![0; how.padding]].concat(),
-        );
-        let (key, value) = (key.as_ref().map(|key| &key[..]), (!how.is_tombstone).then_some(&value[..]));
+        let key = id.checked_rem(how.keys).map(u64::to_be_bytes);
+        let value = [&id.to_be_bytes()[..], &vec![0; how.padding]].concat();
+        let key = key.as_ref().map(|key| &key[..]);
+        let value = (!how.is_tombstone).then_some(&value[..]);
         producer.call(|producer, now, out| {
             let record = NewRecord {
                 id: Value(id),
@@ -336,7 +341,8 @@ async fn read(context: Context, from: TopicPartition, is_read_committed: bool) -
         allow_auto_create_topics: false,
         ..Default::default()
     };
-    let (mut consumer, mut all) = (context.consumer(&context.source, config, from.topic), Vec::new());
+    let mut consumer = context.consumer(&context.source, config, from.topic);
+    let mut all = Vec::new();
     consumer.call(|consumer, _, out| consumer.assign(from.partition, None, out));
     while !consumer.inner.is_at_end(from.partition) {
         consumer.call(Consumer::fetch);

@@ -68,7 +68,10 @@ fn two_replaced_syncs_explain_the_measured_translations() {
     }
     let translated =
         COMMITTED.into_iter().chain([95_000]).filter_map(|x| kept.translate(x, &Default::default()));
-    assert_eq!(Vec::from_iter(translated), [1, 1, 51_915, 77_771, 98_779, 99_890, 99_990, 100_000, 93_931]);
+    assert_eq!(
+        translated.into_iter().collect::<Vec<_>>(),
+        [1, 1, 51_915, 77_771, 98_779, 99_890, 99_990, 100_000, 93_931]
+    );
 }
 
 /// No sync is replaced here, so the results are those of the first line of `measured_translations.tsv`.

@@ -116,7 +116,8 @@ impl Producer {
     /// InitProducerId, which would abort it. Call it before the first step. Source: Flink's `KafkaCommitter`.
     pub fn resume_commit(&mut self, (id, epoch): (ProducerId, ProducerEpoch), out: &mut Outputs) {
         let Some(transactions) = &mut self.transactions else { return };
-        (transactions.stage, transactions.is_begun) = (TransactionStage::Committing, true);
+        transactions.stage = TransactionStage::Committing;
+        transactions.is_begun = true;
         self.sequences = Some(Sequences::of(id, epoch));
         out.history.push(HistoryEvent::TransactionBegun);
     }

@@ -82,7 +82,8 @@ impl TransactionManager {
     }
 
     fn request(&mut self, step: Step, (id, epoch): Identity, timeout_ms: i32) -> Request {
-        let (own, id) = (self.id(), ProducerId(id));
+        let own = self.id();
+        let id = ProducerId(id);
         match (step, &mut self.offsets) {
             (Step::FindGroupCoordinator, Some(offsets)) => find(&offsets.coordinator.key, GROUP),
             (Step::AddOffsets, Some(offsets)) => {
@@ -94,7 +95,7 @@ impl TransactionManager {
                     .with_group_id(GroupId(text(&offsets.member.group)))
                     .into()
             }
-            (Step::CommitOffsets, Some(offsets)) => commit_request(own, (id, epoch), offsets).into(),
+            (Step::CommitOffsets, Some(offsets)) => commit_request(own, id, epoch, offsets).into(),
             (Step::InitProducerId, _) => InitProducerIdRequest::default()
                 .with_transactional_id(Some(own))
                 .with_transaction_timeout_ms(timeout_ms)
@@ -150,7 +151,8 @@ fn find(key: &str, key_type: i8) -> Request {
 /// Builds TxnOffsetCommit with the member's identity, so that the coordinator can fence a zombie (KIP-447).
 fn commit_request(
     own: TransactionalId,
-    (id, epoch): (ProducerId, ProducerEpoch),
+    id: ProducerId,
+    epoch: ProducerEpoch,
     offsets: &PendingOffsets,
 ) -> TxnOffsetCommitRequest {
     let to_commit = |(partition, (offset, leader_epoch)): (&TopicPartition, &(Offset, LeaderEpoch))| {

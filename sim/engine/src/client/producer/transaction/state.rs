@@ -203,8 +203,13 @@ impl TransactionManager {
                 Some(Step::FindGroupCoordinator)
             }
             Step::CommitOffsets => Some(step),
-            _ if self.coordinator.node.is_none() => Some(Step::FindTransactionCoordinator),
-            _ => Some(step),
+            _ => {
+                if self.coordinator.node.is_none() {
+                    Some(Step::FindTransactionCoordinator)
+                } else {
+                    Some(step)
+                }
+            }
         }
     }
 
@@ -286,7 +291,8 @@ impl TransactionManager {
         self.stage = if self.needs_epoch { TransactionStage::Starting } else { TransactionStage::Ready };
         self.pending_partitions.clear();
         self.added.clear();
-        (self.is_begun, self.is_commit_sent) = (false, false);
+        self.is_begun = false;
+        self.is_commit_sent = false;
         self.offsets = None;
         self.blocked = None;
         self.accepted.take()

@@ -74,7 +74,7 @@ impl Rounds {
         self.slow_record = polled.iter().find_map(|records| {
             let position = Position {
                 partition: records.partition.partition,
-                offset: offset_of((producer, n), records, events)?,
+                offset: offset_of(producer, n, records, events)?,
             };
             Some((
                 (application.topology.find(&records.partition.topic)?, position),
@@ -111,9 +111,10 @@ impl StreamThread {
         }
         let must_poll = self.now - rounds.polled_at > self.application.consumer.max_poll_interval / 2
             && !self.application.defects.has(Defect::BufferDrainedBeforePoll);
-        rounds.records_per_task = match must_poll || rounds.has_committed {
-            true => (rounds.records_per_task / 2).max(1),
-            false => rounds.records_per_task.saturating_add(1),
+        rounds.records_per_task = if must_poll || rounds.has_committed {
+            (rounds.records_per_task / 2).max(1)
+        } else {
+            rounds.records_per_task.saturating_add(1)
         };
         self.tasks.resume(&mut self.consumer, out);
         !must_poll && self.begin_round(shared, out)

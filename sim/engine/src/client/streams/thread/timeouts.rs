@@ -18,7 +18,8 @@ const INIT_BACKOFF: Duration = Duration::from_secs(1);
 impl StreamThread {
     /// Returns when the call in which the thread is blocked times out. A flush has no timeout of its own.
     pub(super) fn blocked_until(&self) -> Option<Instant> {
-        let (config, max_block) = (&self.application.config, self.application.producer.max_block);
+        let config = &self.application.config;
+        let max_block = self.application.producer.max_block;
         match self.stage {
             Stage::Committing(since) if config.is_exactly_once => Some(since + max_block),
             Stage::Committing(since) => Some(since + config.api_timeout),
@@ -75,9 +76,10 @@ impl StreamThread {
         out: &mut Outputs,
     ) {
         record_event(StreamEvent::TimedOut { task: None, call }, out);
-        match self.application.config.is_exactly_once {
-            true => self.fail(None, call, shared, out),
-            false => self.revive_tasks(shared, out),
+        if self.application.config.is_exactly_once {
+            self.fail(None, call, shared, out);
+        } else {
+            self.revive_tasks(shared, out);
         }
     }
 
