@@ -91,7 +91,7 @@ impl Follower {
     }
 
     pub fn on_timer(&mut self, ctx: &mut Context) -> Result<(), Stop> {
-        if (ctx.now >= self.deadline) {
+        if ctx.now >= self.deadline {
             match self.phase {
                 Phase::Backoff => {
                     *self = Follower { attempts: self.attempts + 1, ..Follower::new(ctx, self.leader) }

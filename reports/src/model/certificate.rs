@@ -60,7 +60,7 @@ pub struct FaultTypeResult {
     pub incomplete_reason: Option<String>,
     /// A violated check with its summary; null if none was violated.
     pub violation: Option<String>,
-    /// For each permitted anomaly, the largest number of application records that it affected in one run.
+    /// For each explained anomaly, the largest number of application records that it affected in one run.
     pub anomalies: BTreeMap<Anomaly, u64>,
     /// The largest number of committed offsets and other internal records lost in one run.
     #[serde(default)]

@@ -54,7 +54,7 @@ pub struct Expected {
     pub verdict: Verdict,
     /// The check that must be violated, if a violation is expected.
     pub check: Option<String>,
-    /// The kinds of permitted anomaly that do not affect the verdict.
+    /// The kinds of explained anomaly that do not affect the verdict.
     #[serde(default)]
     pub accept: Vec<Anomaly>,
     /// The behaviours of Kafka, such as `retention`, whose anomalies do not affect the verdict.

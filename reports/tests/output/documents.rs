@@ -31,7 +31,7 @@ fn meta() -> RunMeta {
 
 #[test]
 fn every_document_survives_a_round_trip() {
-    for report in [support::pass(), support::violation(), support::permitted_loss(), support::inconclusive()]
+    for report in [support::pass(), support::violation(), support::explained_loss(), support::inconclusive()]
     {
         round_trip(&report);
     }
@@ -41,7 +41,7 @@ fn every_document_survives_a_round_trip() {
 
 #[test]
 fn the_reports_do_not_contradict_themselves() {
-    for report in [support::pass(), support::violation(), support::permitted_loss(), support::inconclusive()]
+    for report in [support::pass(), support::violation(), support::explained_loss(), support::inconclusive()]
     {
         assert_eq!(report.contradictions(), Vec::<String>::new(), "{}", report.key());
     }
@@ -83,7 +83,7 @@ fn an_outcome_that_does_not_follow_is_a_contradiction() {
     report.outcome = Outcome::AsExpected;
     report.exit_code = 0;
     assert!(!report.contradictions().is_empty());
-    let mut report = support::permitted_loss();
+    let mut report = support::explained_loss();
     report.anomalies[0].responsible.clear();
     assert!(!report.contradictions().is_empty());
     let mut report = support::violation();
@@ -123,7 +123,7 @@ fn no_number_is_a_float() {
             _ => {}
         }
     }
-    for report in [support::pass(), support::violation(), support::permitted_loss(), support::inconclusive()]
+    for report in [support::pass(), support::violation(), support::explained_loss(), support::inconclusive()]
     {
         walk(&serde_json::to_value(&report).unwrap());
     }

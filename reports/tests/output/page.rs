@@ -13,8 +13,8 @@ fn count(text: &str, pattern: &str) -> usize {
 
 #[test]
 fn no_text_of_a_scenario_becomes_markup() {
-    let plain = page::run(&support::permitted_loss(), &Recording::default(), "");
-    let mut report = support::permitted_loss();
+    let plain = page::run(&support::explained_loss(), &Recording::default(), "");
+    let mut report = support::explained_loss();
     report.run.scenario.name = MARKUP.to_owned();
     report.run.warnings.push(MARKUP.to_owned());
     report.anomalies[0].reason = MARKUP.to_owned();
@@ -40,7 +40,7 @@ fn a_page_embeds_its_document() {
 
 #[test]
 fn a_perfetto_trace_has_machines_faults_and_log_end_offsets() {
-    let report = support::permitted_loss();
+    let report = support::explained_loss();
     let mut recording = Recording::default();
     let mut broker = Machine { name: "broker-0".to_owned(), node: Some(0), ..Machine::default() };
     let mut replica = Replica::default();

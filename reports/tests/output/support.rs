@@ -261,7 +261,7 @@ fn witness() -> Witness {
 }
 
 /// The same loss where the configuration permits it and the scenario says so.
-pub fn permitted_loss() -> Report {
+pub fn explained_loss() -> Report {
     let check_name = "acked-writes-durable";
     let mut report = draft("recipes/unclean-election", 3, Verdict::Harm, Some(check_name));
     report.verdict = Verdict::Harm;
@@ -348,7 +348,7 @@ pub fn suite() -> SuiteReport {
         run(violation()),
         run(inconclusive()),
         run(pass()),
-        run(permitted_loss()),
+        run(explained_loss()),
         other(10, Outcome::AsExpected, Verdict::Pass, 3),
         other(9, Outcome::Unexpected, Verdict::Violation, 70),
         other(2, Outcome::AsExpected, Verdict::Pass, 0),

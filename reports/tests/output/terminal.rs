@@ -39,8 +39,8 @@ fn a_read_outage_below_one_second_is_not_reported() {
 }
 
 #[test]
-fn unexpected_permitted_loss() {
-    let mut report = support::permitted_loss();
+fn unexpected_explained_loss() {
+    let mut report = support::explained_loss();
     report.run.expected.verdict = Verdict::Pass;
     report.outcome = Outcome::Unexpected;
     let other = kafkasim_reports::model::ReportedAnomaly {
@@ -53,7 +53,7 @@ fn unexpected_permitted_loss() {
 
 #[test]
 fn metadata_loss_is_reported_as_loss_of_acknowledged_records() {
-    let mut report = support::permitted_loss();
+    let mut report = support::explained_loss();
     report.clients.acked = 100;
     report.anomalies[0].partition = "__cluster_metadata/0".into();
     let text = summary(&report, &Style { width: 160, ..narrow() });
@@ -80,8 +80,8 @@ fn violation() {
 }
 
 #[test]
-fn permitted_loss() {
-    insta::assert_snapshot!(summary(&support::permitted_loss(), &narrow()));
+fn explained_loss() {
+    insta::assert_snapshot!(summary(&support::explained_loss(), &narrow()));
 }
 
 #[test]
@@ -123,11 +123,11 @@ fn a_suite_with_only_harm_begins_with_harm() {
         let suite = SuiteReport::assemble(support::suite().tool, String::new(), true, items);
         render::suite(&suite, "out", &narrow()).lines().next().unwrap_or_default().to_owned()
     };
-    let permitted = item(1, Outcome::Unexpected, true);
+    let labeled = item(1, Outcome::Unexpected, true);
     let line = "HARM  1 run: 0 as expected, 1 with harm that is not accepted";
-    assert_eq!(first_line(vec![permitted.clone()]), line);
+    assert_eq!(first_line(vec![labeled.clone()]), line);
     // The second run was expected to show a violation.
-    let both = first_line(vec![permitted, item(2, Outcome::Unexpected, false)]);
+    let both = first_line(vec![labeled, item(2, Outcome::Unexpected, false)]);
     assert!(both.starts_with("FAIL  2 runs: 0 as expected, 1 unexpected, 1 with"), "{both}");
 }
 
@@ -175,7 +175,7 @@ fn an_interrupted_suite_says_so() {
 
 #[test]
 fn colours_change_nothing_but_colours() {
-    for report in [support::pass(), support::violation(), support::permitted_loss(), support::inconclusive()]
+    for report in [support::pass(), support::violation(), support::explained_loss(), support::inconclusive()]
     {
         let coloured = summary(&report, &Style { colour: true, ..narrow() });
         assert!(coloured.contains('\u{1b}'));
@@ -312,7 +312,7 @@ fn unwrapped(report: &Report, has_details: bool) -> String {
 
 #[test]
 fn an_expected_loss_or_violation_does_not_begin_with_pass() {
-    let mut report = support::permitted_loss();
+    let mut report = support::explained_loss();
     assert!(unwrapped(&report, false).starts_with("HARM  topic orders: 61 records lost"));
 
     report.anomalies[0].anomaly = Anomaly::Duplicated;
@@ -327,7 +327,7 @@ fn an_expected_loss_or_violation_does_not_begin_with_pass() {
 
 #[test]
 fn accepted_harm_does_not_begin_with_pass() {
-    let mut report = support::permitted_loss();
+    let mut report = support::explained_loss();
     report.run.expected.verdict = Verdict::Pass;
     report.run.expected.accept = vec![Anomaly::Lost, Anomaly::Failed];
     let text = unwrapped(&report, false);
@@ -339,7 +339,7 @@ fn accepted_harm_does_not_begin_with_pass() {
 
 #[test]
 fn the_remedy_and_the_json_say_duplicated() {
-    let mut report = support::permitted_loss();
+    let mut report = support::explained_loss();
     report.run.expected.verdict = Verdict::Pass;
     report.outcome = Outcome::Unexpected;
     report.anomalies[0].anomaly = Anomaly::Duplicated;

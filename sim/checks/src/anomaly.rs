@@ -1,7 +1,7 @@
 //! What a check reports when an observation contradicts its property and some behaviour of Kafka might
 //! explain it.
 //!
-//! A check names the exact subject. It cannot see the causes: `causes::Taints::explain` decides.
+//! A check names the exact subject. It cannot see the causes: `causes::Labels::explain` decides.
 
 use std::ops::Range;
 use std::panic::Location;

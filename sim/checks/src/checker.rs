@@ -82,7 +82,7 @@ impl ActiveCheck {
     #[inline(always)]
     fn classify_anomalies(&mut self, event: &TraceEvent, model: &Model, causes: &Causes) {
         if !self.findings.anomalies.is_empty() {
-            self.tolerated.classify(self.definition, &mut self.findings, event, model, causes.taints());
+            self.tolerated.classify(self.definition, &mut self.findings, event, model, causes.labels());
         }
     }
 }
@@ -273,7 +273,7 @@ impl Checker {
 
     /// Reports that the checks stopped before the end of the run.
     fn finish_stopped(&mut self) {
-        let has_anomaly = self.checks.iter().any(|checker| !checker.tolerated.permitted.is_empty());
+        let has_anomaly = self.checks.iter().any(|checker| !checker.tolerated.labeled.is_empty());
         let reason = if self.diverged.is_some() { DIVERGED } else { METADATA_LOST };
         for checker in self.checks.iter_mut().filter(|checker| checker.definition.name != WITHIN_LIMITS) {
             checker.findings.not_checked = Some(reason);
@@ -300,7 +300,7 @@ impl Checker {
         let no_quorum = Anomaly::new(AnomalyKind::Unresolved, [Subject::Quorum.whole()], summary);
         // Where a setting keeps the quorum from forming there is no cluster to check.
         let has_cluster = self.model.has_had_controller()
-            || !self.causes.taints().explain(&no_quorum, end.event).unexplained.is_empty();
+            || !self.causes.labels().explain(&no_quorum, end.event).unexplained.is_empty();
         for checker in &mut self.checks {
             if has_cluster {
                 checker.check.finish(end, &self.model, &mut checker.findings);
@@ -360,7 +360,7 @@ fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &
     let level = config.plan.level(definition.name);
     let is_switched_off = level == Level::Off && (definition.applies)(config);
     let (found, tolerated) = checker.map(|checker| (checker.findings, checker.tolerated)).unwrap_or_default();
-    let permitted = tolerated.permitted.iter().map(|loss| loss.records).sum();
+    let labeled = tolerated.labeled.iter().map(|loss| loss.records).sum();
     let suspended_by = tolerated.suspended_by.filter(|_| !definition.reports_harm);
     let mut not_checked = found.not_checked.map(str::to_owned);
     if is_switched_off {
@@ -370,10 +370,10 @@ fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &
     }
     let (result, count) = if found.count > 0 {
         (CheckResult::Violated, found.count)
-    } else if suspended_by.is_some() && tolerated.permitted.is_empty() {
+    } else if suspended_by.is_some() && tolerated.labeled.is_empty() {
         (CheckResult::NotChecked, 0)
-    } else if tolerated.is_notable || !tolerated.permitted.is_empty() {
-        (CheckResult::Harm, permitted)
+    } else if tolerated.is_notable || !tolerated.labeled.is_empty() {
+        (CheckResult::Harm, labeled)
     } else if !is_enabled && !is_switched_off {
         (CheckResult::NotApplicable, 0)
     } else if not_checked.is_some() {
@@ -391,7 +391,7 @@ fn finding(definition: &CheckDefinition, checker: Option<ActiveCheck>, config: &
         examined: found.examined,
         count,
         violations: found.violations,
-        permitted: tolerated.permitted,
+        labeled: tolerated.labeled,
         explained: tolerated.explained,
         causes: tolerated.causes,
         skipped: found.skipped,

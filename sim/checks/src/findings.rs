@@ -1,4 +1,4 @@
-//! The results of checks: violations, permitted losses and counts.
+//! The results of checks: violations, explained losses and counts.
 
 use std::ops::Range;
 use std::panic::Location;
@@ -280,12 +280,12 @@ pub struct Finding {
     /// The number of items that the check examined.
     pub examined: u64,
     /// The number of items that violate the property, or else the number of records that the entries of
-    /// `permitted` concern.
+    /// `labeled` concern.
     pub count: u64,
     /// The first violations, at most [`Findings::MAX_VIOLATIONS`].
     pub violations: Vec<Violation>,
     /// The explained anomalies that harm an application.
-    pub permitted: Vec<ExplainedAnomaly>,
+    pub labeled: Vec<ExplainedAnomaly>,
     /// How many anomalies a cause explained, the harmless ones included.
     pub explained: u64,
     /// The kinds of cause that explained this check's anomalies.
@@ -313,7 +313,7 @@ impl Finding {
     /// Returns the affected partitions as `topic/index`, sorted.
     pub fn partitions(&self) -> Vec<String> {
         let violated = self.violations.iter().filter_map(|violation| violation.partition.as_ref());
-        let lost = self.permitted.iter().map(ExplainedAnomaly::partition_label);
+        let lost = self.labeled.iter().map(ExplainedAnomaly::partition_label);
         let mut partitions: Vec<String> = violated.map(ToString::to_string).chain(lost).collect();
         sort(&mut partitions);
         partitions.dedup();
@@ -323,12 +323,12 @@ impl Finding {
     /// Returns a one-sentence summary, or `None` if there is nothing to report.
     pub fn summary(&self) -> Option<String> {
         let violation = self.violations.first().map(|violation| violation.summary.clone());
-        let loss = self.permitted.first();
+        let loss = self.labeled.first();
         let harm = loss.map(|loss| {
             if !loss.anomaly.is_harm() {
                 return format!("{} is {}: {}", loss.partition_label(), loss.anomaly, loss.reason);
             }
-            let alike = self.permitted.iter().filter(|other| other.anomaly == loss.anomaly);
+            let alike = self.labeled.iter().filter(|other| other.anomaly == loss.anomaly);
             let records = counted(alike.map(|loss| loss.records).sum(), "record");
             format!("{records} {}: {}", loss.anomaly, loss.reason)
         });
@@ -346,7 +346,7 @@ impl Finding {
         let of_violation = |violation: &Violation| {
             violation.steps.iter().map(|step| step.event).chain([violation.event]).max()
         };
-        let loss_events = self.permitted.iter().filter(|loss| loss.has_explanation()).map(|loss| loss.event);
+        let loss_events = self.labeled.iter().filter(|loss| loss.has_explanation()).map(|loss| loss.event);
         self.violations.iter().filter_map(of_violation).chain(loss_events).max()
     }
 }

@@ -12,40 +12,40 @@ use state::{ContributingEvent, EvidenceStep, Model};
 use crate::anomaly::{Anomaly, AnomalyKind, RecordCount};
 use crate::causes::mirror::MirrorCause;
 use crate::causes::unknown::{Stalled, Unknown};
-use crate::causes::{Cause, ExplainedPart, Taints};
+use crate::causes::{Cause, ExplainedPart, Labels};
 use crate::findings::inclusive;
 use crate::{CheckDefinition, ExplainedAnomaly, Finding, Findings, Violation, WHOLE_TOPIC};
 
-/// Beyond this many entries, a permitted loss is added to one with the same reason in another partition.
+/// Beyond this many entries, an explained loss is added to one with the same reason in another partition.
 const MAX_LISTED_LOSSES: usize = 256;
 
 /// The cause of a part of an anomaly, and how a report lists that part.
-struct Label {
+struct LabeledPart {
     cause: Cause,
     /// `None` if the part is only counted.
     harm: Option<Harm>,
     reason: String,
     responsible: Vec<ContributingEvent>,
-    /// See [`Taint::suspends_invariants`](crate::causes::Taint::suspends_invariants).
+    /// See [`Label::suspends_invariants`](crate::causes::Label::suspends_invariants).
     suspends_invariants: bool,
 }
 
-impl Label {
-    fn of(part: &ExplainedPart<'_>) -> Label {
-        let taint = part.taint;
-        Label {
-            cause: taint.cause.clone(),
+impl LabeledPart {
+    fn of(part: &ExplainedPart<'_>) -> LabeledPart {
+        let label = part.label;
+        LabeledPart {
+            cause: label.cause.clone(),
             harm: part.harm,
-            reason: taint.text(),
-            responsible: taint.responsible.clone(),
-            suspends_invariants: taint.suspends_invariants(),
+            reason: label.text(),
+            responsible: label.responsible.clone(),
+            suspends_invariants: label.suspends_invariants(),
         }
     }
 
     /// Returns the label of an anomaly whose cause its check has observed.
-    fn observed(cause: &Cause, anomaly: &Anomaly) -> Label {
+    fn observed(cause: &Cause, anomaly: &Anomaly) -> LabeledPart {
         let harm = cause.entry(anomaly.kind).and_then(|(_, harm)| *harm);
-        Label {
+        LabeledPart {
             cause: cause.clone(),
             harm,
             reason: cause.text(),
@@ -55,14 +55,14 @@ impl Label {
     }
 
     /// Returns the label of an anomaly without a recorded cause; `None` if its kind does not harm records.
-    fn unknown(anomaly: &Anomaly, event: &TraceEvent, model: &Model) -> Option<Label> {
+    fn unknown(anomaly: &Anomaly, event: &TraceEvent, model: &Model) -> Option<LabeledPart> {
         let stalled =
             anomaly.is_stall().then(|| anomaly.group.clone().map_or(Stalled::Client, Stalled::Group));
         let cause =
             Cause::from(Unknown { has_external_clients: model.config().has_external_clients, stalled });
         let (_, harm) = *cause.entry(anomaly.kind)?;
         let responsible = vec![ContributingEvent::event(event, anomaly.summary.clone())];
-        Some(Label { reason: cause.text(), cause, harm, responsible, suspends_invariants: false })
+        Some(LabeledPart { reason: cause.text(), cause, harm, responsible, suspends_invariants: false })
     }
 }
 
@@ -70,7 +70,7 @@ impl Label {
 #[derive(Debug, Default)]
 pub struct ExplainedAnomalies {
     /// The explained anomalies that harm an application.
-    pub permitted: Vec<ExplainedAnomaly>,
+    pub labeled: Vec<ExplainedAnomaly>,
     /// How many records or observations were explained.
     pub explained: u64,
     /// The kinds of cause that explained the check's anomalies.
@@ -92,12 +92,12 @@ impl ExplainedAnomalies {
         findings: &mut Findings,
         event: &TraceEvent,
         model: &Model,
-        taints: &Taints,
+        labels: &Labels,
     ) {
         for anomaly in std::mem::take(&mut findings.anomalies) {
             let is_harm = definition.reports_harm || anomaly.is_harm;
-            for (count, offsets) in self.add_explained(&anomaly, event, model, taints) {
-                if is_harm && let Some(label) = Label::unknown(&anomaly, event, model) {
+            for (count, offsets) in self.add_explained(&anomaly, event, model, labels) {
+                if is_harm && let Some(label) = LabeledPart::unknown(&anomaly, event, model) {
                     self.add(&anomaly, label, count, offsets.as_ref(), event, model);
                 } else if findings.violations.len() >= Findings::MAX_VIOLATIONS {
                     findings.count += count;
@@ -118,27 +118,34 @@ impl ExplainedAnomalies {
         anomaly: &Anomaly,
         event: &TraceEvent,
         model: &Model,
-        taints: &Taints,
+        labels: &Labels,
     ) -> Vec<(u64, Option<Range<i64>>)> {
         if let Some(cause) = &anomaly.application_error.clone().map(Cause::Application) {
             let count = anomaly.fixed_count().unwrap_or(0);
             self.explained += count.max(1);
-            self.add(anomaly, Label::observed(cause, anomaly), count, anomaly.offsets.as_ref(), event, model);
+            self.add(
+                anomaly,
+                LabeledPart::observed(cause, anomaly),
+                count,
+                anomaly.offsets.as_ref(),
+                event,
+                model,
+            );
             return Vec::new();
         }
-        let explanation = taints.explain(anomaly, event.event);
+        let explanation = labels.explain(anomaly, event.event);
         if let Some(count) = anomaly.fixed_count() {
             let Some(part) = explanation.parts.first().filter(|_| explanation.unexplained.is_empty()) else {
                 return vec![(count, anomaly.offsets.clone())];
             };
             self.explained += count.max(1);
-            self.add(anomaly, Label::of(part), count, anomaly.offsets.as_ref(), event, model);
+            self.add(anomaly, LabeledPart::of(part), count, anomaly.offsets.as_ref(), event, model);
             return Vec::new();
         }
         for part in &explanation.parts {
             if let Some((count, offsets)) = anomaly.records_in(&part.range, model) {
                 self.explained += count.max(1);
-                self.add(anomaly, Label::of(part), count, Some(&offsets), event, model);
+                self.add(anomaly, LabeledPart::of(part), count, Some(&offsets), event, model);
             }
         }
         let others = explanation.unexplained.iter().filter_map(|range| anomaly.records_in(range, model));
@@ -148,7 +155,7 @@ impl ExplainedAnomalies {
     fn add(
         &mut self,
         anomaly: &Anomaly,
-        Label { cause, harm, reason, mut responsible, suspends_invariants }: Label,
+        LabeledPart { cause, harm, reason, mut responsible, suspends_invariants }: LabeledPart,
         records: u64,
         offsets: Option<&Range<i64>>,
         event: &TraceEvent,
@@ -205,7 +212,7 @@ impl ExplainedAnomalies {
     /// Adds a loss to the entry that it continues, or as a new one. No kind of harm, reason or record is ever
     /// dropped.
     fn merge_loss(&mut self, loss: ExplainedAnomaly) {
-        let is_full = self.permitted.len() >= MAX_LISTED_LOSSES;
+        let is_full = self.labeled.len() >= MAX_LISTED_LOSSES;
         let has_same_reason = |known: &ExplainedAnomaly| {
             (known.anomaly, known.effect, known.cause.kind(), &known.reason)
                 == (loss.anomaly, loss.effect, loss.cause.kind(), &loss.reason)
@@ -215,22 +222,21 @@ impl ExplainedAnomalies {
                 && (&known.partition, &known.cluster) == (&loss.partition, &loss.cluster)
                 && (known.cause == loss.cause || loss.cause.kind() != CauseKind::Unknown)
         };
-        let keeps_details = self.permitted.len() < Findings::MAX_VIOLATIONS;
-        let same = self.permitted.iter().rposition(|known| {
+        let keeps_details = self.labeled.len() < Findings::MAX_VIOLATIONS;
+        let same = self.labeled.iter().rposition(|known| {
             is_same_entry(known) && (!keeps_details || known.responsible == loss.responsible)
         });
-        if let Some(known) = same.map(|index| &mut self.permitted[index]) {
+        if let Some(known) = same.map(|index| &mut self.labeled[index]) {
             known.offsets = (known.offsets.0.min(loss.offsets.0), known.offsets.1.max(loss.offsets.1));
             known.records += loss.records;
             known.deleted.extend(loss.deleted);
             known.event = loss.event;
             known.at = loss.at;
-        } else if let Some(known) = self.permitted.iter_mut().find(|known| is_full && has_same_reason(known))
-        {
+        } else if let Some(known) = self.labeled.iter_mut().find(|known| is_full && has_same_reason(known)) {
             known.records += loss.records;
             known.deleted.extend(loss.deleted);
         } else {
-            self.permitted.push(loss);
+            self.labeled.push(loss);
         }
     }
 }
@@ -271,7 +277,7 @@ fn is_deletion(cause: &Cause) -> bool {
 pub(crate) fn list_deletions_once(findings: &mut [Finding], model: &Model) {
     let mut listed = VecMap::<usize, RangeSet>::new();
     for finding in findings.iter_mut() {
-        for loss in &mut finding.permitted {
+        for loss in &mut finding.labeled {
             for (log, offsets, records) in &loss.deleted {
                 let listed = listed.entry(*log).or_default();
                 let shared = listed.overlaps(offsets.start, offsets.end).into_iter();
@@ -281,7 +287,7 @@ pub(crate) fn list_deletions_once(findings: &mut [Finding], model: &Model) {
                 listed.insert_range(offsets.start, offsets.end);
             }
         }
-        finding.permitted.retain(|loss| loss.records > 0 || loss.deleted.is_empty());
+        finding.labeled.retain(|loss| loss.records > 0 || loss.deleted.is_empty());
     }
     remove_uncopied(findings);
 }
@@ -292,12 +298,8 @@ fn remove_uncopied(findings: &mut [Finding]) {
     let is_uncopied = |loss: &&ExplainedAnomaly| {
         loss.cause == Cause::Mirror(MirrorCause::SourceDeleted) && loss.cluster.is_none()
     };
-    for uncopied in findings
-        .iter()
-        .flat_map(|finding| &finding.permitted)
-        .filter(is_uncopied)
-        .cloned()
-        .collect::<Vec<_>>()
+    for uncopied in
+        findings.iter().flat_map(|finding| &finding.labeled).filter(is_uncopied).cloned().collect::<Vec<_>>()
     {
         let has_others = |own: &mut ExplainedAnomaly| {
             let shared = own.offsets.1.min(uncopied.offsets.1) + 1 - own.offsets.0.max(uncopied.offsets.0);
@@ -312,7 +314,7 @@ fn remove_uncopied(findings: &mut [Finding]) {
             own.records > 0
         };
         for finding in findings.iter_mut() {
-            finding.permitted.retain_mut(has_others);
+            finding.labeled.retain_mut(has_others);
         }
     }
 }

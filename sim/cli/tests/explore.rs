@@ -177,7 +177,7 @@ fn records_deleted_by_a_step_do_not_count_against_the_configuration() {
             .iter()
             .any(|leaf| leaf.steps.faults.contains("recreate_topic") && !leaf.affected_records.is_empty())
     );
-    let mut reasons = leaves.iter().flat_map(|leaf| &leaf.permitted);
+    let mut reasons = leaves.iter().flat_map(|leaf| &leaf.labeled);
     assert_eq!(reasons.find(|reason| reason.contains("deletion of")), None);
 }
 

@@ -9,7 +9,7 @@ use state::Model;
 /// Replaces the cause `unknown` of each stall whose wait reason was measured. A fault that has been healed is no label.
 pub(crate) fn label(CheckResults { findings, measurements, .. }: &mut CheckResults, model: &Model) {
     for finding in findings.iter_mut().filter(|finding| finding.causes.contains(&CauseKind::Unknown)) {
-        for loss in &mut finding.permitted {
+        for loss in &mut finding.labeled {
             if let Some((wait, reason)) = wait_of(loss, measurements, model)
                 && (wait != WaitReason::Fault || model.has_active_fault())
             {
@@ -18,7 +18,7 @@ pub(crate) fn label(CheckResults { findings, measurements, .. }: &mut CheckResul
                 finding.causes.insert(CauseKind::Blocked);
             }
         }
-        if finding.permitted.iter().all(|loss| loss.cause.kind() != CauseKind::Unknown) {
+        if finding.labeled.iter().all(|loss| loss.cause.kind() != CauseKind::Unknown) {
             finding.causes.remove(&CauseKind::Unknown);
         }
     }

@@ -7,7 +7,7 @@ const PRODUCER_LOSS_CHECKS: [&str; 2] = ["acked-writes-durable", "writes-succeed
 
 /// Returns the anomalies that the checks have found, without repetitions, each with its check.
 pub(super) fn listed(findings: &[Finding]) -> Vec<(&'static str, &ExplainedAnomaly)> {
-    let all = findings.iter().flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
+    let all = findings.iter().flat_map(|finding| finding.labeled.iter().map(|loss| (finding.check, loss)));
     let all: Vec<(&'static str, &ExplainedAnomaly)> = all.collect();
     let is_alike = |left: &ExplainedAnomaly, right: &ExplainedAnomaly| {
         (left.anomaly, &left.partition, &left.cluster) == (right.anomaly, &right.partition, &right.cluster)

@@ -85,7 +85,7 @@ impl RunOutcome {
                 other.check_results.findings.iter().filter(|finding| finding.check == query.check);
             findings.any(|own| {
                 own.violations.iter().any(|violation| violation.event == query.event)
-                    || own.permitted.iter().any(|loss| loss.event == query.event)
+                    || own.labeled.iter().any(|loss| loss.event == query.event)
             })
         };
         self.other_clusters.iter().find(has_finding).unwrap_or(self)

@@ -101,7 +101,7 @@ pub fn check_run(evidence: &Evidence<'_>) -> Conclusion {
     let is_error_level = |finding: &&Finding| finding.level == Level::Error;
     let error_level = || evidence.findings.iter().filter(is_error_level);
     let violated: Vec<&Finding> = error_level().filter(|f| f.result == CheckResult::Violated).collect();
-    let harms_records = |finding: &&Finding| finding.permitted.iter().any(|loss| loss.anomaly.is_harm());
+    let harms_records = |finding: &&Finding| finding.labeled.iter().any(|loss| loss.anomaly.is_harm());
     let harmed: Vec<&Finding> = evidence.findings.iter().filter(harms_records).collect();
     let is_accepted = accepts_all_harm(evidence);
     let missing = missing(evidence);
@@ -236,7 +236,7 @@ fn compare(evidence: &Evidence<'_>, verdict: Verdict, reasons: &mut Vec<String>)
     }
     let Some(check) = &expect.check else { return (Outcome::AsExpected, false) };
     let has_result = |finding: &&Finding| {
-        let is_harm = finding.result == CheckResult::Harm && !finding.permitted.is_empty();
+        let is_harm = finding.result == CheckResult::Harm && !finding.labeled.is_empty();
         finding.result == result && (finding.is_violated() || is_harm)
     };
     let found: Vec<&Finding> = evidence.findings.iter().filter(has_result).collect();

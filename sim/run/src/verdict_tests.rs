@@ -66,7 +66,7 @@ fn finding(check: &'static str, result: CheckResult) -> Finding {
         evaluations: 10,
         examined: 10,
         violations: vec![violation],
-        permitted: if result == CheckResult::Harm { vec![loss] } else { Vec::new() },
+        labeled: if result == CheckResult::Harm { vec![loss] } else { Vec::new() },
         explained: 3,
         causes: Default::default(),
         skipped: Default::default(),
@@ -243,7 +243,7 @@ fn accepting_one_anomaly_does_not_accept_another() {
 fn an_outage_alone_is_no_harm() {
     let unavailable = |seen: &mut Seen| {
         seen.findings[0] = finding(DURABLE, CheckResult::Harm);
-        seen.findings[0].permitted[0].anomaly = reports::model::Anomaly::Unavailable;
+        seen.findings[0].labeled[0].anomaly = reports::model::Anomaly::Unavailable;
     };
     assert_verdict(unavailable, Verdict::Pass, Outcome::AsExpected, 0);
     let expected = |seen: &mut Seen| {

@@ -216,7 +216,7 @@ impl Window {
             return to;
         }
         for run in self.runs.range(to..).map(|(_, run)| run) {
-            if (run.span.first > self.unread.max(to)) {
+            if run.span.first > self.unread.max(to) {
                 break;
             } else if run.is_complete() {
                 to = run.span.last + 1;

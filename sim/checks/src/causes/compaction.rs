@@ -5,7 +5,7 @@ use state::{EndOfRun, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{Explains, LOST};
-use crate::causes::{Behaviour, CauseRow, Context, Detector, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Label, Labels};
 
 /// The topic with this name is compacted.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,10 +32,10 @@ impl Behaviour for CompactedTopic {
 pub struct CleanedLogs;
 
 impl Detector for CleanedLogs {
-    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, labels: &mut Labels) {
         for (index, log) in model.logs() {
             let cause = CompactedTopic(log.id.partition.topic.to_string());
-            taints.add(Taint::new(cause, Subject::Compacted(index).over(0..log.compacted.end), 0));
+            labels.add(Label::new(cause, Subject::Compacted(index).over(0..log.compacted.end), 0));
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{Explains, LOST};
 use crate::causes::retention::{DELETED_FROM_START, record_retention};
 use crate::causes::shares::ShareCause;
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Label, Labels, Observed};
 
 #[derive(Debug, Default)]
 pub struct Deletions {
@@ -27,7 +27,7 @@ pub struct Deletions {
 }
 
 impl Detector for Deletions {
-    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, labels: &mut Labels) {
         let Observed { event, step, model } = observed;
         match &event.data {
             EventData::Client(HistoryEvent::Operated { fault, .. }) => {
@@ -48,18 +48,18 @@ impl Detector for Deletions {
                     let scope =
                         Subject::Commits(group.clone(), Some(partition.clone())).over(0..event.event as i64);
                     let cause = Cause::DeletedByRequest(DeletionTarget::Topic(partition.topic.clone()));
-                    taints.add(Taint::caused_by(cause, scope, deletion.request.clone()));
+                    labels.add(Label::caused_by(cause, scope, deletion.request.clone()));
                 }
             }
             EventData::Node(_) => {
                 if let (Some(log), Some(deletion)) = (step.log, &step.deletion) {
-                    self.advance_start(log, deletion, observed, taints);
+                    self.advance_start(log, deletion, observed, labels);
                 }
             }
             _ => {}
         }
         if let Some(topic_deletion) = &step.topic_deletion {
-            delete_topic(topic_deletion, observed, taints);
+            delete_topic(topic_deletion, observed, labels);
         }
     }
 }
@@ -87,18 +87,18 @@ impl Deletions {
         index: usize,
         &LogStartAdvance { from, to, .. }: &LogStartAdvance,
         observed: Observed<'_>,
-        taints: &mut Taints,
+        labels: &mut Labels,
     ) {
         let Observed { event, model, .. } = observed;
         let log = model.log(index);
-        let taint = |cause, from, to| Taint::new(cause, Subject::Log(index).over(from..to), event.event);
+        let label = |cause, from, to| Label::new(cause, Subject::Log(index).over(from..to), event.event);
         if *log.id.partition.topic == *broker::share::SHARE_STATE_TOPIC {
             // The checks of share groups notice if a needed record is among them.
-            taints.add(taint(Cause::ShareGroup(ShareCause::StatePruned), from, to));
+            labels.add(label(Cause::ShareGroup(ShareCause::StatePruned), from, to));
             return;
         }
         if model.config().has_external_clients {
-            taints.add(taint(Cause::DeletedByRequest(DeletionTarget::External), from, to));
+            labels.add(label(Cause::DeletedByRequest(DeletionTarget::External), from, to));
             return;
         }
         let mut next = from;
@@ -106,30 +106,30 @@ impl Deletions {
             model.firings.0.iter().filter_map(|request| Some((request, self.limit(request, index, log)?)));
         if let Some((request, limit)) = limits.max_by_key(|(_, limit)| *limit) {
             next = limit.clamp(from, to);
-            taints.add(
-                taint(Cause::DeletedByRequest(DeletionTarget::Records), from, next)
+            labels.add(
+                label(Cause::DeletedByRequest(DeletionTarget::Records), from, next)
                     .with_responsible([request.start.clone()]),
             );
         }
         if let Some(limit) = self.purges.get(&log.id.partition).filter(|limit| **limit > next) {
             let end = to.min(*limit);
-            taints.add(taint(Cause::DeletedByRequest(DeletionTarget::Purged), next, end));
+            labels.add(label(Cause::DeletedByRequest(DeletionTarget::Purged), next, end));
             next = end;
         }
-        record_retention(index, from, to, next, observed, taints);
+        record_retention(index, from, to, next, observed, labels);
     }
 }
 
 fn delete_topic(
     topic_deletion: &TopicDeletion,
     Observed { event, model, .. }: Observed<'_>,
-    taints: &mut Taints,
+    labels: &mut Labels,
 ) {
     let Some(request) = &topic_deletion.request else { return };
     let cause = Cause::DeletedByRequest(DeletionTarget::Topic(topic_deletion.topic.as_str().into()));
     for log in model.logs_of(&topic_deletion.topic).filter_map(|log| model.index_of(&log.id)) {
-        taints.add(
-            Taint::new(cause.clone(), Subject::Log(log).whole(), event.event)
+        labels.add(
+            Label::new(cause.clone(), Subject::Log(log).whole(), event.event)
                 .with_responsible([request.clone()]),
         );
     }

@@ -8,10 +8,10 @@ use state::{CheckerConfig, EndOfRun, GroupPartition, Model, ModelStep};
 use crate::causes::client_setting::fencing::Fencings;
 use crate::causes::committed_suffix_lost::forks::Forks;
 use crate::causes::deleted_by_request::DeletedTopic;
+use crate::causes::label::LabelId;
 use crate::causes::outages::Outages;
 use crate::causes::send_failed;
-use crate::causes::taint::TaintId;
-use crate::causes::{Cause, Taints};
+use crate::causes::{Cause, Labels};
 
 /// One event, with what it changed and the model after it.
 #[derive(Clone, Copy)]
@@ -24,13 +24,13 @@ pub struct Observed<'a> {
 /// Watches a run, and records each occurrence of a cause with its scope, its start and its end.
 pub trait Detector: Default {
     /// Records what follows from the plan alone.
-    fn start(_config: &CheckerConfig, _taints: &mut Taints) {}
+    fn start(_config: &CheckerConfig, _labels: &mut Labels) {}
 
     /// Processes one event, before the checks do. Events of the metadata log's replication are left out.
-    fn observe(&mut self, _observed: Observed<'_>, _context: &Context, _taints: &mut Taints) {}
+    fn observe(&mut self, _observed: Observed<'_>, _context: &Context, _labels: &mut Labels) {}
 
     /// Records what depends on the state in which the run ends.
-    fn finish(&self, _end: &EndOfRun, _context: &Context, _model: &Model, _taints: &mut Taints) {}
+    fn finish(&self, _end: &EndOfRun, _context: &Context, _model: &Model, _labels: &mut Labels) {}
 }
 
 /// The two causes from which others derive, discarded branches and failed sends, and the observations that several
@@ -39,7 +39,7 @@ pub trait Detector: Default {
 pub struct Context {
     pub forks: Forks,
     /// The recorded cause, if the current event has discarded committed records.
-    pub branch: Option<TaintId>,
+    pub branch: Option<LabelId>,
     /// The cause, if the current event is a failed send.
     pub failure: Option<Cause>,
     pub outages: Outages,
@@ -50,11 +50,11 @@ pub struct Context {
 
 impl Context {
     /// Processes one event.
-    pub fn observe(&mut self, observed: Observed<'_>, taints: &mut Taints) {
+    pub fn observe(&mut self, observed: Observed<'_>, labels: &mut Labels) {
         let Observed { event, step, .. } = observed;
         self.fencings.observe(observed);
-        self.branch = self.forks.observe(observed, taints);
-        self.failure = send_failed::observe(observed, &self.outages, taints);
+        self.branch = self.forks.observe(observed, labels);
+        self.failure = send_failed::observe(observed, &self.outages, labels);
         if let Some(deletion) = &step.topic_deletion
             && let Some(request) = deletion.request.clone()
         {

@@ -9,7 +9,7 @@ use state::{EndOfRun, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{Explains, LOST, NO_PROGRESS};
-use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Label, Labels, Observed};
 
 /// A batch was damaged in a closed segment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -34,17 +34,17 @@ impl Behaviour for DamagedBatch {
 
 /// The damaged batches that replicas still have: the log, the host, and the cause with the batch's offsets.
 #[derive(Debug, Default)]
-pub struct DamagedBatches(Vec<(usize, HostId, Taint)>);
+pub struct DamagedBatches(Vec<(usize, HostId, Label)>);
 
 impl Detector for DamagedBatches {
-    fn observe(&mut self, Observed { event, step, model }: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, Observed { event, step, model }: Observed<'_>, _: &Context, labels: &mut Labels) {
         let Some(host) = event.host else { return };
         let kept = match &event.data {
             EventData::World(WorldEvent::BatchDamaged { log, batch, is_in_open_segment: false }) => {
                 let Some(log) = model.index_of(log) else { return };
                 let scope = Subject::Replica(log, host).over(batch.base_offset..batch.last_offset + 1);
-                let taint = Taint::new(DamagedBatch, scope, event.event);
-                return self.0.push((log, host, taint.with_responsible(model.fault_at(host, u64::MAX))));
+                let label = Label::new(DamagedBatch, scope, event.event);
+                return self.0.push((log, host, label.with_responsible(model.fault_at(host, u64::MAX))));
             }
             EventData::Node(Observation::LogOpened { log_start, log_end, .. }) => *log_start..*log_end,
             EventData::Node(Observation::LogStartAdvanced { to, .. }) => *to..Offset::MAX,
@@ -53,20 +53,20 @@ impl Detector for DamagedBatches {
             _ => return,
         };
         let is_own = |log: usize, holder: HostId| Some(log) == step.log && holder == host;
-        self.0.retain(|(log, holder, taint)| {
-            !is_own(*log, *holder) || kept.contains(&(taint.scope.range.end - 1))
+        self.0.retain(|(log, holder, label)| {
+            !is_own(*log, *holder) || kept.contains(&(label.scope.range.end - 1))
         });
-        for (.., taint) in self.0.iter().filter(|(log, holder, _)| is_own(*log, *holder)) {
-            taints.add_for_current_event(taint.clone());
+        for (.., label) in self.0.iter().filter(|(log, holder, _)| is_own(*log, *holder)) {
+            labels.add_for_current_event(label.clone());
         }
     }
 
-    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
-        for (index, holder, taint) in &self.0 {
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, labels: &mut Labels) {
+        for (index, holder, label) in &self.0 {
             if model.leader_of(model.log(*index)) == Some(*holder) {
-                taints.add(taint.derive(Subject::Log(*index).over(taint.scope.range.clone())));
-                taints.add(taint.derive(Subject::Log(*index).whole()).stalling());
-                taints.add(taint.derive(Subject::Isr(*index).whole()).stalling());
+                labels.add(label.derive(Subject::Log(*index).over(label.scope.range.clone())));
+                labels.add(label.derive(Subject::Log(*index).whole()).stalling());
+                labels.add(label.derive(Subject::Isr(*index).whole()).stalling());
             }
         }
     }

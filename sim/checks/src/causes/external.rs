@@ -10,7 +10,7 @@ use crate::causes::behaviour::{Explains, FAILED};
 use crate::causes::client_setting::ClientSetting;
 use crate::causes::sequence_reset::ResetTrigger;
 use crate::causes::topic_replaced::{Carryover, ReplacedTopic};
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Label, Labels, Observed};
 
 fn scope(producer: &ExternalProducer, records: &std::ops::Range<i64>) -> Scope {
     Subject::Records(Some(producer.partition.clone())).over(producer.values(records))
@@ -50,7 +50,7 @@ impl Behaviour for ReportedFailure {
 }
 
 /// Records the causes of the anomalies that happen inside a client.
-fn add_client_causes(model: &Model, taints: &mut Taints) {
+fn add_client_causes(model: &Model, labels: &mut Labels) {
     let writes = &model.external().writes;
     for (index, sends) in writes.reported.unwritten.iter().enumerate() {
         let cause = match (&sends.first.error, sends.acks) {
@@ -58,12 +58,12 @@ fn add_client_causes(model: &Model, taints: &mut Taints) {
             (None, Some(Acks::None)) => Cause::WeakAck(Acks::None),
             (None, _) => continue,
         };
-        taints.add(Taint::new(cause, Scope::of_reported_sends(&sends.first.topic, index), sends.seen.0));
+        labels.add(Label::new(cause, Scope::of_reported_sends(&sends.first.topic, index), sends.seen.0));
     }
     // An idempotent producer promises to send its records in order.
     let reordered = writes.reordered.iter().filter(|affected| !affected.producer.is_idempotent);
     for affected in writes.duplicated.iter().chain(reordered).filter(|affected| affected.is_by_client) {
-        taints.add(Taint::new(
+        labels.add(Label::new(
             retry_cause(&affected.producer),
             scope(&affected.producer, &affected.records),
             affected.seen.0,
@@ -76,7 +76,7 @@ fn add_client_causes(model: &Model, taints: &mut Taints) {
 pub struct ExternalClients;
 
 impl Detector for ExternalClients {
-    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, labels: &mut Labels) {
         let Observed { event, .. } = observed;
         let EventData::Client(HistoryEvent::External(data)) = &event.data else { return };
         let batch = match data {
@@ -87,7 +87,7 @@ impl Detector for ExternalClients {
             _ => return,
         };
         for records in &batch.records {
-            taints.add(Taint::new(
+            labels.add(Label::new(
                 retry_cause(&batch.producer),
                 scope(&batch.producer, records),
                 event.event,
@@ -95,16 +95,16 @@ impl Detector for ExternalClients {
         }
     }
 
-    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, labels: &mut Labels) {
         let external = model.external();
-        add_client_causes(model, taints);
+        add_client_causes(model, labels);
         for lost in &external.writes.lost {
             let acks = lost.producer.acks;
             if acks == Acks::None || acks == Acks::Leader && lost.former_leader.is_some() {
                 let fault = lost.former_leader.and_then(|leader| model.fault_at(leader, u64::MAX));
-                let taint =
-                    Taint::new(Cause::WeakAck(acks), scope(&lost.producer, &lost.records), lost.seen.0);
-                taints.add(taint.with_responsible(fault));
+                let label =
+                    Label::new(Cause::WeakAck(acks), scope(&lost.producer, &lost.records), lost.seen.0);
+                labels.add(label.with_responsible(fault));
             }
         }
         for ((log, id), progress) in &external.reads.groups {
@@ -115,18 +115,18 @@ impl Detector for ExternalClients {
             {
                 let cause = ReplacedTopic(topic.clone(), Carryover::Offset);
                 let deletion = ContributingEvent::at(event, at, format!("topic {topic} is deleted"));
-                taints.add(Taint::caused_by(cause, reads.clone().over(0..end), deletion));
+                labels.add(Label::caused_by(cause, reads.clone().over(0..end), deletion));
             }
             for (offsets, jump) in &progress.jumps {
                 let scope = reads.clone().over(offsets.clone());
-                taints.add(Taint::caused_by(ClientSetting::PositionMoved, scope, jump.clone()));
+                labels.add(Label::caused_by(ClientSetting::PositionMoved, scope, jump.clone()));
             }
         }
         for (_, reads) in
             external.reads.clients.iter().filter(|((.., is_read_committed), _)| !is_read_committed)
         {
             let cause = Cause::ClientSetting(ClientSetting::ReadUncommitted);
-            taints.add(Taint::new(cause, Subject::Client(reads.host).whole(), 0));
+            labels.add(Label::new(cause, Subject::Client(reads.host).whole(), 0));
         }
     }
 }

@@ -8,7 +8,7 @@ use reports::model::CauseKind;
 use state::ContributingEvent;
 
 use super::behaviour::{Explains, LOST};
-use super::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
+use super::{Behaviour, CauseRow, Context, Detector, Label, Labels, Observed};
 use crate::anomaly::{AnomalyKind, Subject};
 
 /// A batch that no broker has received was reported as a duplicate.
@@ -36,7 +36,7 @@ impl Behaviour for FalseDuplicate {
 pub struct FalseDuplicates(VecMap<RequestPart, ContributingEvent>);
 
 impl Detector for FalseDuplicates {
-    fn observe(&mut self, Observed { event, .. }: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, Observed { event, .. }: Observed<'_>, _: &Context, labels: &mut Labels) {
         match &event.data {
             EventData::World(WorldEvent::ErrorInjected {
                 error, is_applied: false, fault, parts, ..
@@ -51,7 +51,7 @@ impl Detector for FalseDuplicates {
                 };
                 for value in values {
                     let scope = Subject::Records(None).at(value.0 as i64);
-                    taints.add(Taint::caused_by(FalseDuplicate, scope, response.clone()));
+                    labels.add(Label::caused_by(FalseDuplicate, scope, response.clone()));
                 }
             }
             _ => {}

@@ -11,9 +11,9 @@ use plan::trace::EventData;
 use state::{EndOfRun, Model};
 
 use crate::anomaly::{ReaderClass, Subject};
+use crate::causes::label::Consequence;
 use crate::causes::scopes::{group_reads, records_of};
-use crate::causes::taint::Consequence;
-use crate::causes::{Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Context, Detector, Label, Labels, Observed};
 
 /// Records the subjects that depend on a partition when it loses committed records.
 #[derive(Debug, Default)]
@@ -23,7 +23,7 @@ pub struct LostState {
 }
 
 impl Detector for LostState {
-    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, labels: &mut Labels) {
         let Observed { event, step, model } = observed;
         if let EventData::Node(
             Observation::OffsetCommitAccepted { group, .. }
@@ -36,57 +36,57 @@ impl Detector for LostState {
             self.groups.insert(group.clone());
         }
         let Some((branch, log)) = context.branch.zip(step.log) else { return };
-        let loss = taints.get(branch).clone();
+        let loss = labels.get(branch).clone();
         for group in self.groups.iter().filter(|group| model.offsets_log(group) == Some(log)) {
             let mut subjects =
                 vec![Subject::Commits(group.clone(), None), Subject::Membership(group.clone())];
             subjects.extend(model.logs().map(|(input, _)| Subject::Input(input, group.clone())));
             for subject in subjects {
-                taints.add(loss.derive_as(Consequence::GroupState, subject.whole()));
+                labels.add(loss.derive_as(Consequence::GroupState, subject.whole()));
             }
         }
-        add_transactions(&loss, log, model, taints);
-        add_share_groups(&loss, log, model, taints);
+        add_transactions(&loss, log, model, labels);
+        add_share_groups(&loss, log, model, labels);
     }
 
-    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, labels: &mut Labels) {
         let mut states = model.logs().filter(|(_, log)| *log.id.partition.topic == *TRANSACTION_STATE_TOPIC);
-        let lost_state = states.find_map(|(index, _)| taints.of(&Subject::Branch(index)).next()).cloned();
+        let lost_state = states.find_map(|(index, _)| labels.of(&Subject::Branch(index)).next()).cloned();
         for (index, log) in model.logs() {
             let Some(first) = model.first_unstable_offset(log) else { continue };
-            if let Some(loss) = taints.at(&Subject::Transactions(index), first).or(lost_state.as_ref()) {
+            if let Some(loss) = labels.at(&Subject::Transactions(index), first).or(lost_state.as_ref()) {
                 let scope = Subject::Reads(index, ReaderClass::ReadCommitted).over(first..Offset::MAX);
-                taints.add(loss.derive_as(Consequence::OpenTransaction, scope).stalling());
+                labels.add(loss.derive_as(Consequence::OpenTransaction, scope).stalling());
             }
         }
         if model.config().has_streams() {
-            add_stores(model, taints);
+            add_stores(model, labels);
         }
     }
 }
 
 /// Records the state stores that may have been restored from other rows than their changelogs end up with.
-fn add_stores(model: &Model, taints: &mut Taints) {
-    for taint in taints.all().to_vec() {
-        let (log, from) = match &taint.scope.subject {
+fn add_stores(model: &Model, labels: &mut Labels) {
+    for label in labels.all().to_vec() {
+        let (log, from) = match &label.scope.subject {
             Subject::Branch(log) | Subject::Transactions(log) | Subject::Results(log, _) => {
-                (Some(*log), taint.scope.range.start)
+                (Some(*log), label.scope.range.start)
             }
             Subject::Records(Some(partition)) => (model.log_of(partition), 0),
             _ => continue,
         };
         if let Some(log) = log {
-            taints.add(taint.derive(Subject::Store(log).over(from..Offset::MAX)));
+            labels.add(label.derive(Subject::Store(log).over(from..Offset::MAX)));
         }
     }
 }
 
 /// Records the transactions whose markers or whose state the log may have lost.
-fn add_transactions(loss: &Taint, log: usize, model: &Model, taints: &mut Taints) {
+fn add_transactions(loss: &Label, log: usize, model: &Model, labels: &mut Labels) {
     let forked = model.log(log);
     if forked.forks.last().is_some_and(|fork| forked.discarded_batches(fork).any(|batch| batch.is_control)) {
         let earlier = Subject::Transactions(log).over(0..loss.scope.range.start);
-        taints.add(loss.derive_as(Consequence::OpenTransaction, earlier));
+        labels.add(loss.derive_as(Consequence::OpenTransaction, earlier));
     }
     for producer in &model.config().producers {
         if producer.transactional_id.as_ref().and_then(|id| model.transaction_log(id)) != Some(log) {
@@ -94,25 +94,25 @@ fn add_transactions(loss: &Taint, log: usize, model: &Model, taints: &mut Taints
         }
         let lost =
             loss.derive_as(Consequence::Transactions, Subject::Records(None).over(records_of(producer)));
-        taints.add(lost.derive(Subject::Client(producer.host).whole()).stalling());
+        labels.add(lost.derive(Subject::Client(producer.host).whole()).stalling());
         if let Some(group) = model.config().group_of(producer.host) {
-            taints.add(lost.derive(Subject::Commits(group.into(), None).whole()));
-            taints.add(lost.derive(Subject::Group(group.into()).whole()).stalling());
+            labels.add(lost.derive(Subject::Commits(group.into(), None).whole()));
+            labels.add(lost.derive(Subject::Group(group.into()).whole()).stalling());
         }
-        taints.add(lost);
+        labels.add(lost);
     }
 }
 
 /// Records the share-partitions that read the log, or are stored in it.
-fn add_share_groups(loss: &Taint, log: usize, model: &Model, taints: &mut Taints) {
+fn add_share_groups(loss: &Label, log: usize, model: &Model, labels: &mut Labels) {
     for key @ (group, input) in model.shares().partitions.keys() {
         let reads = group_reads(group, *input);
         if *input == log {
             let reused = reads.over(loss.scope.range.start..Offset::MAX);
-            taints.add(loss.derive_as(Consequence::ReusedOffsets, reused));
+            labels.add(loss.derive_as(Consequence::ReusedOffsets, reused));
         } else if [model.share_state_log(key), model.offsets_log(group)].contains(&Some(log)) {
             for subject in [Subject::ShareState(*input, group.clone()), reads] {
-                taints.add(loss.derive_as(Consequence::ShareState, subject.whole()));
+                labels.add(loss.derive_as(Consequence::ShareState, subject.whole()));
             }
         }
     }

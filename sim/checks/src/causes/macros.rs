@@ -61,17 +61,17 @@ macro_rules! detectors {
         pub struct Detectors { $(pub $name: $detector,)+ }
 
         impl Detector for Detectors {
-            fn start(config: &CheckerConfig, taints: &mut Taints) {
-                $(<$detector>::start(config, taints);)+
+            fn start(config: &CheckerConfig, labels: &mut Labels) {
+                $(<$detector>::start(config, labels);)+
             }
 
-            fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
-                $(self.$name.observe(observed, context, taints);)+
+            fn observe(&mut self, observed: Observed<'_>, context: &Context, labels: &mut Labels) {
+                $(self.$name.observe(observed, context, labels);)+
             }
 
 
-            fn finish(&self, end: &EndOfRun, context: &Context, model: &Model, taints: &mut Taints) {
-                $(self.$name.finish(end, context, model, taints);)+
+            fn finish(&self, end: &EndOfRun, context: &Context, model: &Model, labels: &mut Labels) {
+                $(self.$name.finish(end, context, model, labels);)+
             }
         }
     };

@@ -13,7 +13,7 @@ use reports::model::CauseKind;
 use state::{ContributingEvent, LogModel, Model};
 
 use super::behaviour::{ABORTED, Explains, LOST, NO_PROGRESS, OFFSETS_REMOVED, UNREAD, WRONG_RESULTS};
-use super::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
+use super::{Behaviour, CauseRow, Context, Detector, Label, Labels, Observed};
 use crate::anomaly::{AnomalyKind, Subject};
 
 /// The partition that did not get a marker.
@@ -55,7 +55,7 @@ impl Behaviour for SkippedMarker {
 pub struct SkippedMarkers;
 
 impl Detector for SkippedMarkers {
-    fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, _: &Context, labels: &mut Labels) {
         let EventData::Node(Observation::MarkerSkipped {
             transactional_id,
             producer_id,
@@ -78,7 +78,7 @@ impl Detector for SkippedMarkers {
             scopes.extend(committed_by(transactional_id, model).into_iter().map(Subject::whole));
         }
         for scope in scopes {
-            taints.add(Taint::caused_by(cause.clone(), scope, skip.clone()));
+            labels.add(Label::caused_by(cause.clone(), scope, skip.clone()));
         }
     }
 }

@@ -8,7 +8,7 @@ use state::cluster::MigrationBreakdown;
 
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{Explains, LOST};
-use crate::causes::{Behaviour, Cause, CauseRow, Observed, Taint};
+use crate::causes::{Behaviour, Cause, CauseRow, Label, Observed};
 
 /// `lost` of `controllers` voters had their disks replaced; `lost` is 0 if an operator had left a single voter.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl Behaviour for ReplacedDisks {
 /// Returns the cause to record while some voter lacks metadata that was on its replaced disk. Such a voter
 /// can help to elect a leader without them; Kafka requires it to be removed before its disk is replaced
 /// (KIP-853).
-pub fn quorum_taint(Observed { event, model, .. }: Observed<'_>) -> Option<Taint> {
+pub fn quorum_label(Observed { event, model, .. }: Observed<'_>) -> Option<Label> {
     if !model.has_replaced_disks() {
         return None;
     }
@@ -69,7 +69,7 @@ pub fn quorum_taint(Observed { event, model, .. }: Observed<'_>) -> Option<Taint
     if responsible.is_empty() {
         return None;
     }
-    Some(Taint::new(cause, Subject::Quorum.whole(), event.event).with_responsible(responsible))
+    Some(Label::new(cause, Subject::Quorum.whole(), event.event).with_responsible(responsible))
 }
 
 impl Behaviour for MigrationBreakdown {
@@ -112,7 +112,7 @@ impl Behaviour for MigrationBreakdown {
 
 /// Returns the cause to record if the migration has broken down. Unless that was unavoidable, an operator must
 /// have deleted a znode.
-pub fn breakdown_taint(Observed { event, model, .. }: Observed<'_>) -> Option<Taint> {
+pub fn breakdown_label(Observed { event, model, .. }: Observed<'_>) -> Option<Label> {
     let breakdown = model.cluster().migration().breakdown()?;
     let responsible = match breakdown {
         MigrationBreakdown::CopyNotRecorded => {
@@ -124,6 +124,6 @@ pub fn breakdown_taint(Observed { event, model, .. }: Observed<'_>) -> Option<Ta
         ),
         _ => model.znode_fault()?.clone(),
     };
-    let taint = Taint::new(Cause::MigrationBrokeDown(breakdown), Subject::Quorum.whole(), event.event);
-    Some(taint.with_responsible([responsible]))
+    let label = Label::new(Cause::MigrationBrokeDown(breakdown), Subject::Quorum.whole(), event.event);
+    Some(label.with_responsible([responsible]))
 }

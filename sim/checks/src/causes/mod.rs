@@ -1,8 +1,8 @@
 //! The causes that can explain an anomaly. `docs/concepts/verdicts-and-causes.md` describes them for users.
 //!
 //! Each cause has a module of its name. It implements [`Behaviour`], which gives its source, the anomalies that it can
-//! explain, its text and its limits, and [`Detector`], which records each occurrence as a [`Taint`] with an exact scope.
-//! [`Taints::explain`] alone decides whether a taint explains an anomaly. What it does not explain is harm with the cause
+//! explain, its text and its limits, and [`Detector`], which records each occurrence as a [`Label`] with an exact scope.
+//! [`Labels::explain`] alone decides whether a label explains an anomaly. What it does not explain is harm with the cause
 //! [`unknown`] for a check of harm, and otherwise a violation.
 //! `mirror/`, `shares/`, `tiered.rs` and `external.rs` have the causes of one feature each.
 //!
@@ -24,6 +24,7 @@ pub mod detector;
 pub mod disk_damaged;
 pub mod external;
 pub mod false_duplicate;
+pub mod label;
 pub mod lost_state;
 pub mod marker_skipped;
 pub mod metadata_lost;
@@ -45,7 +46,6 @@ pub mod shares;
 pub mod stale_authority;
 pub mod stalls;
 pub mod state_expired;
-pub mod taint;
 #[cfg(test)]
 mod tests;
 pub mod tiered;
@@ -67,7 +67,7 @@ use crate::causes::stalls::StallCause;
 pub use behaviour::{Behaviour, CauseRow};
 use behaviour::{Entry, Explains};
 pub use detector::{Context, Detector, Observed};
-pub use taint::{ExplainedPart, Taint, Taints};
+pub use label::{ExplainedPart, Label, Labels};
 
 causes! {
     CommittedSuffixLost(committed_suffix_lost::LossReason),
@@ -104,7 +104,7 @@ causes! {
     Unknown(unknown::Unknown),
 }
 
-// A detector can derive from the taints of those before it.
+// A detector can derive from the labels of those before it.
 detectors! {
     leaderless_partitions: no_eligible_leader::LeaderlessPartitions,
     skipped_markers: marker_skipped::SkippedMarkers,
@@ -180,7 +180,7 @@ impl Cause {
 /// Detects the documented behaviours of Kafka that can explain anomalies, and records each occurrence in a run.
 #[derive(Debug, Default)]
 pub struct Causes {
-    taints: Taints,
+    labels: Labels,
     /// What all detectors know.
     pub context: Context,
     /// The detectors.
@@ -194,41 +194,41 @@ impl Causes {
     /// Returns the causes before the first event: those that follow from the plan.
     pub fn new(config: &CheckerConfig) -> Causes {
         let mut causes = Causes::default();
-        Detectors::start(config, &mut causes.taints);
+        Detectors::start(config, &mut causes.labels);
         causes
     }
 
     /// Processes one event. Call it after the model is updated and before the checks run.
     pub fn observe(&mut self, event: &TraceEvent, step: &ModelStep, model: &Model) {
         let observed = Observed { event, step, model };
-        let taints = &mut self.taints;
-        taints.next_event();
+        let labels = &mut self.labels;
+        labels.next_event();
         self.context.outages.observe(observed);
-        if let Some(taint) = metadata_lost::quorum_taint(observed) {
+        if let Some(label) = metadata_lost::quorum_label(observed) {
             self.is_metadata_lost = step.is_quorum_incomplete;
-            taints.add_for_current_event(taint);
+            labels.add_for_current_event(label);
         }
-        if let Some(taint) = metadata_lost::breakdown_taint(observed) {
-            taints.add_for_current_event(taint);
+        if let Some(label) = metadata_lost::breakdown_label(observed) {
+            labels.add_for_current_event(label);
         }
         self.is_metadata_lost |= model.cluster().migration().breakdown().is_some();
         if step.log.is_some_and(|log| model.log(log).id.is_metadata()) {
             return;
         }
-        self.context.observe(observed, taints);
-        self.detectors.observe(observed, &self.context, taints);
+        self.context.observe(observed, labels);
+        self.detectors.observe(observed, &self.context, labels);
     }
 
     /// Records the causes that depend on the state in which the run ends.
     pub fn finish(&mut self, end: &EndOfRun, model: &Model) {
-        self.taints.next_event();
-        self.context.forks.finish(end, model, &mut self.taints);
-        self.detectors.finish(end, &self.context, model, &mut self.taints);
+        self.labels.next_event();
+        self.context.forks.finish(end, model, &mut self.labels);
+        self.detectors.finish(end, &self.context, model, &mut self.labels);
     }
 
     /// Returns the occurrences of causes that have been recorded so far.
-    pub fn taints(&self) -> &Taints {
-        &self.taints
+    pub fn labels(&self) -> &Labels {
+        &self.labels
     }
 
     /// Returns whether committed metadata was lost. After that, the cluster is effectively a different one.

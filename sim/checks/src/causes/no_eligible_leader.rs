@@ -5,7 +5,7 @@ use state::{EndOfRun, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{Explains, LOST, NO_PROGRESS};
-use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Label, Labels, Observed};
 
 /// The eligible leader replicas were cleared when `setting` changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,27 +39,27 @@ impl Behaviour for ClearedElr {
 pub struct LeaderlessPartitions;
 
 impl Detector for LeaderlessPartitions {
-    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, labels: &mut Labels) {
         let Observed { step, model, .. } = observed;
         if let Some(change) = &step.partition
-            && let Some(taint) = without_leader(change.log, model)
+            && let Some(label) = without_leader(change.log, model)
         {
-            taints.add_for_current_event(taint);
+            labels.add_for_current_event(label);
         }
     }
 
-    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, labels: &mut Labels) {
         for (index, _) in model.logs() {
-            let Some(taint) = without_leader(index, model) else { continue };
-            taints.add(taint.derive(Subject::Isr(index).whole()).stalling());
-            taints.add(taint);
+            let Some(label) = without_leader(index, model) else { continue };
+            labels.add(label.derive(Subject::Isr(index).whole()).stalling());
+            labels.add(label);
         }
     }
 }
 
 /// Returns the cause to record if a config change has left this partition without an eligible leader.
-fn without_leader(index: usize, model: &Model) -> Option<Taint> {
+fn without_leader(index: usize, model: &Model) -> Option<Label> {
     let state = model.log(index).leaderless.as_ref()?;
     let cause = ClearedElr { setting: state.setting, had_no_leader: state.had_no_leader };
-    Some(Taint::caused_by(cause, Subject::Log(index).whole(), state.since.clone()))
+    Some(Label::caused_by(cause, Subject::Log(index).whole(), state.since.clone()))
 }

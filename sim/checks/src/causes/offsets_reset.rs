@@ -11,7 +11,7 @@ use state::GroupRequest;
 use crate::anomaly::{AnomalyKind, Scope, Subject};
 use crate::causes::behaviour::{DUPLICATED, Explains, LOST, OFFSETS_REMOVED, UNREAD};
 use crate::causes::scopes::group_reads;
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Label, Labels, Observed};
 
 /// Records what the requests of an operator make a group skip or repeat.
 #[derive(Debug, Default)]
@@ -26,23 +26,23 @@ impl From<&GroupRequest> for Cause {
 }
 
 impl Detector for OffsetResets {
-    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, labels: &mut Labels) {
         let Observed { event, model, .. } = observed;
-        let taint = |request: &GroupRequest, scope: Scope| {
-            Taint::new(request, scope, event.event).with_responsible([request.responsible.clone()])
+        let label = |request: &GroupRequest, scope: Scope| {
+            Label::new(request, scope, event.event).with_responsible([request.responsible.clone()])
         };
         let earlier = 0..event.event as i64;
         for moved in model.offset_moves().iter().rev().take_while(|moved| moved.event == event.event) {
             let request = &*moved.request;
             let group = &moved.request.group;
-            taints.add(taint(request, group_reads(group, moved.log).over(moved.skipped.clone())));
-            taints.add(
-                taint(request, Subject::Input(moved.log, group.clone()).over(moved.repeated.clone()))
+            labels.add(label(request, group_reads(group, moved.log).over(moved.skipped.clone())));
+            labels.add(
+                label(request, Subject::Input(moved.log, group.clone()).over(moved.repeated.clone()))
                     .once_at(event.event),
             );
             if moved.offset.is_none() {
                 let partition = model.log(moved.log).id.partition.clone();
-                taints.add(taint(
+                labels.add(label(
                     request,
                     Subject::Commits(group.clone(), Some(partition)).over(earlier.clone()),
                 ));
@@ -51,7 +51,7 @@ impl Detector for OffsetResets {
         if let EventData::Node(Observation::GroupDeleted { group }) = &event.data
             && let Some(request) = model.group_deletion(group)
         {
-            taints.add(taint(request, Subject::Membership(group.clone()).over(earlier)));
+            labels.add(label(request, Subject::Membership(group.clone()).over(earlier)));
         }
     }
 }

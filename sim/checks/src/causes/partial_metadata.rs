@@ -13,14 +13,14 @@ use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{Explains, REORDERED};
 use crate::causes::repartitioned::repartition;
 use crate::causes::scopes::records_of;
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Label, Labels, Observed};
 
 /// Records that keys can move once a broker lists only some partitions of their topic.
 #[derive(Debug, Default)]
 pub struct PartialTopics(VecSet<Arc<str>>);
 
 impl Detector for PartialTopics {
-    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, labels: &mut Labels) {
         let Observed { event, model, .. } = observed;
         use ZkModeEvent::{MetadataCached, WriteAbandoned};
         let EventData::Node(Observation::ZkMode(MetadataCached { .. } | WriteAbandoned { .. })) = event.data
@@ -32,25 +32,25 @@ impl Detector for PartialTopics {
                 && self.0.insert(topic.clone())
             {
                 let cause = Cause::PartialMetadata(PartialTopic(topic.clone()));
-                repartition(topic, &cause, since, model, taints);
+                repartition(topic, &cause, since, model, labels);
                 // The records that were sent before that partition had a state may have moved too.
                 let producers = model.config().producers.iter().filter(|producer| *producer.topic == **topic);
                 if model.has_late_partition(topic) {
                     for producer in producers {
                         let scope = Subject::Keys(topic.clone()).over(records_of(producer));
-                        taints.add(Taint::caused_by(cause.clone(), scope, since.clone()));
+                        labels.add(Label::caused_by(cause.clone(), scope, since.clone()));
                     }
                 }
             }
         }
     }
 
-    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, labels: &mut Labels) {
         for (topic, partial) in model.partial_topics() {
             for (id, _) in model.config().groups.iter().filter(|(_, group)| group.subscribes_to(topic)) {
                 let scope = Subject::Group(id.as_str().into()).whole();
-                taints.add(
-                    Taint::caused_by(PartialTopic(topic.clone()), scope, partial.since.clone()).stalling(),
+                labels.add(
+                    Label::caused_by(PartialTopic(topic.clone()), scope, partial.since.clone()).stalling(),
                 );
             }
         }

@@ -11,15 +11,15 @@ use state::{EndOfRun, Model};
 use crate::anomaly::Subject;
 use crate::causes::scopes::group_reads;
 use crate::causes::stalls::StallCause;
-use crate::causes::{Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Context, Detector, Label, Labels, Observed};
 use scenarios::model::OnFailure;
 
 /// By group and log, the record that the group has not got past.
 #[derive(Debug, Default)]
-pub struct PoisonRecords(VecMap<(Arc<str>, usize), (Offset, Taint)>);
+pub struct PoisonRecords(VecMap<(Arc<str>, usize), (Offset, Label)>);
 
 impl Detector for PoisonRecords {
-    fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, _: &Context, labels: &mut Labels) {
         let (EventData::Client(data), Some(host)) = (&event.data, event.host) else { return };
         let key =
             |partition| model.config().group_of(host).map(Arc::<str>::from).zip(model.log_of(partition));
@@ -33,17 +33,17 @@ impl Detector for PoisonRecords {
                     offset: *offset,
                     reaction: *reaction,
                 };
-                let taint = Taint::at_event(cause, group_reads(&group, log).at(*offset), event, what);
+                let label = Label::at_event(cause, group_reads(&group, log).at(*offset), event, what);
                 let behind = match reaction {
                     OnFailure::Skip => {
-                        taints.add(taint);
+                        labels.add(label);
                         return;
                     }
                     OnFailure::Retry => group_reads(&group, log).over(*offset..Offset::MAX),
                     // The partition moves from member to member, and ends each of them.
                     OnFailure::Crash => Subject::Group(group.clone()).whole(),
                 };
-                self.0.entry((group, log)).or_insert_with(|| (*offset, taint.derive(behind)));
+                self.0.entry((group, log)).or_insert_with(|| (*offset, label.derive(behind)));
             }
             HistoryEvent::Positioned { partition, offset: next, .. }
             | HistoryEvent::Processed { partition, offsets: (_, next) }
@@ -51,10 +51,10 @@ impl Detector for PoisonRecords {
             {
                 let Some(key) = key(partition) else { return };
                 // A reset, an automatic commit or a member of another version has taken the group past the record.
-                if let Some((offset, taint)) = self.0.get(&key).filter(|(offset, _)| next > offset) {
-                    taints.add(Taint {
+                if let Some((offset, label)) = self.0.get(&key).filter(|(offset, _)| next > offset) {
+                    labels.add(Label {
                         opened: event.event,
-                        ..taint.derive(group_reads(&key.0, key.1).at(*offset))
+                        ..label.derive(group_reads(&key.0, key.1).at(*offset))
                     });
                     self.0.remove(&key);
                 }
@@ -63,9 +63,9 @@ impl Detector for PoisonRecords {
         }
     }
 
-    fn finish(&self, _: &EndOfRun, _: &Context, _: &Model, taints: &mut Taints) {
-        for (_, taint) in self.0.values() {
-            taints.add(taint.clone().stalling());
+    fn finish(&self, _: &EndOfRun, _: &Context, _: &Model, labels: &mut Labels) {
+        for (_, label) in self.0.values() {
+            labels.add(label.clone().stalling());
         }
     }
 }

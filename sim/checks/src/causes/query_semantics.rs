@@ -6,7 +6,7 @@ use streams::reference::DifferenceCause;
 
 use crate::anomaly::{AnomalyKind, QueryRule, Subject};
 use crate::causes::behaviour::{Explains, UNREAD, WRONG_RESULTS};
-use crate::causes::{Behaviour, Cause, CauseRow, Detector, Taint, Taints};
+use crate::causes::{Behaviour, Cause, CauseRow, Detector, Label, Labels};
 
 impl Behaviour for QueryRule {
     const SITUATIONS: &[CauseRow] = &[CauseRow {
@@ -61,9 +61,9 @@ impl Behaviour for QueryRule {
 pub struct QueryRules;
 
 impl Detector for QueryRules {
-    fn start(config: &CheckerConfig, taints: &mut Taints) {
+    fn start(config: &CheckerConfig, labels: &mut Labels) {
         for rule in query_rules(config) {
-            taints.add(Taint::new(Cause::QuerySemantics(rule.clone()), Subject::Rows(rule).whole(), 0));
+            labels.add(Label::new(Cause::QuerySemantics(rule.clone()), Subject::Rows(rule).whole(), 0));
         }
     }
 }

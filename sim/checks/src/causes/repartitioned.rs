@@ -11,7 +11,7 @@ use state::{ContributingEvent, Model};
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{Explains, NO_PROGRESS, REORDERED};
 use crate::causes::scopes::records_of;
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Label, Labels, Observed};
 
 /// Partitions were added to this topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,7 +40,7 @@ impl Behaviour for GrownTopic {
 pub struct AddedPartitions;
 
 impl Detector for AddedPartitions {
-    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, labels: &mut Labels) {
         let Observed { event, model, .. } = observed;
         match &event.data {
             EventData::World(WorldEvent::FaultFired { id, n, what, .. }) => {
@@ -49,11 +49,11 @@ impl Detector for AddedPartitions {
                     return;
                 };
                 let cause = Cause::Repartitioned(GrownTopic(topic.into()));
-                repartition(topic, &cause, &ContributingEvent::fault(event, id, *n, what), model, taints);
+                repartition(topic, &cause, &ContributingEvent::fault(event, id, *n, what), model, labels);
             }
             EventData::Client(HistoryEvent::Mirror(data @ MirrorEvent::PartitionsRequested { copy, .. })) => {
                 let request = ContributingEvent::event(event, format!("MirrorMaker {data}"));
-                repartition(copy, &Cause::Repartitioned(GrownTopic(copy.clone())), &request, model, taints);
+                repartition(copy, &Cause::Repartitioned(GrownTopic(copy.clone())), &request, model, labels);
             }
             _ => {}
         }
@@ -66,12 +66,12 @@ pub fn repartition(
     cause: &Cause,
     request: &ContributingEvent,
     model: &Model,
-    taints: &mut Taints,
+    labels: &mut Labels,
 ) {
     for producer in model.config().producers.iter().filter(|producer| producer.topic == topic) {
         let all = records_of(producer);
         let next = model.client(producer.host).newest.map_or(all.start, |newest| newest.0 as i64 + 1);
         let scope = Subject::Keys(topic.into()).over(next..all.end);
-        taints.add(Taint::caused_by(cause.clone(), scope, request.clone()));
+        labels.add(Label::caused_by(cause.clone(), scope, request.clone()));
     }
 }

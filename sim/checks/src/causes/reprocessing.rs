@@ -13,24 +13,24 @@ use state::{EndOfRun, Model, StreamRecords, StreamSpec};
 use crate::anomaly::Subject;
 use crate::causes::client_setting::ClientSetting;
 use crate::causes::stale_authority::StaleRole;
-use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Cause, Context, Detector, Label, Labels, Observed};
 
 /// Records the input that is processed again, and the rows that are restored or written out of date.
 #[derive(Debug, Default)]
 pub struct Reprocessing;
 
 impl Detector for Reprocessing {
-    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, labels: &mut Labels) {
         use PositionReason::{Reset, TruncationDetected};
         let Observed { event, model, .. } = observed;
         let EventData::Client(data) = &event.data else { return };
         let Some((name, spec)) = model.config().stream_of(event) else { return };
-        let taint = match data {
+        let label = match data {
             HistoryEvent::Polled { partition, records, .. } if !spec.is_exactly_once => {
                 read_again(name, partition, records, observed)
             }
             HistoryEvent::Positioned { partition, offset, reason: Reset | TruncationDetected } => {
-                rewound_after_loss(name, partition, *offset, observed, taints)
+                rewound_after_loss(name, partition, *offset, observed, labels)
             }
             HistoryEvent::Stream(StreamEvent::RestoredTo { changelog, end, by }) => {
                 restored_from_stale_leader(name, changelog, *end, *by, observed)
@@ -38,16 +38,16 @@ impl Detector for Reprocessing {
             _ => None,
         };
         // Each of these affects only results that had begun before this event.
-        if let Some(taint) = taint {
-            taints.add(Taint { closed: Some(event.event), ..taint });
+        if let Some(label) = label {
+            labels.add(Label { closed: Some(event.event), ..label });
         }
     }
 
-    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, labels: &mut Labels) {
         for (name, spec) in model.config().streams.iter().filter(|(_, spec)| !spec.is_exactly_once) {
             let Some(records) = model.stream_records(name) else { continue };
-            for taint in zombie_writes(spec, records, model) {
-                taints.add(taint);
+            for label in zombie_writes(spec, records, model) {
+                labels.add(label);
             }
         }
     }
@@ -59,14 +59,14 @@ fn read_again(
     partition: &TopicPartition,
     polled: &[(Offset, Value)],
     Observed { event, model, .. }: Observed<'_>,
-) -> Option<Taint> {
+) -> Option<Label> {
     let input = model.stream_records(name)?.inputs.get(partition)?;
     let mut repeated =
         polled.iter().filter_map(|record| input.get(record)).filter(|record| record.deliveries > 1);
     let first = repeated.next()?;
     let offsets = first.offset..repeated.next_back().unwrap_or(first).offset + 1;
     let what = format!("{} reads {partition} again from offset {}", model.name(event.host?), first.offset);
-    Some(Taint::at_event(
+    Some(Label::at_event(
         ClientSetting::AtLeastOnce,
         Subject::Results(first.log, name.into()).over(offsets),
         event,
@@ -80,11 +80,11 @@ fn rewound_after_loss(
     partition: &TopicPartition,
     offset: Offset,
     Observed { model, .. }: Observed<'_>,
-    taints: &Taints,
-) -> Option<Taint> {
+    labels: &Labels,
+) -> Option<Label> {
     let log = model.log_of(partition)?;
     let last = model.stream_records(name)?.inputs.get(partition)?.records.last()?.offset;
-    let branch = taints.of(&Subject::Branch(log)).rfind(|branch| last < branch.scope.range.end)?;
+    let branch = labels.of(&Subject::Branch(log)).rfind(|branch| last < branch.scope.range.end)?;
     Some(branch.derive(Subject::Results(log, name.into()).over(offset..last + 1)))
 }
 
@@ -96,14 +96,14 @@ fn restored_from_stale_leader(
     end: Offset,
     by: NodeId,
     Observed { event, model, .. }: Observed<'_>,
-) -> Option<Taint> {
+) -> Option<Label> {
     let index = model.log_of(changelog)?;
     let log = model.log(index);
     if log.last_leader == Some(by) || log.first_readable(end, log.committed.end(), true).is_none() {
         return None;
     }
     let what = format!("{} gets end offset {end} of {changelog} from node {by}", model.name(event.host?));
-    Some(Taint::at_event(
+    Some(Label::at_event(
         StaleRole::ChangelogLeader,
         Subject::Results(index, name.into()).over(end..log.committed.end()),
         event,
@@ -113,7 +113,7 @@ fn restored_from_stale_leader(
 
 /// Returns a cause for each row that follows a row of a later owner of its task in its log. An unacknowledged row that
 /// is in no log counts if its task has had a later owner and the cleaner may have removed it.
-fn zombie_writes(spec: &StreamSpec, records: &StreamRecords, model: &Model) -> Vec<Taint> {
+fn zombie_writes(spec: &StreamSpec, records: &StreamRecords, model: &Model) -> Vec<Label> {
     let mut rows = BTreeMap::new();
     for (id, record) in &records.written {
         let topic = &spec.topology.topics[record.output.topic];
@@ -129,16 +129,16 @@ fn zombie_writes(spec: &StreamSpec, records: &StreamRecords, model: &Model) -> V
         }
     }
     let mut newest_owners = BTreeMap::new();
-    let mut taints = Vec::new();
+    let mut labels = Vec::new();
     for (((log, _), id), record) in rows {
         let newest = newest_owners.entry((log, record.output.task)).or_insert(record.owner);
         *newest = record.owner.max(*newest);
         if record.owner < *newest {
             let is_in_changelog = spec.is_changelog(&model.log(log).id.partition.topic);
             let cause = Cause::ClientSetting(ClientSetting::ZombieWrite { is_in_changelog });
-            let taint = Taint::new(cause, Subject::Records(None).at(id.0 as i64), *record.events.start());
-            taints.push(Taint { closed: Some(*record.events.end()), ..taint });
+            let label = Label::new(cause, Subject::Records(None).at(id.0 as i64), *record.events.start());
+            labels.push(Label { closed: Some(*record.events.end()), ..label });
         }
     }
-    taints
+    labels
 }

@@ -5,7 +5,7 @@ use state::{EndOfRun, Model};
 
 use crate::anomaly::Subject;
 use crate::causes::behaviour::{Explains, NO_PROGRESS};
-use crate::causes::{Behaviour, CauseRow, Context, Detector, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Label, Labels};
 
 /// The controller treats its applied write of a partition's first state, or of an ISR, as failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,15 +42,15 @@ impl Behaviour for AbandonedWrite {
 pub struct ResentWrites;
 
 impl Detector for ResentWrites {
-    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, labels: &mut Labels) {
         for (index, log) in model.logs() {
             let Some(write) = &log.resent_write else { continue };
             let cause = AbandonedWrite { is_first_state: log.is_unannounced() };
-            let taint = Taint::caused_by(cause, Subject::Isr(index).whole(), write.since.clone()).stalling();
+            let label = Label::caused_by(cause, Subject::Isr(index).whole(), write.since.clone()).stalling();
             if !model.is_writable(log) {
-                taints.add(taint.derive(Subject::Log(index).whole()));
+                labels.add(label.derive(Subject::Log(index).whole()));
             }
-            taints.add(taint);
+            labels.add(label);
         }
     }
 }

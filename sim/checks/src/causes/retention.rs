@@ -10,7 +10,7 @@ use state::{LogModel, Model};
 
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{Explains, LOST};
-use crate::causes::{Behaviour, CauseRow, Observed, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Label, Labels, Observed};
 
 /// What a deletion of the oldest records explains. Only those that an application had yet to read are lost.
 pub(super) const DELETED_FROM_START: Explains = {
@@ -68,14 +68,14 @@ pub fn record_retention(
     to: Offset,
     mut next: Offset,
     Observed { event, model, .. }: Observed<'_>,
-    taints: &mut Taints,
+    labels: &mut Labels,
 ) {
     let (log, Some(host)) = (model.log(index), event.host) else { return };
     for rule in [size_retention_limit, time_retention_limit] {
         let Some((rule, end)) = rule(log, host, next, model) else { continue };
         let description = format!("{} deletes offsets {from}..{to} of {}", model.name(host), log.id);
         let scope = Subject::Log(index).over(next..end.min(to));
-        taints.add(Taint::at_event(rule, scope, event, description));
+        labels.add(Label::at_event(rule, scope, event, description));
         next = next.max(end);
     }
 }

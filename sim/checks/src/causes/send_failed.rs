@@ -16,10 +16,10 @@ use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{Explains, FAILED};
 use crate::causes::outages::{Outages, idle_connection};
 use crate::causes::write_wait::WriteWait;
-use crate::causes::{Behaviour, Cause, CauseRow, Observed, Taint, Taints};
+use crate::causes::{Behaviour, Cause, CauseRow, Label, Labels, Observed};
 
 /// Records the cause of the failure that this event reports, and returns it. Returns `None` if no limit was reached.
-pub fn observe(observed: Observed<'_>, outages: &Outages, taints: &mut Taints) -> Option<Cause> {
+pub fn observe(observed: Observed<'_>, outages: &Outages, labels: &mut Labels) -> Option<Cause> {
     let Observed { event, model, .. } = observed;
     let (EventData::Client(data), Some(host)) = (&event.data, event.host) else { return None };
     let (error, limit) = match data {
@@ -43,7 +43,7 @@ pub fn observe(observed: Observed<'_>, outages: &Outages, taints: &mut Taints) -
         _ => return None,
     };
     let cause = Cause::SendFailed(SendFailure { error: *error, limit, names: model.config().names });
-    taints.add_for_current_event(Taint::new(cause.clone(), Subject::Response(host).whole(), event.event));
+    labels.add_for_current_event(Label::new(cause.clone(), Subject::Response(host).whole(), event.event));
     Some(cause)
 }
 

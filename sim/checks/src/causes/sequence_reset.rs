@@ -17,11 +17,11 @@ use state::Model;
 
 use crate::anomaly::Subject;
 use crate::causes::behaviour::{Explains, RETRY_APPENDED};
+use crate::causes::label::LabelId;
 use crate::causes::send_failed::{Limit, SendFailure};
 use crate::causes::state_expired::Expiry;
-use crate::causes::taint::TaintId;
 use crate::causes::topic_replaced::{Carryover, ReplacedTopic};
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Label, Labels, Observed};
 
 /// A broker recognises a retry of this many of a producer's last batches. Source:
 /// `ProducerStateEntry.NUM_BATCHES_TO_RETAIN`.
@@ -60,9 +60,9 @@ pub struct Sequences {
     owners: VecMap<ProducerId, VecSet<HostId>>,
     /// The last batches of each producer in each log, oldest first.
     recent: BTreeMap<(usize, ProducerId), VecDeque<Appended>>,
-    /// The producers that had batches on a discarded branch: their newest epoch there, and the taint of the
+    /// The producers that had batches on a discarded branch: their newest epoch there, and the label of the
     /// branch.
-    lost: VecMap<(usize, ProducerId), (ProducerEpoch, TaintId)>,
+    lost: VecMap<(usize, ProducerId), (ProducerEpoch, LabelId)>,
     /// The re-created topics for whose deleted predecessor a client has stale metadata.
     stale_metadata: Vec<(HostId, String)>,
     /// The first and last record in flight when a fault held a Produce request, or after one may have timed out. It can
@@ -72,13 +72,13 @@ pub struct Sequences {
 
 /// Records that `cause` may duplicate or reorder the records that the idempotent producer on `host` has in
 /// flight to a partition, starting at `refused` if that is earlier.
-fn taint_in_flight(
+fn label_in_flight(
     cause: Cause,
     host: HostId,
     partition: &TopicPartition,
     refused: Option<Value>,
     observed: Observed<'_>,
-    taints: &mut Taints,
+    labels: &mut Labels,
 ) {
     let pending = observed.model.client(host).pending(partition);
     let is_idempotent = |value: Value| {
@@ -89,7 +89,7 @@ fn taint_in_flight(
     };
     let first = refused.map_or(oldest, |refused| oldest.min(refused)).0;
     let scope = Subject::Records(Some(partition.clone())).over(first as i64..newest.0 as i64 + 1);
-    taints.add(Taint::new(cause, scope, observed.event.event));
+    labels.add(Label::new(cause, scope, observed.event.event));
 }
 
 /// Returns the hosts that write to a topic and have records in flight.
@@ -106,14 +106,14 @@ fn reset_after(cause: &Cause) -> Cause {
     Cause::SequenceReset(ResetTrigger::After(Box::new(cause.clone())))
 }
 
-/// Taints the records in flight of a producer whose first batch in the leader's log does not have sequence 0
+/// Labels the records in flight of a producer whose first batch in the leader's log does not have sequence 0
 /// (KAFKA-14312). A transactional producer can do that only after records were deleted from the partition.
 fn on_first_batch_overtaken(
     log: usize,
     leader: HostId,
     owners: &VecSet<HostId>,
     observed: Observed<'_>,
-    taints: &mut Taints,
+    labels: &mut Labels,
 ) {
     let model = observed.model;
     let has_deletions = model.log(log).replica(leader).is_some_and(|replica| replica.start > 0);
@@ -126,12 +126,12 @@ fn on_first_batch_overtaken(
     };
     for &host in owners.iter().filter(|host| has_deletions || !is_transactional(**host)) {
         let cause = Cause::SequenceReset(ResetTrigger::FirstBatchOvertaken);
-        taint_in_flight(cause, host, &model.log(log).id.partition, None, observed, taints);
+        label_in_flight(cause, host, &model.log(log).id.partition, None, observed, labels);
     }
 }
 
 impl Detector for Sequences {
-    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, labels: &mut Labels) {
         let branch = context.branch;
         let failure = context.failure.as_ref();
         let Observed { event, step, model } = observed;
@@ -147,15 +147,15 @@ impl Detector for Sequences {
                 EventData::Node(Observation::Appended { role: AppendRole::Leader(_), batch, .. }),
                 Some(log),
             ) => {
-                self.on_append(log, host, batch, observed, taints);
+                self.on_append(log, host, batch, observed, labels);
             }
             (EventData::Client(HistoryEvent::ProducerIdAssigned { producer_id }), _) => {
                 self.owners.entry(*producer_id).or_default().insert(host);
             }
-            (EventData::Node(_), Some(log)) => on_records_removed(log, observed, taints),
+            (EventData::Node(_), Some(log)) => on_records_removed(log, observed, labels),
             (EventData::Client(HistoryEvent::OutOfSequence { partition, first, identity, by }), _) => {
-                if let Some(cause) = self.reset_cause(partition, *first, *identity, *by, observed, taints) {
-                    taint_in_flight(cause, host, partition, Some(*first), observed, taints);
+                if let Some(cause) = self.reset_cause(partition, *first, *identity, *by, observed, labels) {
+                    label_in_flight(cause, host, partition, Some(*first), observed, labels);
                 }
             }
             // A batch that expires leaves the later sequences alone; one that fails with a broker's error
@@ -164,13 +164,13 @@ impl Detector for Sequences {
                 if *error != ClientError::Timeout =>
             {
                 let Some(failure) = failure else { return };
-                taint_in_flight(
+                label_in_flight(
                     reset_after(failure),
                     host,
                     partition,
                     values.first().copied(),
                     observed,
-                    taints,
+                    labels,
                 );
             }
             (EventData::World(WorldEvent::MessageHeld { from, fault, .. }), _)
@@ -182,7 +182,7 @@ impl Detector for Sequences {
                 }
             }
             (EventData::Client(HistoryEvent::TopicReplaced { topic, topic_id }), _) => {
-                self.on_topic_replaced(host, topic, *topic_id, observed, taints)
+                self.on_topic_replaced(host, topic, *topic_id, observed, labels)
             }
             _ => {}
         }
@@ -196,7 +196,7 @@ impl Sequences {
         host: HostId,
         batch: &BatchSummary,
         observed: Observed<'_>,
-        taints: &mut Taints,
+        labels: &mut Labels,
     ) {
         if batch.base_sequence < 0 {
             return;
@@ -211,18 +211,18 @@ impl Sequences {
             appended.offset < batch.base_offset && epoch == Some(appended.epoch)
         };
         if batch.base_sequence > 0 && !recent.iter().rev().any(|earlier| is_in_log(&earlier)) {
-            on_first_batch_overtaken(log, host, owners, observed, taints);
+            on_first_batch_overtaken(log, host, owners, observed, labels);
         }
         let has_old = recent.iter().any(|earlier| model.may_have_expired(host, earlier.max_timestamp));
         if has_old
             && recent.iter().rev().find(is_in_log).is_none_or(|last| last.may_have_expired(log, host, model))
         {
-            on_producer_expired(log, owners, batch, observed, taints);
+            on_producer_expired(log, owners, batch, observed, labels);
             let partition = &model.log(log).id.partition;
             let is_late = recent.back().is_some_and(|last| last.identity >= identity);
             for (_, first, last) in self.held.iter().filter(|(own, ..)| is_late && own == partition) {
                 let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
-                taints.add(Taint::new(producer_expired(model), scope, observed.event.event));
+                labels.add(Label::new(producer_expired(model), scope, observed.event.event));
             }
         }
         for owner in owners.iter() {
@@ -260,12 +260,12 @@ impl Sequences {
         identity: BatchIdentity,
         by: NodeId,
         observed: Observed<'_>,
-        taints: &Taints,
+        labels: &Labels,
     ) -> Option<Cause> {
         let Observed { event, model, .. } = observed;
         let writer = model.config().producer_of(first).filter(|writer| writer.transactional_id.is_none())?;
         let log = model.log_of(partition)?;
-        let earlier = taints.at(&Subject::Records(Some(partition.clone())), first.0 as i64);
+        let earlier = labels.at(&Subject::Records(Some(partition.clone())), first.0 as i64);
         let lost = self.lost.get(&(log, identity.0)).filter(|(epoch, _)| identity.1 <= *epoch);
         if self.stale_metadata.iter().any(|(host, topic)| Some(*host) == event.host && *topic == writer.topic)
         {
@@ -274,7 +274,7 @@ impl Sequences {
                 Carryover::Offset,
             ))))
         } else if let Some((_, branch)) = lost {
-            Some(reset_after(&taints.get(*branch).cause))
+            Some(reset_after(&labels.get(*branch).cause))
         } else if let Some(earlier) = earlier {
             Some(earlier.cause.clone())
         } else if model.leader_of(model.log(log)) != model.host_of(by) {
@@ -306,7 +306,7 @@ impl Sequences {
         epochs.len() > NUM_BATCHES_TO_RETAIN && epochs.first() < epochs.last()
     }
 
-    /// Taints a client's in-flight records if stale metadata gives it the id of a deleted topic, which
+    /// Labels a client's in-flight records if stale metadata gives it the id of a deleted topic, which
     /// rejects the client's sequence numbers.
     fn on_topic_replaced(
         &mut self,
@@ -314,7 +314,7 @@ impl Sequences {
         topic: &str,
         topic_id: TopicId,
         observed: Observed<'_>,
-        taints: &mut Taints,
+        labels: &mut Labels,
     ) {
         self.stale_metadata.retain(|(client, name)| (*client, name.as_str()) != (host, topic));
         let logs = || observed.model.logs_of(topic);
@@ -322,7 +322,7 @@ impl Sequences {
             self.stale_metadata.push((host, topic.to_owned()));
             let cause = reset_after(&Cause::TopicReplaced(ReplacedTopic(topic.into(), Carryover::Offset)));
             for log in logs() {
-                taint_in_flight(cause.clone(), host, &log.id.partition, None, observed, taints);
+                label_in_flight(cause.clone(), host, &log.id.partition, None, observed, labels);
             }
         }
     }
@@ -335,11 +335,11 @@ fn on_producer_expired(
     owners: &VecSet<HostId>,
     batch: &BatchSummary,
     observed: Observed<'_>,
-    taints: &mut Taints,
+    labels: &mut Labels,
 ) {
     let model = observed.model;
     let cause = producer_expired(model);
-    taints.add_for_current_event(Taint::new(
+    labels.add_for_current_event(Label::new(
         cause.clone(),
         Subject::Sequences(log).at(batch.base_offset),
         observed.event.event,
@@ -348,21 +348,21 @@ fn on_producer_expired(
     for &host in owners {
         if let Some((first, last)) = model.client(host).indeterminate.get(partition) {
             let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
-            taints.add(Taint::new(cause.clone(), scope, observed.event.event));
+            labels.add(Label::new(cause.clone(), scope, observed.event.event));
         }
-        taint_in_flight(cause.clone(), host, partition, None, observed, taints);
+        label_in_flight(cause.clone(), host, partition, None, observed, labels);
     }
 }
 
-/// Taints the in-flight records of producers whose batches may have been deleted or compacted away. A replica
+/// Labels the in-flight records of producers whose batches may have been deleted or compacted away. A replica
 /// that starts after them cannot detect the retry of a batch among them whose response was lost. Source:
 /// `truncateFullyAndStartAt`, `ProducerAppendInfo.checkSequence`.
-fn on_records_removed(log: usize, observed: Observed<'_>, taints: &mut Taints) {
+fn on_records_removed(log: usize, observed: Observed<'_>, labels: &mut Labels) {
     let Observed { step, model, .. } = observed;
     let (to, cause) = match (&step.deletion, step.removed.last()) {
         (Some(deletion), _) => {
-            let Some(taint) = taints.at(&Subject::Log(log), deletion.to - 1) else { return };
-            (deletion.to, reset_after(&taint.cause))
+            let Some(label) = labels.at(&Subject::Log(log), deletion.to - 1) else { return };
+            (deletion.to, reset_after(&label.cause))
         }
         (None, Some((last, _))) => (last.offset + 1, Cause::SequenceReset(ResetTrigger::Compaction)),
         (None, None) => return,
@@ -371,7 +371,7 @@ fn on_records_removed(log: usize, observed: Observed<'_>, taints: &mut Taints) {
     for host in active_writers(&partition.topic, model) {
         let acked = model.client(host).acked.get(partition);
         if acked.is_none_or(|acked| acked.log != Some(log) || acked.offset + 1 < to) {
-            taint_in_flight(cause.clone(), host, partition, None, observed, taints);
+            label_in_flight(cause.clone(), host, partition, None, observed, labels);
         }
     }
 }

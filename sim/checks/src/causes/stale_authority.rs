@@ -12,7 +12,7 @@ use state::{ContributingEvent, LogModel};
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{DUPLICATED, Explains, LOST, WRONG_RESULTS};
 use crate::causes::scopes::input_from;
-use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Label, Labels, Observed};
 
 /// The role in which a replaced node responded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,20 +64,20 @@ impl Behaviour for StaleRole {
 pub struct StaleResponses;
 
 impl Detector for StaleResponses {
-    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, labels: &mut Labels) {
         let Observed { event, model, .. } = observed;
         match &event.data {
             EventData::Client(HistoryEvent::EndOffset { partition, offset }) => {
                 if let Some(log) = model.log_of(partition)
-                    && let Some(taint) = stale_end_offset_taint(model.log(log), *offset, observed)
+                    && let Some(label) = stale_end_offset_label(model.log(log), *offset, observed)
                 {
-                    taints.add_for_current_event(taint);
+                    labels.add_for_current_event(label);
                 }
             }
             EventData::Client(HistoryEvent::OffsetsFetched { group, by, sent_at, offsets })
                 if model.config().has_groups() =>
             {
-                on_offset_fetch(group, *by, *sent_at, offsets, observed, taints)
+                on_offset_fetch(group, *by, *sent_at, offsets, observed, labels)
             }
             _ => {}
         }
@@ -86,11 +86,11 @@ impl Detector for StaleResponses {
 
 /// Returns the cause to record for a ListOffsets response that holds the high watermark of a stale leader. A
 /// client that has just started knows no leader epoch by which to reject it (KIP-320).
-fn stale_end_offset_taint(
+fn stale_end_offset_label(
     log: &LogModel,
     end: Offset,
     Observed { event, model, .. }: Observed<'_>,
-) -> Option<Taint> {
+) -> Option<Label> {
     let client = event.host?;
     let leader = model.leader_of(log);
     let started = model.client(client).started;
@@ -99,10 +99,10 @@ fn stale_end_offset_taint(
     if !stale.any(|(_, replica)| replica.high_watermark == end) {
         return None;
     }
-    Some(Taint::new(StaleRole::Leader, Subject::Response(client).whole(), event.event))
+    Some(Label::new(StaleRole::Leader, Subject::Response(client).whole(), event.event))
 }
 
-/// Taints an OffsetFetch response that may have stale offsets: the broker has been replaced as the group
+/// Labels an OffsetFetch response that may have stale offsets: the broker has been replaced as the group
 /// coordinator, or had not yet committed what its predecessor wrote (`CoordinatorLoaderImpl`;
 /// `findings/deposed-coordinator-doubles.sh`).
 fn on_offset_fetch(
@@ -111,7 +111,7 @@ fn on_offset_fetch(
     requested_at: Instant,
     offsets: &[(TopicPartition, Option<Offset>)],
     observed: Observed<'_>,
-    taints: &mut Taints,
+    labels: &mut Labels,
 ) {
     let Observed { event, model, .. } = observed;
     let (Some(client), Some(broker)) = (event.host, model.host_of(by)) else { return };
@@ -121,15 +121,15 @@ fn on_offset_fetch(
     }
     let response =
         ContributingEvent::event(event, format!("{} returns stale offsets of {group}", model.name(broker)));
-    let stale = Taint::new(StaleRole::Coordinator, Subject::Response(client).whole(), event.event)
+    let stale = Label::new(StaleRole::Coordinator, Subject::Response(client).whole(), event.event)
         .with_responsible(model.fault_at(broker, event.event).into_iter().chain([response]));
     for (partition, offset) in offsets {
         let offset = offset.unwrap_or(0);
         let is_old =
             model.commits(&(group.clone(), partition.clone())).iter().any(|commit| commit.offset > offset);
         if is_old && let Some(scope) = input_from(group, partition, offset, model) {
-            taints.add(stale.derive(scope).once_at(event.event));
+            labels.add(stale.derive(scope).once_at(event.event));
         }
     }
-    taints.add_for_current_event(stale);
+    labels.add_for_current_event(stale);
 }

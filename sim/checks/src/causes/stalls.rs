@@ -27,7 +27,7 @@ use crate::causes::client_setting::fencing::{Fencing, describe_fencing};
 use crate::causes::outages::no_quorum;
 use crate::causes::send_failed::oversized_record;
 use crate::causes::write_wait::WriteWait;
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Label, Labels, Observed};
 
 /// What keeps a client, a partition or a follower from making progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -135,25 +135,25 @@ pub struct Stalls {
     /// The exits of clients, oldest first.
     pub exits: Vec<Exit>,
     /// The exit of each client that has not started again.
-    exited: VecMap<HostId, Taint>,
+    exited: VecMap<HostId, Label>,
     /// The last failure of each stream thread that was replaced, until it commits or starts again.
-    replaced: VecMap<HostId, Taint>,
+    replaced: VecMap<HostId, Label>,
     /// The last failed send of each client, until it commits a transaction or starts again.
-    failed_sends: VecMap<HostId, Taint>,
+    failed_sends: VecMap<HostId, Label>,
     /// The last failure of each group that its coordinator answers with `UNKNOWN_SERVER_ERROR`, until the group commits.
-    refusals: VecMap<Arc<str>, Taint>,
+    refusals: VecMap<Arc<str>, Label>,
 }
 
 impl Detector for Stalls {
-    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, labels: &mut Labels) {
         let Observed { event, model, .. } = observed;
         if event.starts_settle_phase() {
-            label_throttled_followers(observed, taints);
+            label_throttled_followers(observed, labels);
         }
         let Some(host) = event.host else { return };
         if let Some(failure) = &context.failure {
             self.failed_sends
-                .insert(host, Taint::new(failure.clone(), Subject::Client(host).whole(), event.event));
+                .insert(host, Label::new(failure.clone(), Subject::Client(host).whole(), event.event));
         }
         match &event.data {
             EventData::Node(Observation::GroupBatchTooLarge { group, bytes }) => {
@@ -163,13 +163,13 @@ impl Detector for Stalls {
                 let cause = StallCause::OversizedBatch { group: group.clone(), limit };
                 self.refusals.insert(
                     group.clone(),
-                    Taint::at_event(cause, Subject::Group(group.clone()).whole(), event, what),
+                    Label::at_event(cause, Subject::Group(group.clone()).whole(), event, what),
                 );
             }
             EventData::Node(Observation::GroupUpgradeFailed { group }) => {
                 let scope = Subject::Group(group.clone()).whole();
                 self.refusals
-                    .insert(group.clone(), Taint::new(StallCause::FailedUpgrade, scope, event.event));
+                    .insert(group.clone(), Label::new(StallCause::FailedUpgrade, scope, event.event));
             }
             EventData::Client(HistoryEvent::OffsetsCommitted { group, .. }) => {
                 self.refusals.remove(group);
@@ -177,7 +177,7 @@ impl Detector for Stalls {
             }
             EventData::Client(HistoryEvent::Stream(StreamEvent::ThreadReplaced(reason))) => {
                 let cause = StallCause::ThreadsFail(reason.clone());
-                self.replaced.insert(host, Taint::new(cause, Subject::Client(host).whole(), event.event));
+                self.replaced.insert(host, Label::new(cause, Subject::Client(host).whole(), event.event));
             }
             EventData::Client(HistoryEvent::TransactionEnded { is_committed: Some(true) }) => {
                 self.failed_sends.remove(&host);
@@ -194,38 +194,38 @@ impl Detector for Stalls {
                 let cause = self.cause_of_exit(host, reason, context, model);
                 self.exits.push(Exit { host, at: event.at, cause: cause.clone() });
                 let what = format!("{} exits: {reason}", model.name(host));
-                let taint = Taint::at_event(cause, Subject::Client(host).whole(), event, what).stalling();
-                taints.add_for_current_event(taint.clone());
-                self.exited.insert(host, taint);
+                let label = Label::at_event(cause, Subject::Client(host).whole(), event, what).stalling();
+                labels.add_for_current_event(label.clone());
+                self.exited.insert(host, label);
             }
             _ => {}
         }
     }
 
-    fn finish(&self, end: &EndOfRun, context: &Context, model: &Model, taints: &mut Taints) {
-        let mut labels = settings(model);
-        labels.extend(of_coordinators(model, taints));
-        labels.extend(self.refusals.values().cloned());
-        labels.extend(outages(end, context, model));
+    fn finish(&self, end: &EndOfRun, context: &Context, model: &Model, labels: &mut Labels) {
+        let mut stalls = settings(model);
+        stalls.extend(of_coordinators(model, labels));
+        stalls.extend(self.refusals.values().cloned());
+        stalls.extend(outages(end, context, model));
         let of_hosts = self.of_hosts(model);
         for producer in &model.config().producers {
-            if let Some(taint) = self.of_producer(producer, end, model) {
+            if let Some(label) = self.of_producer(producer, end, model) {
                 if let Some(group) = model.config().group_of(producer.host) {
-                    labels.push(taint.derive(Subject::Group(group.into()).whole()));
+                    stalls.push(label.derive(Subject::Group(group.into()).whole()));
                 }
-                labels.push(taint);
+                stalls.push(label);
             }
         }
         for (id, members) in members_by_group(model) {
             if members.iter().all(|host| !model.is_running(*host) || of_hosts.contains_key(host)) {
                 let last =
-                    members.iter().filter_map(|host| of_hosts.get(host)).max_by_key(|taint| taint.opened);
-                labels.extend(last.map(|taint| taint.derive(Subject::Group(id).whole())));
+                    members.iter().filter_map(|host| of_hosts.get(host)).max_by_key(|label| label.opened);
+                stalls.extend(last.map(|label| label.derive(Subject::Group(id).whole())));
             }
         }
-        labels.extend(of_hosts.into_values());
-        for label in labels {
-            taints.add(label.stalling());
+        stalls.extend(of_hosts.into_values());
+        for label in stalls {
+            labels.add(label.stalling());
         }
     }
 }
@@ -234,7 +234,7 @@ impl Stalls {
     fn cause_of_exit(&self, host: HostId, reason: &ExitReason, context: &Context, model: &Model) -> Cause {
         use broker::wire::ErrorCode::*;
         let error = reason.client_error();
-        if let Some(Taint { cause: Cause::SendFailed(failure), .. }) = self.failed_sends.get(&host)
+        if let Some(Label { cause: Cause::SendFailed(failure), .. }) = self.failed_sends.get(&host)
             && Some(failure.error) == error
         {
             return failure.clone().into();
@@ -254,22 +254,22 @@ impl Stalls {
     }
 
     /// Returns the label of each host that has exited, or stays out of service.
-    fn of_hosts(&self, model: &Model) -> VecMap<HostId, Taint> {
-        let mut labels = self.replaced.clone();
-        labels.extend(self.exited.clone());
+    fn of_hosts(&self, model: &Model) -> VecMap<HostId, Label> {
+        let mut stalls = self.replaced.clone();
+        stalls.extend(self.exited.clone());
         for (host, state) in model.out_of_service() {
             let cause = state
                 .failure
                 .clone()
                 .map_or_else(|| StallCause::Removed(model.name(host)), StallCause::Failed);
-            let taint = Taint::caused_by(cause, Subject::Client(host).whole(), state.since.clone());
-            labels.entry(host).or_insert(taint);
+            let label = Label::caused_by(cause, Subject::Client(host).whole(), state.since.clone());
+            stalls.entry(host).or_insert(label);
         }
-        labels
+        stalls
     }
 
     /// Returns what keeps a running producer from writing, apart from an outage of its partitions.
-    fn of_producer(&self, producer: &state::ProducerSpec, end: &EndOfRun, model: &Model) -> Option<Taint> {
+    fn of_producer(&self, producer: &state::ProducerSpec, end: &EndOfRun, model: &Model) -> Option<Label> {
         let host = producer.host;
         let cause = if model.is_topic_deleted(&producer.topic) {
             StallCause::OutputDeleted(producer.topic.clone())
@@ -281,7 +281,7 @@ impl Stalls {
             // A transactional application sends the same records again.
             return self.failed_sends.get(&host).filter(|_| producer.transactional_id.is_some()).cloned();
         };
-        Some(Taint::new(cause, Subject::Client(host).whole(), end.event))
+        Some(Label::new(cause, Subject::Client(host).whole(), end.event))
     }
 }
 
@@ -298,13 +298,13 @@ fn members_by_group(model: &Model) -> Vec<(Arc<str>, Vec<HostId>)> {
 }
 
 /// Returns the settings under which the quorum, a consumer or a group cannot work.
-fn settings(model: &Model) -> Vec<Taint> {
+fn settings(model: &Model) -> Vec<Label> {
     let config = model.config();
     let is_off =
         |feature: &&str| model.cluster().has_metadata() && !model.cluster().is_feature_enabled(feature);
     let mut all = Vec::new();
     let mut add = |cause: Option<StallCause>, subject: Subject| {
-        all.extend(cause.map(|cause| Taint::new(cause, subject.whole(), 0)));
+        all.extend(cause.map(|cause| Label::new(cause, subject.whole(), 0)));
     };
     if !model.has_had_controller() {
         add(config.quorum_blocking_setting.clone().map(StallCause::Setting), Subject::Quorum);
@@ -327,7 +327,7 @@ fn settings(model: &Model) -> Vec<Taint> {
 }
 
 /// Gives groups and transactional producers the cause that keeps their coordinator's partition unavailable.
-fn of_coordinators(model: &Model, taints: &Taints) -> Vec<Taint> {
+fn of_coordinators(model: &Model, labels: &Labels) -> Vec<Label> {
     let mut coordinated = Vec::new();
     for id in model.config().groups.keys() {
         coordinated.push((model.offsets_log(id), Subject::Group(id.as_str().into())));
@@ -339,43 +339,43 @@ fn of_coordinators(model: &Model, taints: &Taints) -> Vec<Taint> {
             coordinated.push((log, Subject::Group(group.into())));
         }
     }
-    let mut labels = Vec::new();
+    let mut stalls = Vec::new();
     for (log, subject) in coordinated {
         let Some(log) = log.filter(|log| !model.is_writable(model.log(*log))) else { continue };
-        if let Some(cause) = taints.of(&Subject::Isr(log)).find(|taint| taint.is_stall) {
-            labels.push(cause.derive(subject.whole()));
+        if let Some(cause) = labels.of(&Subject::Isr(log)).find(|label| label.is_stall) {
+            stalls.push(cause.derive(subject.whole()));
         }
     }
-    labels
+    stalls
 }
 
 /// Returns the outages of the quorum and of partitions that last until the end of the run.
-fn outages(end: &EndOfRun, context: &Context, model: &Model) -> Vec<Taint> {
+fn outages(end: &EndOfRun, context: &Context, model: &Model) -> Vec<Label> {
     let servers = model.out_of_service().filter(|(host, _)| model.is_server(*host));
     let responsible: Vec<_> = servers.map(|(_, state)| state.since.clone()).collect();
     let opened = responsible.iter().map(|since| since.event).max().unwrap_or(end.event);
-    let label = |wait, scope| {
-        Taint::new(StallCause::Outage(wait), scope, opened).with_responsible(responsible.clone())
+    let labeled = |wait, scope| {
+        Label::new(StallCause::Outage(wait), scope, opened).with_responsible(responsible.clone())
     };
     let mut all = Vec::new();
     if let Some(quorum) = model.lost_quorum() {
-        all.push(label(no_quorum(quorum, model), Subject::Quorum.whole()));
+        all.push(labeled(no_quorum(quorum, model), Subject::Quorum.whole()));
     }
     for (index, log) in model.logs().filter(|(_, log)| !model.is_writable(log)) {
         let Some(wait) = context.outages.current_cause(index, model) else { continue };
         // What is committed can be read while a leader runs.
         let is_led = model.leader_of(log).is_some_and(|leader| model.is_running(leader));
         let from = if is_led { log.committed.end() } else { Offset::MIN };
-        all.push(label(wait, Subject::Log(index).over(from..Offset::MAX)));
+        all.push(labeled(wait, Subject::Log(index).over(from..Offset::MAX)));
         if model.election_block(log).is_some() {
-            all.push(label(wait, Subject::Isr(index).whole()));
+            all.push(labeled(wait, Subject::Isr(index).whole()));
         }
     }
     all
 }
 
 /// Labels the followers that a replication throttle keeps from catching up.
-fn label_throttled_followers(Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
+fn label_throttled_followers(Observed { event, model, .. }: Observed<'_>, labels: &mut Labels) {
     for follower in model.followers_not_catching_up() {
         let state = model.log(follower.log).partition.as_ref().zip(model.node_of(follower.follower));
         let cause = StallCause::ReplicationThrottle {
@@ -385,6 +385,6 @@ fn label_throttled_followers(Observed { event, model, .. }: Observed<'_>, taints
             is_new: state.is_some_and(|(state, node)| state.adding.contains(&node)),
         };
         let scope = Subject::Replica(follower.log, follower.follower).over(model.missing_offsets(&follower));
-        taints.add_for_current_event(Taint::new(cause, scope, event.event));
+        labels.add_for_current_event(Label::new(cause, scope, event.event));
     }
 }

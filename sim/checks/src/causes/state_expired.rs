@@ -13,7 +13,7 @@ use crate::causes::behaviour::{
     ABORTED, Explains, LOST, NO_PROGRESS, OFFSETS_REMOVED, RETRY_APPENDED, UNREAD, WRONG_RESULTS,
 };
 use crate::causes::scopes::input_from;
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Label, Labels, Observed};
 
 /// State that expired at the end of its retention period.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -95,24 +95,24 @@ pub struct ExpiredState {
 }
 
 impl Detector for ExpiredState {
-    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, labels: &mut Labels) {
         let Observed { event, model, .. } = observed;
         if model.config().has_groups()
             && let Some(group) = self.offset_expiry.observe(event, model)
         {
-            self.expire(&group, observed, taints);
+            self.expire(&group, observed, labels);
         }
         if let EventData::Node(data) = &event.data {
-            self.on_node_event(data, observed, taints);
+            self.on_node_event(data, observed, labels);
         }
     }
 }
 
 impl ExpiredState {
-    fn on_node_event(&mut self, data: &Observation, observed: Observed<'_>, taints: &mut Taints) {
+    fn on_node_event(&mut self, data: &Observation, observed: Observed<'_>, labels: &mut Labels) {
         let Some(index) = observed.step.log else { return };
         if let Observation::SegmentCleaned { .. } = data {
-            expire_tombstones(index, observed, taints);
+            expire_tombstones(index, observed, labels);
         }
         let compacted = &observed.model.log(index).compacted;
         if compacted.missed_markers.is_empty() && compacted.stale.is_empty() {
@@ -128,36 +128,36 @@ impl ExpiredState {
         for (expiry, subject, offsets) in markers.chain(stale) {
             let description =
                 format!("a follower of {} replicates a compacted log", observed.model.log(index).id);
-            taints.add(Taint::at_event(expiry, subject.over(offsets.clone()), observed.event, description));
+            labels.add(Label::at_event(expiry, subject.over(offsets.clone()), observed.event, description));
         }
     }
 
     /// Records that a group's offsets may have expired, when it becomes active again after
     /// `offsets.retention.minutes` without members (KIP-211).
-    fn expire(&self, group: &Arc<str>, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
+    fn expire(&self, group: &Arc<str>, Observed { event, model, .. }: Observed<'_>, labels: &mut Labels) {
         let cause = Cause::StateExpired(Expiry::Offsets {
             minutes: model.config().broker().offsets_retention.as_secs() / 60,
         });
         let rejoin = format!("group {group} is active again, and its offsets may have expired");
         let earlier = 0..event.event as i64;
         let expired =
-            Taint::at_event(cause, Subject::Membership(group.clone()).over(earlier.clone()), event, rejoin);
+            Label::at_event(cause, Subject::Membership(group.clone()).over(earlier.clone()), event, rejoin);
         for (key, _) in
             model.commits_of(group).filter(|(key, _)| !self.offset_expiry.is_within_retention(key, model))
         {
             let commits = Subject::Commits(group.clone(), Some(key.1.clone())).over(earlier.clone());
-            taints.add(expired.derive(commits));
+            labels.add(expired.derive(commits));
             if let Some(input) = input_from(group, &key.1, 0, model) {
-                taints.add(expired.derive(input).once_at(event.event));
+                labels.add(expired.derive(input).once_at(event.event));
             }
         }
-        taints.add(expired);
+        labels.add(expired);
     }
 }
 
 /// Records the tombstones that the cleaner has removed as the last record of their keys. `tombstones-seen`
 /// checks the time.
-fn expire_tombstones(index: usize, Observed { event, step, model }: Observed<'_>, taints: &mut Taints) {
+fn expire_tombstones(index: usize, Observed { event, step, model }: Observed<'_>, labels: &mut Labels) {
     let log = model.log(index);
     let subject = Subject::Tombstones(index);
     let configs = model.past_topic_configs(&log.id.partition.topic).iter();
@@ -171,12 +171,12 @@ fn expire_tombstones(index: usize, Observed { event, step, model }: Observed<'_>
         else {
             continue;
         };
-        let first = taints.of(&subject).next().map(|first| first.derive(subject.clone().at(record.offset)));
-        taints.add(first.unwrap_or_else(|| {
+        let first = labels.of(&subject).next().map(|first| first.derive(subject.clone().at(record.offset)));
+        labels.add(first.unwrap_or_else(|| {
             let expiry =
                 Expiry::Tombstone { ms, is_clock_ahead: model.clock_gain_of(host).as_millis() as i64 > ms };
             let description = format!("{} removes tombstones of {}", model.name(host), log.id);
-            Taint::at_event(expiry, subject.clone().at(record.offset), event, description)
+            Label::at_event(expiry, subject.clone().at(record.offset), event, description)
         }));
     }
 }

@@ -17,8 +17,8 @@ use state::{ContributingEvent, EndOfRun, Model, agreeing};
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{ABORTED, Explains, LOST, NO_PROGRESS, UNREAD, WRONG_RESULTS};
 use crate::causes::deleted_by_request::DeletionTarget;
-use crate::causes::taint::TaintId;
-use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::label::LabelId;
+use crate::causes::{Behaviour, Cause, CauseRow, Context, Detector, Label, Labels, Observed};
 
 const TURNED_OFF: Cause = Cause::DeletedByRequest(DeletionTarget::RemoteSegments);
 
@@ -60,22 +60,22 @@ fn add_loss(
     log: usize,
     offsets: Range<Offset>,
     since: &ContributingEvent,
-    taints: &mut Taints,
+    labels: &mut Labels,
 ) {
     for subject in [Subject::Remote(log), Subject::Log(log)] {
-        taints.add(Taint::caused_by(cause.clone(), subject.over(offsets.clone()), since.clone()));
+        labels.add(Label::caused_by(cause.clone(), subject.over(offsets.clone()), since.clone()));
     }
 }
 
 impl Detector for Tiered {
-    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, labels: &mut Labels) {
         if let Some(branch) = context.branch {
-            self.on_fork(branch, observed, taints);
+            self.on_fork(branch, observed, labels);
         }
         let Observed { event, step, model } = observed;
         let Some((data, index, host)) = step.replica_event(event) else { return };
         if let Observation::Tiered(tiered) = data {
-            return self.0.entry(index).or_default().on_change(index, host, &tiered.change, observed, taints);
+            return self.0.entry(index).or_default().on_change(index, host, &tiered.change, observed, labels);
         }
         let Some(state) = self.0.get_mut(&index) else { return };
         match data {
@@ -96,14 +96,14 @@ impl Detector for Tiered {
         }
     }
 
-    fn finish(&self, _: &EndOfRun, _: &Context, _: &Model, taints: &mut Taints) {
+    fn finish(&self, _: &EndOfRun, _: &Context, _: &Model, labels: &mut Labels) {
         // Readers and followers can stop at the offsets that are in no tier.
         for &index in self.0.keys() {
             let is_gap =
-                |taint: &&Taint| matches!(taint.cause, Cause::Tiering(_) | Cause::SegmentsForgotten(_));
-            let Some(gap) = taints.of(&Subject::Log(index)).find(is_gap).cloned() else { continue };
+                |label: &&Label| matches!(label.cause, Cause::Tiering(_) | Cause::SegmentsForgotten(_));
+            let Some(gap) = labels.of(&Subject::Log(index)).find(is_gap).cloned() else { continue };
             for subject in [Subject::Log(index), Subject::Isr(index)] {
-                taints.add(gap.derive(subject.whole()).stalling());
+                labels.add(gap.derive(subject.whole()).stalling());
             }
         }
     }
@@ -113,17 +113,17 @@ impl Tiered {
     /// Records the offsets whose remote segments a discarded branch of `__remote_log_metadata` may describe.
     pub fn on_fork(
         &self,
-        branch: TaintId,
+        branch: LabelId,
         Observed { event, step, model }: Observed<'_>,
-        taints: &mut Taints,
+        labels: &mut Labels,
     ) {
         let Some(fork) = &step.fork else { return };
         for (&index, state) in self.0.iter().filter(|(index, _)| metadata_log(**index, model) == step.log) {
             if let Some((first, _)) = state.recorded.iter().find(|(_, end)| **end > fork.offsets.start) {
                 for subject in [Subject::Remote(index), Subject::Log(index)] {
                     let scope = subject.over(*first..state.upload_end);
-                    let loss = taints.get(branch).responsible.clone();
-                    taints.add(Taint::new(ForgottenSegments, scope, event.event).with_responsible(loss));
+                    let loss = labels.get(branch).responsible.clone();
+                    labels.add(Label::new(ForgottenSegments, scope, event.event).with_responsible(loss));
                 }
             }
         }
@@ -137,27 +137,27 @@ impl TieredLog {
         host: HostId,
         change: &TieredChange,
         observed: Observed<'_>,
-        taints: &mut Taints,
+        labels: &mut Labels,
     ) {
         match change {
             TieredChange::UploadBegan(segment) => self.upload_end = self.upload_end.max(segment.offsets.end),
             TieredChange::HighestUploaded { offset } => {
                 _ = self.highest.insert(host, (self.upload_end - 1).min(*offset))
             }
-            TieredChange::Disabled => self.on_disabled(index, host, observed, taints),
+            TieredChange::Disabled => self.on_disabled(index, host, observed, labels),
             TieredChange::Recorded(segment, _) => {
                 if let Some(metadata) = metadata_log(index, observed.model) {
                     self.recorded.insert(segment.offsets.start, observed.model.log(metadata).committed.end());
                 }
                 if observed.step.is_remote_deletion {
-                    self.on_remote_deletion(index, segment, observed, taints);
+                    self.on_remote_deletion(index, segment, observed, labels);
                 }
             }
             TieredChange::LocalDeleted { offsets } => {
-                self.on_local_deletion(index, host, offsets, observed.model, taints)
+                self.on_local_deletion(index, host, offsets, observed.model, labels)
             }
             TieredChange::Read { segment, offsets } => {
-                on_read(index, host, segment, offsets, observed, taints)
+                on_read(index, host, segment, offsets, observed, labels)
             }
             _ => {}
         }
@@ -168,7 +168,7 @@ impl TieredLog {
         index: usize,
         host: HostId,
         Observed { event, model, .. }: Observed<'_>,
-        taints: &mut Taints,
+        labels: &mut Labels,
     ) {
         let log = model.log(index);
         let topic = &log.id.partition.topic;
@@ -182,7 +182,7 @@ impl TieredLog {
         }
         let since = ContributingEvent::event(event, format!("tiered storage is turned off for {}", log.id));
         let remote_end = log.replicas.values().map(|replica| replica.local_start).max().unwrap_or(0);
-        add_loss(TURNED_OFF, index, log.start..remote_end, &since, taints);
+        add_loss(TURNED_OFF, index, log.start..remote_end, &since, labels);
         self.turned_off = Some((self.upload_end, since));
     }
 
@@ -191,7 +191,7 @@ impl TieredLog {
         index: usize,
         segment: &RemoteSegment,
         Observed { event, model, .. }: Observed<'_>,
-        taints: &mut Taints,
+        labels: &mut Labels,
     ) {
         let log = model.log(index);
         let began = log.remote.segments.get(&segment.id).and_then(|known| known.began);
@@ -203,7 +203,7 @@ impl TieredLog {
         }
         if let Some((_, since)) = self.turned_off.as_ref().filter(|(_, since)| began < Some(since.event)) {
             let scope = Subject::Remote(index).over(segment.offsets.clone());
-            taints.add_for_current_event(Taint::caused_by(TURNED_OFF, scope, since.clone()));
+            labels.add_for_current_event(Label::caused_by(TURNED_OFF, scope, since.clone()));
         }
     }
 
@@ -213,20 +213,20 @@ impl TieredLog {
         host: HostId,
         offsets: &Range<Offset>,
         model: &Model,
-        taints: &mut Taints,
+        labels: &mut Labels,
     ) {
         let log = model.log(index);
         let Some(replica) = log.replica(host) else { return };
         match &self.turned_off {
             Some((end, since)) if self.unaware.contains(&host) => {
-                add_loss(TURNED_OFF, index, offsets.start..offsets.end.min(*end), since, taints)
+                add_loss(TURNED_OFF, index, offsets.start..offsets.end.min(*end), since, labels)
             }
             Some((end, since)) if is_simulated(Correction::TieringReenabled, model) => add_loss(
                 Cause::Tiering(TieringDefect::Reenabled),
                 index,
                 offsets.start..offsets.end.min(*end),
                 since,
-                taints,
+                labels,
             ),
             _ => {}
         }
@@ -234,7 +234,7 @@ impl TieredLog {
             for gap in
                 log.not_uploaded(&replica.chain, offsets.start.max(stale.start)..offsets.end.min(stale.end))
             {
-                add_loss(Cause::Tiering(TieringDefect::StaleUploadOffset), index, gap, since, taints);
+                add_loss(Cause::Tiering(TieringDefect::StaleUploadOffset), index, gap, since, labels);
             }
         }
     }
@@ -247,16 +247,16 @@ fn on_read(
     segment: &RemoteSegment,
     offsets: &Range<Offset>,
     Observed { event, model, .. }: Observed<'_>,
-    taints: &mut Taints,
+    labels: &mut Labels,
 ) {
     let log = model.log(index);
     let Some(end) = log.replica(host).map(|replica| agreeing(segment, &replica.chain).end) else { return };
     if offsets.start < end && log.is_forked_at(end) && is_simulated(Correction::DivergentRemoteRead, model) {
         let election =
-            taints.at(&Subject::Branch(index), end).map(|fork| fork.responsible.clone()).unwrap_or_default();
+            labels.at(&Subject::Branch(index), end).map(|fork| fork.responsible.clone()).unwrap_or_default();
         for subject in [Subject::Remote(index), Subject::Branch(index)] {
-            let taint = Taint::new(TieringDefect::DivergentRead, subject.over(end..offsets.end), event.event);
-            taints.add(taint.with_responsible(election.clone()));
+            let label = Label::new(TieringDefect::DivergentRead, subject.over(end..offsets.end), event.event);
+            labels.add(label.with_responsible(election.clone()));
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::anomaly::{AnomalyKind, ReaderClass, Subject};
 use crate::causes::behaviour::{DUPLICATED, Explains, LOST, NO_PROGRESS, REORDERED};
 use crate::causes::repartitioned::repartition;
 use crate::causes::scopes::group_reads;
-use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Label, Labels, Observed};
 
 /// A re-created topic, and what a client has kept of the deleted one.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,8 +69,8 @@ impl Behaviour for ReplacedTopic {
 pub struct ReplacedTopics;
 
 impl Detector for ReplacedTopics {
-    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
-        label_repeated_input(observed, context, taints);
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, labels: &mut Labels) {
+        label_repeated_input(observed, context, labels);
         let Observed { event, step, model } = observed;
         let EventData::Node(Observation::MetadataCommitted {
             record: MetadataEvent::TopicCreated { topic, .. },
@@ -87,34 +87,34 @@ impl Detector for ReplacedTopics {
         if fewest != most || model.config().nodes().any(|node| node.num_partitions as usize != most) {
             let cause = ReplacedTopic(topic.as_str().into(), Carryover::PartitionCount).into();
             let created = ContributingEvent::event(event, format!("a client re-creates {topic}"));
-            repartition(topic, &cause, &created, model, taints);
+            repartition(topic, &cause, &created, model, labels);
         }
     }
 
-    fn finish(&self, end: &EndOfRun, context: &Context, model: &Model, taints: &mut Taints) {
+    fn finish(&self, end: &EndOfRun, context: &Context, model: &Model, labels: &mut Labels) {
         for (index, log) in model.logs().filter(|(_, log)| !log.is_deleted) {
             let partition = &log.id.partition;
             let Some(deletion) = context.deleted_topics.get(&*partition.topic) else { continue };
-            let label = |carryover, scope| {
-                Taint::caused_by(
+            let labeled = |carryover, scope| {
+                Label::caused_by(
                     ReplacedTopic(partition.topic.clone(), carryover),
                     scope,
                     deletion.request.clone(),
                 )
             };
             let old_offsets = 0..model.deleted_topic_end(partition);
-            taints.add(label(
+            labels.add(labeled(
                 Carryover::Offset,
                 Subject::Reads(index, ReaderClass::Standalone).over(old_offsets.clone()),
             ));
             for group in model.config().groups.keys() {
                 let reads = group_reads(&group.as_str().into(), index);
-                taints.add(label(Carryover::Offset, reads.clone().over(old_offsets.clone())));
+                labels.add(labeled(Carryover::Offset, reads.clone().over(old_offsets.clone())));
                 // A member treats every leader as stale until the new topic reaches the epoch of its committed offset
                 // (`Metadata.updateLastSeenEpochIfNewer`).
                 if model.is_below_deleted_topic_epoch(partition) {
-                    taints.add(
-                        Taint { opened: end.event, ..label(Carryover::LeaderEpoch, reads.whole()) }
+                    labels.add(
+                        Label { opened: end.event, ..labeled(Carryover::LeaderEpoch, reads.whole()) }
                             .stalling(),
                     );
                 }
@@ -124,11 +124,11 @@ impl Detector for ReplacedTopics {
 }
 
 /// Labels the input that a group may process twice, because its members mistake one topic for the other.
-fn label_repeated_input(Observed { event, model, .. }: Observed<'_>, context: &Context, taints: &mut Taints) {
+fn label_repeated_input(Observed { event, model, .. }: Observed<'_>, context: &Context, labels: &mut Labels) {
     let EventData::Client(HistoryEvent::Positioned { partition, .. }) = &event.data else { return };
     let Some(deletion) = context.deleted_topics.get(&*partition.topic) else { return };
     let Some(group) = event.host.and_then(|host| model.config().group_of(host)) else { return };
     let Some(log) = model.log_of(partition) else { return };
     let cause = ReplacedTopic(partition.topic.clone(), Carryover::Offset);
-    taints.add(Taint::caused_by(cause, Subject::Input(log, group.into()).whole(), deletion.request.clone()));
+    labels.add(Label::caused_by(cause, Subject::Input(log, group.into()).whole(), deletion.request.clone()));
 }

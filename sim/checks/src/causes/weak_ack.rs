@@ -13,7 +13,7 @@ use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{Explains, LOST};
 use crate::causes::scopes::records_of;
 use crate::causes::write_wait::WriteWait;
-use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Label, Labels, Observed};
 
 #[derive(Debug, Default)]
 pub struct WeakAcks {
@@ -25,21 +25,21 @@ pub struct WeakAcks {
 }
 
 impl Detector for WeakAcks {
-    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, labels: &mut Labels) {
         let Observed { step, model, .. } = observed;
-        self.observe_dropped_connection(observed, taints);
+        self.observe_dropped_connection(observed, labels);
         let Some((index, log)) = step.log.map(|index| (index, model.log(index))) else { return };
         let before = step.partition.as_ref().and_then(|change| change.before.as_ref());
         let has_new_epoch = before.is_some_and(|before| before.leader_epoch != log.newest_epoch);
         // A leader that loses power may be the only replica, and lead again in the same epoch.
         if (has_new_epoch || step.reopened.is_some()) && self.failovers.insert(index) {
-            label_acks_1(index, observed, taints);
+            label_acks_1(index, observed, labels);
         }
     }
 
-    fn finish(&self, end: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+    fn finish(&self, end: &EndOfRun, _: &Context, model: &Model, labels: &mut Labels) {
         for producer in model.config().producers.iter().filter(|producer| producer.acks == Acks::None) {
-            taints.add(Taint::new(Acks::None, Subject::Records(None).over(records_of(producer)), end.event));
+            labels.add(Label::new(Acks::None, Subject::Records(None).over(records_of(producer)), end.event));
         }
     }
 }
@@ -47,7 +47,7 @@ impl Detector for WeakAcks {
 impl WeakAcks {
     /// Records that the records in a request with `acks=0` are lost because the network had dropped its
     /// connection. The network reports that after the producer has reported the records, at the same instant.
-    fn observe_dropped_connection(&mut self, Observed { event, .. }: Observed<'_>, taints: &mut Taints) {
+    fn observe_dropped_connection(&mut self, Observed { event, .. }: Observed<'_>, labels: &mut Labels) {
         let Some(host) = event.host else { return };
         match &event.data {
             EventData::Client(HistoryEvent::Acked { acks: Acks::None, partition, values, .. }) => {
@@ -63,7 +63,7 @@ impl WeakAcks {
                 for (_, value) in records.filter(|(partition, _)| partitions.contains(partition)) {
                     let scope = Subject::Records(None).at(value.0 as i64);
                     // It is open from the start, so that this more specific reason is reported.
-                    taints.add(Taint::new(DroppedConnection(*idle_timeout), scope, 0));
+                    labels.add(Label::new(DroppedConnection(*idle_timeout), scope, 0));
                 }
             }
             _ => {}
@@ -71,12 +71,12 @@ impl WeakAcks {
     }
 }
 
-fn label_acks_1(log: usize, Observed { event, model, .. }: Observed<'_>, taints: &mut Taints) {
+fn label_acks_1(log: usize, Observed { event, model, .. }: Observed<'_>, labels: &mut Labels) {
     let partition = &model.log(log).id.partition;
     for producer in &model.config().producers {
         if producer.acks == Acks::Leader && producer.topic == *partition.topic {
             let scope = Subject::Records(Some(partition.clone())).over(records_of(producer));
-            taints.add(Taint::new(Acks::Leader, scope, event.event));
+            labels.add(Label::new(Acks::Leader, scope, event.event));
         }
     }
 }

@@ -34,24 +34,24 @@ fn commit_enabled(trace: &mut TraceBuilder) {
 }
 
 #[test]
-fn unclean_elections_enabled_at_runtime_are_permitted() {
-    let permitted = (Outcome::Held, Outcome::Harm);
+fn unclean_elections_enabled_at_runtime_are_explained() {
+    let labeled = (Outcome::Held, Outcome::Harm);
     let forbidden = (Outcome::Violated, Outcome::Violated);
     assert_eq!(lost(|_| ()), forbidden);
-    assert_eq!(lost(|trace| commit_enabled(trace.fire_admin_fault("on"))), permitted);
+    assert_eq!(lost(|trace| commit_enabled(trace.fire_admin_fault("on"))), labeled);
     assert_eq!(lost(|trace| _ = trace.operate("other")), forbidden);
-    assert_eq!(lost(|trace| _ = trace.operate("default")), permitted);
+    assert_eq!(lost(|trace| _ = trace.operate("default")), labeled);
     assert_eq!(lost(commit_enabled), forbidden, "not requested");
     assert_eq!(lost(|trace| _ = trace.operate("default").operate("off")), forbidden);
 }
 
 #[test]
 fn a_requested_unclean_election_is_allowed_until_its_response() {
-    let permitted = (Outcome::Held, Outcome::Harm);
-    assert_eq!(lost(|trace| _ = trace.fire_admin_fault("force")), permitted);
+    let labeled = (Outcome::Held, Outcome::Harm);
+    assert_eq!(lost(|trace| _ = trace.fire_admin_fault("force")), labeled);
     assert_eq!(
         lost(|trace| _ = trace.fire_admin_fault("force").operate("force")),
-        permitted,
+        labeled,
         "the second is pending"
     );
     assert_eq!(lost(|trace| _ = trace.operate("force")).0, Outcome::Violated);

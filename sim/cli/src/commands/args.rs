@@ -55,7 +55,7 @@ pub struct RunSource {
     pub modifiers: Modifiers,
 }
 
-/// The arguments that select a violation or a permitted anomaly of one run.
+/// The arguments that select a violation or an explained anomaly of one run.
 #[derive(Debug, Args)]
 pub struct SymptomArgs {
     #[command(flatten)]

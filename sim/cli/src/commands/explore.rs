@@ -268,7 +268,7 @@ impl Search {
         )
     }
 
-    /// Records the runs of one seed, and saves a scenario for each new failure or permitted anomaly.
+    /// Records the runs of one seed, and saves a scenario for each new failure or explained anomaly.
     fn record(
         &mut self,
         leaves: &[Leaf],
@@ -283,13 +283,13 @@ impl Search {
             self.states.extend(&leaf.steps.states);
             self.nearest = self.nearest.into_iter().chain(leaf.steps.min_distance).min();
             let name = format!("{seed}-{n}");
-            // Permitted anomalies get a file too, but are printed only in the final summary.
+            // Explained anomalies get a file too, but are printed only in the final summary.
             let find = leaf
                 .problem
                 .as_ref()
                 .filter(|find| find.check != crate::random_scenarios::Problem::UNACCEPTED);
             let path = || out.join(format!("{name}.toml")).display().to_string();
-            let novelty = self.found.add(leaf.verdict, find, &leaf.permitted, path);
+            let novelty = self.found.add(leaf.verdict, find, &leaf.labeled, path);
             let reproduction = || Reproduction {
                 name: &name,
                 text: search_space.file(&name, Seed(seed), &leaf.steps),
@@ -300,7 +300,7 @@ impl Search {
             {
                 reproduction().save_failure(out, find, screen)?;
             } else if novelty.has_new_anomaly {
-                reproduction().save(out, &leaf.permitted.join("; "))?;
+                reproduction().save(out, &leaf.labeled.join("; "))?;
             }
         }
         Ok(())

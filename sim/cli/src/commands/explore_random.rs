@@ -110,8 +110,7 @@ impl<'a> Summary<'a> {
     fn record(&mut self, trial: Trial) -> Result<(), Failure> {
         self.exit = self.exit.and(Exit::from_code(i32::from(trial.exit_code)));
         let name = format!("{}-{}", trial.kind, trial.seed);
-        let novelty =
-            self.found.add(trial.verdict, trial.problem.as_ref(), &trial.permitted, || name.clone());
+        let novelty = self.found.add(trial.verdict, trial.problem.as_ref(), &trial.labeled, || name.clone());
         if !novelty.has_new_failure {
             return Ok(());
         }

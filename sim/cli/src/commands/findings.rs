@@ -1,4 +1,4 @@
-//! Counts and saves the distinct failures and permitted anomalies of a search.
+//! Counts and saves the distinct failures and explained anomalies of a search.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ use crate::random_scenarios::Problem;
 use crate::report::ScenarioSource;
 use crate::run::{RunOptions, RunSetup, Until, simulate};
 
-/// The maximum number of reasons for permitted anomalies in the summary. A long search finds thousands
+/// The maximum number of reasons for explained anomalies in the summary. A long search finds thousands
 /// that differ only in their numbers.
 const REASONS_SHOWN: usize = 30;
 
@@ -34,25 +34,25 @@ pub struct Findings {
     inconclusive: u64,
     /// For each distinct failure: the number of runs, and the name of the first.
     causes: BTreeMap<String, (u64, String)>,
-    /// For each reason for a permitted anomaly: the number of runs, and the name of the first.
-    permitted: BTreeMap<String, (u64, String)>,
+    /// For each reason for an explained anomaly: the number of runs, and the name of the first.
+    labeled: BTreeMap<String, (u64, String)>,
 }
 
 impl Findings {
     /// Counts a run and returns whether it is the first with its failure (`find`) or with one of its
-    /// permitted anomalies. `name` returns the name under which it can be reproduced.
+    /// explained anomalies. `name` returns the name under which it can be reproduced.
     pub fn add(
         &mut self,
         verdict: Verdict,
         find: Option<&Problem>,
-        permitted: &[String],
+        labeled: &[String],
         name: impl Fn() -> String,
     ) -> Novelty {
         self.runs += 1;
         self.harmed += u64::from(verdict == Verdict::Harm);
         let mut novelty = Novelty::default();
-        for reason in permitted {
-            let (count, _) = self.permitted.entry(reason.clone()).or_insert_with(|| (0, name()));
+        for reason in labeled {
+            let (count, _) = self.labeled.entry(reason.clone()).or_insert_with(|| (0, name()));
             *count += 1;
             novelty.has_new_anomaly |= *count == 1;
         }
@@ -104,10 +104,10 @@ impl std::fmt::Display for Findings {
         for (cause, (count, first)) in &self.causes {
             writeln!(f, "  {count:>6}  {cause}  (first: {first})")?;
         }
-        if !self.permitted.is_empty() {
+        if !self.labeled.is_empty() {
             writeln!(f, "\nanomalies, with the number of runs")?;
         }
-        let mut shown: Vec<_> = self.permitted.iter().collect();
+        let mut shown: Vec<_> = self.labeled.iter().collect();
         sort_by_key(&mut shown, |(_, (count, _))| Reverse(*count));
         let rare = shown.split_off(REASONS_SHOWN.min(shown.len())).len();
         sort_by_key(&mut shown, |(reason, _)| *reason);
@@ -121,7 +121,7 @@ impl std::fmt::Display for Findings {
     }
 }
 
-/// Whether a run had a failure or a permitted anomaly that no earlier run had.
+/// Whether a run had a failure or an explained anomaly that no earlier run had.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Novelty {
     pub has_new_failure: bool,

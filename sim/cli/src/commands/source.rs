@@ -31,7 +31,7 @@ pub struct FailingRun {
 }
 
 impl FailingRun {
-    /// Repeats the run and selects one of its violations or permitted anomalies. If it has none, the inner
+    /// Repeats the run and selects one of its violations or explained anomalies. If it has none, the inner
     /// error is a message that says that there is nothing to `action`.
     pub fn find(args: &SymptomArgs, action: &str) -> Result<Result<FailingRun, String>, Failure> {
         if let Some(check) = args.check.as_ref().filter(|check| LANGUAGE.check(check).is_none()) {

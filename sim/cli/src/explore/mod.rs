@@ -37,7 +37,7 @@ use scenarios::model::Micros;
 use serde::{Deserialize, Serialize};
 
 use crate::plan::Plan;
-use crate::random_scenarios::{Problem, permitted};
+use crate::random_scenarios::{Problem, labeled};
 use crate::run::{RunOptions, RunOutcome, RunSetup, SearchStrategy, simulate, simulate_with_strategy};
 use crate::seed::Seed;
 pub use base::BaseScenarioError;
@@ -62,9 +62,9 @@ pub struct Leaf {
     pub verdict: Verdict,
     /// The violation or other notable result of this branch, if any.
     pub problem: Option<Problem>,
-    /// Each permitted anomaly that occurred, with its cause.
-    pub permitted: Vec<String>,
-    /// The number of application records affected by each permitted anomaly.
+    /// Each explained anomaly that occurred, with its cause.
+    pub labeled: Vec<String>,
+    /// The number of application records affected by each explained anomaly.
     pub affected_records: BTreeMap<Anomaly, u64>,
     /// The number of lost committed offsets and other records of Kafka's internal topics.
     pub lost_internal_records: u64,
@@ -372,7 +372,7 @@ impl Leaf {
             steps,
             verdict: outcome.conclusion.verdict,
             // Records deleted on request say nothing about a configuration.
-            permitted: permitted(&outcome, |cause| cause != CauseKind::DeletedByRequest),
+            labeled: labeled(&outcome, |cause| cause != CauseKind::DeletedByRequest),
             affected_records: harm,
             lost_internal_records: internal,
             unavailable_us: unavailable_us(&outcome),

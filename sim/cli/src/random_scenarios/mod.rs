@@ -48,7 +48,7 @@ use base::BaseScenario;
 use features::Features;
 pub use features::Kind;
 pub use rng::SimRng;
-pub use trial::{Problem, Trial, permitted};
+pub use trial::{Problem, Trial, labeled};
 
 /// Generates the scenario file for a kind and seed.
 pub fn file(kind: Kind, seed: u64) -> String {

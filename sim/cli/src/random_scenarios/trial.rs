@@ -26,7 +26,7 @@ pub struct Trial {
     /// inconclusive run.
     pub problem: Option<Problem>,
     /// Each distinct anomaly that a setting or an admin operation permits, with its reason.
-    pub permitted: Vec<String>,
+    pub labeled: Vec<String>,
     /// The fingerprint of the run: a digest of all its events.
     pub fingerprint: String,
 }
@@ -99,7 +99,7 @@ fn has_stopped_early(outcome: &RunOutcome) -> bool {
 fn unaccepted(outcome: &RunOutcome) -> impl Iterator<Item = (&str, &ExplainedAnomaly)> {
     // Not `RunOutcome::losses`, which omits a loss that another check reports with another cause.
     let findings = outcome.check_results.findings.iter();
-    let all = findings.flat_map(|finding| finding.permitted.iter().map(|loss| (finding.check, loss)));
+    let all = findings.flat_map(|finding| finding.labeled.iter().map(|loss| (finding.check, loss)));
     all.filter(|(_, loss)| !loss.is_accepted(&outcome.plan.expect.accept))
 }
 
@@ -122,21 +122,20 @@ impl Trial {
         let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
         let problem = Problem::of(&outcome);
         let exit_code = if problem.is_some() { outcome.conclusion.exit_code } else { 0 };
-        let permitted = permitted(&outcome, |_| true);
+        let labeled = labeled(&outcome, |_| true);
         let verdict = outcome.conclusion.verdict;
-        Ok(Trial { kind, seed, verdict, exit_code, problem, permitted, fingerprint: outcome.fingerprint })
+        Ok(Trial { kind, seed, verdict, exit_code, problem, labeled, fingerprint: outcome.fingerprint })
     }
 }
 
 /// Returns each anomaly that one of the wanted causes explains, with its reason, once.
-pub fn permitted(outcome: &RunOutcome, is_wanted: impl Fn(CauseKind) -> bool) -> Vec<String> {
+pub fn labeled(outcome: &RunOutcome, is_wanted: impl Fn(CauseKind) -> bool) -> Vec<String> {
     let losses =
         outcome.losses().into_iter().map(|(_, loss)| loss).filter(|loss| is_wanted(loss.cause.kind()));
-    let mut permitted: Vec<String> =
-        losses.map(|loss| format!("{}: {}", loss.anomaly, loss.reason)).collect();
-    sort(&mut permitted);
-    permitted.dedup();
-    permitted
+    let mut labeled: Vec<String> = losses.map(|loss| format!("{}: {}", loss.anomaly, loss.reason)).collect();
+    sort(&mut labeled);
+    labeled.dedup();
+    labeled
 }
 
 /// Returns the earliest violation of any check; `None` if there is none, as when the run only had a panic.

@@ -1,4 +1,4 @@
-//! Converts the checker's results for the report: checks, witnesses, permitted losses and coverage.
+//! Converts the checker's results for the report: checks, witnesses, explained losses and coverage.
 
 use broker::collections::{sort, sort_by_key};
 use reports::model as m;
@@ -104,7 +104,7 @@ pub(crate) fn node(plan: &Plan, host: Option<HostId>) -> String {
     host.map_or(WORLD, |host| plan.host_name(host)).to_owned()
 }
 
-/// Returns the permitted losses, each with the events responsible.
+/// Returns the explained losses, each with the events responsible.
 pub(super) fn anomalies(outcome: &RunOutcome) -> Vec<m::ReportedAnomaly> {
     let losses = outcome.losses().into_iter().enumerate();
     losses
@@ -118,7 +118,7 @@ pub(super) fn anomalies(outcome: &RunOutcome) -> Vec<m::ReportedAnomaly> {
 /// list only the events that their cause names.
 const MAX_EXPLAINED: usize = 64;
 
-/// Converts a permitted loss. If `check` is given, the loss is also explained from the trace.
+/// Converts an explained loss. If `check` is given, the loss is also explained from the trace.
 fn reported_anomaly(
     outcome: &RunOutcome,
     check: Option<&str>,

@@ -6,7 +6,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `origin.rs` | [`ScenarioSource`]: the scenario file, its overrides, and the commands that reproduce the run |
-//! | `findings.rs` | checks with their witnesses, permitted losses and coverage |
+//! | `findings.rs` | checks with their witnesses, explained losses and coverage |
 //! | `events.rs` | phases, elections and the fingerprint |
 //! | `trace.rs` | [`TracePrinter`]: one line for each trace event |
 //! | `external.rs` | the trace lines of external clients |

@@ -25,12 +25,12 @@ pub struct Symptom {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum SymptomKind {
     Violated(Violation),
-    Permitted(ExplainedAnomaly),
+    Explained(ExplainedAnomaly),
 }
 
 impl Symptom {
     /// Returns the symptoms of the checks that decide the verdict, most significant first: violations visible
-    /// to clients, other violations in time order, permitted anomalies that are not accepted, and accepted
+    /// to clients, other violations in time order, explained anomalies that are not accepted, and accepted
     /// ones. Among anomalies, losses come first.
     pub fn all(outcome: &RunOutcome) -> Vec<Symptom> {
         let findings = outcome.check_results.findings.iter();
@@ -39,7 +39,7 @@ impl Symptom {
         let mut all: Vec<Symptom> = deciding.flat_map(Symptom::of_finding).collect();
         sort_by_key(&mut all, |symptom| {
             let anomaly = symptom.anomaly();
-            let is_accepted = matches!(&symptom.seen, SymptomKind::Permitted(loss) if loss.is_accepted(&outcome.plan.expect.accept));
+            let is_accepted = matches!(&symptom.seen, SymptomKind::Explained(loss) if loss.is_accepted(&outcome.plan.expect.accept));
             (is_accepted, anomaly, !symptom.is_of(CheckKind::History), symptom.event())
         });
         all
@@ -55,11 +55,11 @@ impl Symptom {
         Symptom::all(outcome).into_iter().min_by_key(rank)
     }
 
-    /// Returns the tags by which a shrunk file names its symptom: the check, and the cause of a permitted anomaly.
+    /// Returns the tags by which a shrunk file names its symptom: the check, and the cause of an explained anomaly.
     pub(super) fn tags(&self) -> Vec<String> {
         match &self.seen {
             SymptomKind::Violated(_) => vec![self.check.to_owned()],
-            SymptomKind::Permitted(loss) => vec![self.check.to_owned(), loss.cause.kind().to_string()],
+            SymptomKind::Explained(loss) => vec![self.check.to_owned(), loss.cause.kind().to_string()],
         }
     }
 
@@ -71,16 +71,16 @@ impl Symptom {
     fn of_finding(finding: &Finding) -> impl Iterator<Item = Symptom> {
         let key = |loss: &ExplainedAnomaly| (loss.anomaly, loss.partition_label(), loss.reason.clone());
         let mut totals = BTreeMap::new();
-        for loss in &finding.permitted {
+        for loss in &finding.labeled {
             *totals.entry(key(loss)).or_default() += loss.records;
         }
         let violated =
             finding.violations.first().map(|violation| (SymptomKind::Violated(violation.clone()), 0));
-        let permitted = finding
-            .permitted
+        let labeled = finding
+            .labeled
             .iter()
-            .map(move |loss| (SymptomKind::Permitted(loss.clone()), totals[&key(loss)]));
-        violated.into_iter().chain(permitted).map(|(seen, total_records)| Symptom {
+            .map(move |loss| (SymptomKind::Explained(loss.clone()), totals[&key(loss)]));
+        violated.into_iter().chain(labeled).map(|(seen, total_records)| Symptom {
             check: finding.check,
             seen,
             total_records,
@@ -106,33 +106,33 @@ impl Symptom {
     pub fn summary(&self) -> String {
         match &self.seen {
             SymptomKind::Violated(violation) => violation.summary.clone(),
-            SymptomKind::Permitted(loss) if loss.anomaly == Anomaly::Unavailable => {
+            SymptomKind::Explained(loss) if loss.anomaly == Anomaly::Unavailable => {
                 format!("{} stays unavailable: {}", loss.partition_label(), loss.reason)
             }
-            SymptomKind::Permitted(loss)
+            SymptomKind::Explained(loss)
                 if let Some(failure) = reports::render::control_plane_failure(&loss.partition_label()) =>
             {
                 format!("{failure}: {}", loss.reason)
             }
-            SymptomKind::Permitted(loss) => {
+            SymptomKind::Explained(loss) => {
                 let records = reports::render::counted(self.total_records, "record");
                 format!("{records} {} in {}: {}", loss.anomaly, loss.partition_label(), loss.reason)
             }
         }
     }
 
-    /// Returns the anomaly, if the symptom is a permitted one.
+    /// Returns the anomaly, if the symptom is an explained one.
     pub(super) fn anomaly(&self) -> Option<Anomaly> {
         match &self.seen {
             SymptomKind::Violated(_) => None,
-            SymptomKind::Permitted(loss) => Some(loss.anomaly),
+            SymptomKind::Explained(loss) => Some(loss.anomaly),
         }
     }
 
     fn explain_query(&self) -> ExplainQuery<'_> {
         match &self.seen {
             SymptomKind::Violated(violation) => ExplainQuery::of_violation(self.check, violation),
-            SymptomKind::Permitted(loss) => ExplainQuery::of_loss(self.check, loss),
+            SymptomKind::Explained(loss) => ExplainQuery::of_loss(self.check, loss),
         }
     }
 
@@ -148,12 +148,12 @@ impl Symptom {
         CHECKS.iter().any(|row| row.name == self.check && row.kind == kind)
     }
 
-    /// Permitted anomalies are compared by their causes, and violations by their rules.
+    /// Explained anomalies are compared by their causes, and violations by their rules.
     fn is_similar_to(&self, other: &Symptom) -> bool {
-        use SymptomKind::{Permitted, Violated};
+        use SymptomKind::{Explained, Violated};
         self.check == other.check
             && match (&self.seen, &other.seen) {
-                (Permitted(a), Permitted(b)) => a.anomaly == b.anomaly && a.cause.is_similar_to(&b.cause),
+                (Explained(a), Explained(b)) => a.anomaly == b.anomaly && a.cause.is_similar_to(&b.cause),
                 (Violated(a), Violated(b)) => a.rule == b.rule,
                 _ => false,
             }

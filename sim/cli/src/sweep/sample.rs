@@ -14,7 +14,7 @@ use crate::seed::Seed;
 /// The measurements from running one seed with one of a sweep's combinations of settings.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Sample {
-    /// The exit code for this run alone. It is 0 for any permitted anomaly.
+    /// The exit code for this run alone. It is 0 for any explained anomaly.
     pub exit_code: u8,
     pub(super) seed: u64,
     pub(super) state: CellState,

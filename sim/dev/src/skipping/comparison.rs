@@ -12,7 +12,7 @@ use broker::trace::{Observation, TransactionState};
 
 use kafkasim::checks::CheckResults;
 use kafkasim::plan::Plan;
-use kafkasim::random_scenarios::permitted;
+use kafkasim::random_scenarios::labeled;
 use kafkasim::run::{BranchPoint, RunOptions, RunOutcome, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use kafkasim::trace::{EventData, TraceEvent};
@@ -117,7 +117,7 @@ fn conclusions(outcome: &RunOutcome) -> Vec<String> {
     let violated = outcome.check_results.findings.iter().filter(|finding| finding.is_violated());
     let mut all = vec![format!("the verdict is {}", outcome.conclusion.verdict)];
     all.extend(violated.map(|finding| format!("{} is violated", finding.check)));
-    all.extend(permitted(outcome, |_| true));
+    all.extend(labeled(outcome, |_| true));
     all
 }
 

@@ -42,7 +42,7 @@ impl<'a> ExplainQuery<'a> {
         }
     }
 
-    /// Creates the query that explains a permitted loss.
+    /// Creates the query that explains an explained loss.
     pub fn of_loss(check: &'a str, loss: &'a ExplainedAnomaly) -> ExplainQuery<'a> {
         ExplainQuery {
             check,

@@ -143,7 +143,7 @@ pub(crate) fn merge(outcome: &mut RunOutcome) {
 /// `mirror-copies-all` reports those that stay without a copy.
 fn mark_mirror_writes(findings: &mut [Finding], plan: &Plan) {
     let of_leaders = findings.iter_mut().filter(|finding| finding.check == "leader-complete");
-    for loss in of_leaders.flat_map(|finding| &mut finding.permitted) {
+    for loss in of_leaders.flat_map(|finding| &mut finding.labeled) {
         loss.is_written_by_mirror = plan.is_written_by_mirror(&loss.partition.topic);
     }
 }
@@ -152,7 +152,7 @@ fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
     for violation in &mut own.violations {
         violation.summary = format!("on {}, {}", site.name, violation.summary);
     }
-    for loss in &mut own.permitted {
+    for loss in &mut own.labeled {
         loss.reason = format!("on {}, {}", site.name, loss.reason);
         loss.cluster = (*loss.partition.topic != *METADATA_TOPIC).then(|| site.name.clone());
     }
@@ -168,7 +168,7 @@ fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
     finding.examined += own.examined;
     finding.explained += own.explained;
     finding.violations.extend(own.violations);
-    finding.permitted.extend(own.permitted);
+    finding.labeled.extend(own.labeled);
     finding.causes.extend(own.causes);
     finding.not_checked =
         finding.not_checked.take().or(own.not_checked.map(|reason| format!("on {}, {reason}", site.name)));

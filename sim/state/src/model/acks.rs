@@ -63,7 +63,7 @@ impl LogModel {
     pub fn acked_records(&self) -> impl Iterator<Item = (Offset, Value)> {
         let kept = self.acked.batches.iter().filter(|batch| {
             let end = batch.end();
-            if (end > self.committed.end()) {
+            if end > self.committed.end() {
                 self.is_deleted && !self.is_overwritten(batch)
             } else if self.committed.is_anchored() {
                 self.committed.has_hash_at(end, batch.hash)

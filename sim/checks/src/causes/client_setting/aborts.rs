@@ -15,7 +15,7 @@ use crate::causes::client_setting::ClientSetting;
 use crate::causes::client_setting::fencing::{Fencing, describe_fencing};
 use crate::causes::deleted_by_request::DeletionTarget;
 use crate::causes::stalls::StallCause;
-use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Cause, Context, Detector, Label, Labels, Observed};
 
 #[derive(Debug)]
 struct Transaction {
@@ -35,7 +35,7 @@ pub struct Aborts {
 }
 
 impl Detector for Aborts {
-    fn observe(&mut self, observed: Observed<'_>, context: &Context, _: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, _: &mut Labels) {
         let Observed { event, model, .. } = observed;
         let all = &model.config().producers;
         let transactional = || (0..all.len()).filter(|index| all[*index].transactions.is_some()).collect();
@@ -54,11 +54,11 @@ impl Detector for Aborts {
         }
     }
 
-    fn finish(&self, _: &EndOfRun, _: &Context, _: &Model, taints: &mut Taints) {
+    fn finish(&self, _: &EndOfRun, _: &Context, _: &Model, labels: &mut Labels) {
         for transaction in self.transactions.values().flatten() {
             if let Some((reason, event)) = transaction.abort.clone() {
                 let scope = Subject::Records(None).over(transaction.records.clone());
-                taints.add(Taint::caused_by(ClientSetting::Aborted(reason), scope, event));
+                labels.add(Label::caused_by(ClientSetting::Aborted(reason), scope, event));
             }
         }
     }

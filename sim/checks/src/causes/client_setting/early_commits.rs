@@ -10,14 +10,14 @@ use state::{ContributingEvent, GroupSpec};
 use crate::causes::client_setting::ClientSetting;
 use crate::causes::client_setting::library::{LibraryCause, Omission};
 use crate::causes::scopes::group_reads;
-use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Cause, Context, Detector, Label, Labels, Observed};
 
 /// Labels what such a group has received when a member stops, or starts at the committed offset.
 #[derive(Debug, Default)]
 pub struct EarlyCommits;
 
 impl Detector for EarlyCommits {
-    fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, _: &Context, labels: &mut Labels) {
         let resumed = match &event.data {
             EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => None,
             EventData::Client(HistoryEvent::Positioned {
@@ -44,7 +44,7 @@ impl Detector for EarlyCommits {
                 }
             };
             let scope = group_reads(&group.into(), index).over(0..end.min(model.highest_read(group, index)));
-            taints.add(Taint::new(cause.clone(), scope, event.event).with_responsible([responsible]));
+            labels.add(Label::new(cause.clone(), scope, event.event).with_responsible([responsible]));
         }
     }
 }

@@ -11,7 +11,7 @@ use state::CheckerConfig;
 
 use crate::anomaly::{AnomalyKind, Subject};
 use crate::causes::behaviour::{ABORTED, Explains, LOST, REORDERED, UNREAD};
-use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Label, Labels, Observed};
 
 /// A library, and what it has done.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,11 +72,11 @@ pub struct Libraries {
 }
 
 impl Detector for Libraries {
-    fn start(config: &CheckerConfig, taints: &mut Taints) {
+    fn start(config: &CheckerConfig, labels: &mut Labels) {
         for group in config.groups.values() {
             for (&host, &library) in group.libraries.iter() {
                 let mut add = |omission| {
-                    taints.add(Taint::new(LibraryCause(library, omission), Subject::Client(host).whole(), 0))
+                    labels.add(Label::new(LibraryCause(library, omission), Subject::Client(host).whole(), 0))
                 };
                 if !library.behaviour().validates_position {
                     add(Omission::NoPositionValidation);
@@ -88,7 +88,7 @@ impl Detector for Libraries {
         }
     }
 
-    fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, Observed { event, model, .. }: Observed<'_>, _: &Context, labels: &mut Labels) {
         let EventData::Client(data) = &event.data else { return };
         let (partition, record) = match data {
             HistoryEvent::Retried { partition, records: (first, _), .. } => (partition, Some(first)),
@@ -101,7 +101,7 @@ impl Detector for Libraries {
         let library = writer.limits.library;
         let mut add = |omission, record: Value| {
             let scope = Subject::Records(None).at(record.0 as i64);
-            taints.add(Taint::new(LibraryCause(library, omission), scope, event.event));
+            labels.add(Label::new(LibraryCause(library, omission), scope, event.event));
         };
         if matches!(data, HistoryEvent::Retried { .. }) && library.behaviour().retry_unit == RetryUnit::Send {
             add(Omission::RetriesEachSend, record);

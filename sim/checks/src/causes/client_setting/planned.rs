@@ -7,7 +7,7 @@ use state::{CheckerConfig, ProducerSpec};
 use crate::anomaly::Subject;
 use crate::causes::client_setting::ClientSetting;
 use crate::causes::scopes::records_of;
-use crate::causes::{Detector, Taint, Taints};
+use crate::causes::{Detector, Label, Labels};
 
 fn uncommitted_readers(config: &CheckerConfig) -> impl Iterator<Item = HostId> {
     let consumers =
@@ -21,8 +21,8 @@ fn uncommitted_readers(config: &CheckerConfig) -> impl Iterator<Item = HostId> {
 pub struct PlannedSettings;
 
 impl Detector for PlannedSettings {
-    fn start(config: &CheckerConfig, taints: &mut Taints) {
-        let mut add = |cause: ClientSetting, scope| _ = taints.add(Taint::new(cause, scope, 0));
+    fn start(config: &CheckerConfig, labels: &mut Labels) {
+        let mut add = |cause: ClientSetting, scope| _ = labels.add(Label::new(cause, scope, 0));
         for producer in &config.producers {
             let records = || Subject::Records(None).over(records_of(producer));
             // With `acks=0` there is no response, so any request may be overtaken by one on another connection.

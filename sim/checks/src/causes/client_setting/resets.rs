@@ -11,14 +11,14 @@ use crate::causes::client_setting::{ClientSetting, ResetOccasion};
 use crate::causes::offsets_reset::{OffsetChange, ResetGroup};
 use crate::causes::scopes::{group_reads, input_from};
 use crate::causes::state_expired::Expiry;
-use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Cause, Context, Detector, Label, Labels, Observed};
 
 /// Records what `auto.offset.reset` skips or repeats.
 #[derive(Debug, Default)]
 pub struct AutoResets;
 
 impl Detector for AutoResets {
-    fn observe(&mut self, observed: Observed<'_>, context: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, context: &Context, labels: &mut Labels) {
         let Observed { event, model, .. } = observed;
         let (EventData::Client(HistoryEvent::Positioned { partition, offset, reason }), Some(host)) =
             (&event.data, event.host)
@@ -27,7 +27,7 @@ impl Detector for AutoResets {
         };
         let Some(log) = model.log_of(partition) else { return };
         let Some(group) = model.config().group_of(host) else {
-            return on_consumer_moved(host, log, *offset, *reason, observed, taints);
+            return on_consumer_moved(host, log, *offset, *reason, observed, labels);
         };
         let key: GroupPartition = (group.into(), partition.clone());
         let is_injected = model.client(host).injected_out_of_range(&model.log(log).id).is_some();
@@ -36,22 +36,22 @@ impl Detector for AutoResets {
             && let Some(scope) = input_from(&key.0, partition, *offset, model)
         {
             let what = format!("{} resets {partition} to offset {offset}", model.name(host));
-            taints.add(Taint::at_event(ClientSetting::Rewound, scope, event, what));
+            labels.add(Label::at_event(ClientSetting::Rewound, scope, event, what));
         }
         if matches!(reason, PositionReason::Start | PositionReason::Reset) {
-            on_offset_reset(context, &key, log, *offset, *reason, observed, taints);
+            on_offset_reset(context, &key, log, *offset, *reason, observed, labels);
         }
     }
 }
 
-/// Taints the records that a consumer without a group skips when `auto.offset.reset` moves it to `offset`.
+/// Labels the records that a consumer without a group skips when `auto.offset.reset` moves it to `offset`.
 fn on_consumer_moved(
     host: HostId,
     log: usize,
     offset: Offset,
     reason: PositionReason,
     Observed { event, model, .. }: Observed<'_>,
-    taints: &mut Taints,
+    labels: &mut Labels,
 ) {
     let occasion = match reason {
         PositionReason::Start => ResetOccasion::NoGroup,
@@ -64,10 +64,10 @@ fn on_consumer_moved(
     let scope = Subject::Reads(log, ReaderClass::Consumer(host)).over(from..offset);
     let cause = ClientSetting::OffsetReset { setting: policy.to_string(), occasion };
     let what = format!("{} continues {} at offset {offset}", model.name(host), model.log(log).id.partition);
-    taints.add(Taint::at_event(cause, scope, event, what));
+    labels.add(Label::at_event(cause, scope, event, what));
 }
 
-/// Taints the uncommitted records that a member skips when `auto.offset.reset` moves it to `offset`.
+/// Labels the uncommitted records that a member skips when `auto.offset.reset` moves it to `offset`.
 fn on_offset_reset(
     context: &Context,
     key: &GroupPartition,
@@ -75,7 +75,7 @@ fn on_offset_reset(
     offset: Offset,
     reason: PositionReason,
     observed: Observed<'_>,
-    taints: &mut Taints,
+    labels: &mut Labels,
 ) {
     let Observed { event, model, .. } = observed;
     let (group, partition) = key;
@@ -83,10 +83,10 @@ fn on_offset_reset(
     let from = context.committed(key, model);
     let last = model.commits(key).last();
     let expiry = last.and_then(|last| {
-        taints.at(&Subject::Commits(group.clone(), Some(partition.clone())), last.event as i64)
+        labels.at(&Subject::Commits(group.clone(), Some(partition.clone())), last.event as i64)
     });
     let declared = model.config().plan.topic(&partition.topic).map(|topic| topic.partitions as i32);
-    let occasion = match expiry.map(|taint| &taint.cause) {
+    let occasion = match expiry.map(|label| &label.cause) {
         Some(Cause::StateExpired(Expiry::Offsets { minutes })) => ResetOccasion::Expiry { minutes: *minutes },
         _ => {
             if reason == PositionReason::Reset {
@@ -98,7 +98,7 @@ fn on_offset_reset(
             }
         }
     };
-    let is_group_deleted = expiry.is_some_and(|taint| matches!(taint.cause, Cause::OffsetsReset(_)));
+    let is_group_deleted = expiry.is_some_and(|label| matches!(label.cause, Cause::OffsetsReset(_)));
     let description = match reason {
         PositionReason::Reset => {
             format!("offset {from} of group {group} is out of range, so it resets to offset {offset}")
@@ -121,8 +121,8 @@ fn on_offset_reset(
         ..ContributingEvent::event(event, description)
     };
     let responsible = deletion.map(|request| request.responsible.clone()).into_iter().chain([own]);
-    taints.add(
-        Taint::new(cause, group_reads(group, log).over(from..offset), event.event)
+    labels.add(
+        Label::new(cause, group_reads(group, log).over(from..offset), event.event)
             .with_responsible(responsible),
     );
 }

@@ -8,14 +8,14 @@ use scenarios::model::RetryUnit;
 
 use crate::anomaly::Subject;
 use crate::causes::client_setting::ClientSetting;
-use crate::causes::{Cause, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Cause, Context, Detector, Label, Labels, Observed};
 
 /// Records the batches that may be appended twice or late.
 #[derive(Debug, Default)]
 pub struct Retries;
 
 impl Detector for Retries {
-    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, labels: &mut Labels) {
         let Observed { event, step, model } = observed;
         let mut add = |partition: &TopicPartition, (first, last): (Value, Value), is_retry| {
             let Some(writer) = model.config().producer_of(first) else { return };
@@ -28,7 +28,7 @@ impl Detector for Retries {
             let cause =
                 Cause::ClientSetting(ClientSetting::NotIdempotent { reason, may_duplicate, may_reorder });
             let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
-            taints.add(Taint::new(cause, scope, event.event));
+            labels.add(Label::new(cause, scope, event.event));
         };
         match &event.data {
             EventData::Client(HistoryEvent::Retried { partition, records, error }) => {

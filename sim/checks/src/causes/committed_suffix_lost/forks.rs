@@ -14,8 +14,8 @@ use state::{EndOfRun, Fork, LogModel, Model, Replica};
 
 use crate::anomaly::{Observer, Scope, Subject};
 use crate::causes::committed_suffix_lost::budget::{self, LossAllowance};
-use crate::causes::taint::TaintId;
-use crate::causes::{Cause, Observed, Taint, Taints};
+use crate::causes::label::LabelId;
+use crate::causes::{Cause, Label, Labels, Observed};
 
 /// A leader change after which later commits by the previous leaders may be discarded.
 #[derive(Debug)]
@@ -29,7 +29,7 @@ struct LeaderChange {
 
 #[derive(Debug)]
 struct Branch {
-    taint: TaintId,
+    label: LabelId,
     /// The time at which the last replica truncated the divergent records.
     truncated: Option<Instant>,
     /// The offsets of the branch, and why they could be discarded.
@@ -48,15 +48,15 @@ pub struct Forks {
     branches: VecMap<usize, Vec<Branch>>,
 }
 
-fn taint(allowance: LossAllowance, scope: Scope, event: u64) -> Taint {
-    Taint::new(Cause::CommittedSuffixLost(allowance.reason), scope, event)
+fn label(allowance: LossAllowance, scope: Scope, event: u64) -> Label {
+    Label::new(Cause::CommittedSuffixLost(allowance.reason), scope, event)
         .with_responsible(allowance.responsible)
 }
 
 impl Forks {
     /// Processes one event. If it discarded committed records for an allowed reason, returns the recorded
     /// cause.
-    pub fn observe(&mut self, observed: Observed<'_>, taints: &mut Taints) -> Option<TaintId> {
+    pub fn observe(&mut self, observed: Observed<'_>, labels: &mut Labels) -> Option<LabelId> {
         let Observed { event, step, model } = observed;
         if let Some(change) = step.partition.as_ref().filter(|change| change.election == Election::Unclean) {
             let log = model.log(change.log);
@@ -65,7 +65,7 @@ impl Forks {
             self.leader_changes.entry(change.log).or_default().extend(elected);
         }
         let opened =
-            step.log.zip(step.fork.as_ref()).and_then(|(log, fork)| self.open(log, fork, observed, taints));
+            step.log.zip(step.fork.as_ref()).and_then(|(log, fork)| self.open(log, fork, observed, labels));
         if let Some(log) = step.log
             && step.takeover.is_some()
             && let Some(leader_changes) = self.leader_changes.get_mut(&log)
@@ -79,7 +79,7 @@ impl Forks {
         }
         if step.started_serving.is_some() {
             for (log, _) in model.logs() {
-                self.allow_replicas(log, event.event, model, taints);
+                self.allow_replicas(log, event.event, model, labels);
             }
         } else {
             if let EventData::Node(
@@ -90,20 +90,20 @@ impl Forks {
             ) = &event.data
             {
                 if let Some(log) = step.log {
-                    self.allow_replicas(log, event.event, model, taints);
+                    self.allow_replicas(log, event.event, model, labels);
                 }
             }
         }
         if !self.branches.is_empty() {
-            self.update_branches(observed, taints);
+            self.update_branches(observed, labels);
         }
         opened
     }
 
     /// Records, at the end of the run, which committed records each replica is allowed to lack.
-    pub fn finish(&self, end: &EndOfRun, model: &Model, taints: &mut Taints) {
+    pub fn finish(&self, end: &EndOfRun, model: &Model, labels: &mut Labels) {
         for (log, _) in model.logs() {
-            self.allow_replicas(log, end.event, model, taints);
+            self.allow_replicas(log, end.event, model, labels);
         }
     }
 
@@ -144,8 +144,8 @@ impl Forks {
         log: usize,
         fork: &Fork,
         observed: Observed<'_>,
-        taints: &mut Taints,
-    ) -> Option<TaintId> {
+        labels: &mut Labels,
+    ) -> Option<LabelId> {
         let Observed { event, step, model } = observed;
         let leader = model.leader_of(model.log(log));
         let of_leader = leader.and_then(|leader| self.allowance(log, leader, fork.offsets.start, model));
@@ -165,20 +165,20 @@ impl Forks {
                 .or(of_leader)?,
         };
         let scope = Scope { epoch: Some(fork.epoch), ..Subject::Branch(log).over(fork.offsets.clone()) };
-        let id = taints.add(taint(allowance.clone(), scope, event.event))?;
+        let id = labels.add(label(allowance.clone(), scope, event.event))?;
         let branches = self.branches.entry(log).or_default();
-        if branches.iter().all(|branch| branch.taint != id) {
+        if branches.iter().all(|branch| branch.label != id) {
             let offsets = fork.offsets.clone();
             let holders = Vec::new();
             let lacking = Vec::new();
-            branches.push(Branch { taint: id, truncated: None, offsets, allowance, holders, lacking });
+            branches.push(Branch { label: id, truncated: None, offsets, allowance, holders, lacking });
         }
         Some(id)
     }
 
     /// Records, for this event, the committed records that each replica may lack before any leader has
     /// started without them.
-    fn allow_replicas(&self, index: usize, event: u64, model: &Model, taints: &mut Taints) {
+    fn allow_replicas(&self, index: usize, event: u64, model: &Model, labels: &mut Labels) {
         let log = model.log(index);
         let is_pending =
             self.leader_changes.get(&index).is_some_and(|all| all.iter().any(|change| change.is_pending));
@@ -197,7 +197,7 @@ impl Forks {
             let from = common.max(log.start);
             let own = self.allowance(index, host, from, model);
             if let Some(allowance) = own.or_else(|| stale_leader_allowance(log, host, from, model)) {
-                taints.add_for_current_event(taint(
+                labels.add_for_current_event(label(
                     allowance,
                     Subject::Replica(index, host).over(common..log.max_high_watermark),
                     event,
@@ -208,7 +208,7 @@ impl Forks {
 
     /// Closes the branches that this event ends, and reopens those that a replica brings back after a power
     /// loss.
-    fn update_branches(&mut self, Observed { event, step, model }: Observed<'_>, taints: &mut Taints) {
+    fn update_branches(&mut self, Observed { event, step, model }: Observed<'_>, labels: &mut Labels) {
         let index = match &event.data {
             EventData::Client(
                 HistoryEvent::Polled { partition, .. }
@@ -224,25 +224,25 @@ impl Forks {
         };
         let log = model.log(index);
         for branch in branches {
-            let taint = taints.get_mut(branch.taint);
-            if taint.closed.is_some() && step.reopened.is_none() {
+            let label = labels.get_mut(branch.label);
+            if label.closed.is_some() && step.reopened.is_none() {
                 continue;
             }
-            let holders = log.replicas.iter().filter(|(_, replica)| has_branch(replica, log, &taint.scope));
+            let holders = log.replicas.iter().filter(|(_, replica)| has_branch(replica, log, &label.scope));
             branch.holders = holders.map(|(host, _)| *host).collect();
             if !branch.holders.is_empty() {
                 branch.truncated = None;
-                taint.closed = None;
-                taint.closed_for.clear();
+                label.closed = None;
+                label.closed_for.clear();
                 continue;
             }
             let truncated = *branch.truncated.get_or_insert(event.at);
-            let end = taint.scope.range.end;
+            let end = label.scope.range.end;
             if let Some(observer) = observer_past_branch(event, truncated, model) {
-                taint.closed_for.entry(observer).or_insert(event.event);
+                label.closed_for.entry(observer).or_insert(event.event);
             }
             if log.committed.end() >= end && are_clients_past_branch(index, end, truncated, model) {
-                taint.closed.get_or_insert(event.event);
+                label.closed.get_or_insert(event.event);
             }
         }
     }

@@ -15,7 +15,7 @@ use state::sites::{CopiedPartition, Flow, FlowPartition, Record, SiteModel, Stat
 use state::{ContributingEvent, EndOfRun, Model};
 
 use crate::anomaly::Subject;
-use crate::causes::{Cause, Context, Detector, Taint, Taints};
+use crate::causes::{Cause, Context, Detector, Label, Labels};
 pub use cause::{FlowWait, MirrorCause};
 
 /// The time after which a write to the target is no longer part of a flow's ordinary lag. Source: ours.
@@ -26,14 +26,14 @@ struct FlowCauses<'a> {
     sites: &'a SiteModel,
     copied: &'a CopiedPartition,
     subject: Subject,
-    taints: &'a mut Taints,
+    labels: &'a mut Labels,
 }
 
 /// Records all causes across clusters.
-fn record(sites: &SiteModel, taints: &mut Taints) {
+fn record(sites: &SiteModel, labels: &mut Labels) {
     let none = FlowPartition::default();
     for (index, copied) in sites.copied.iter().enumerate() {
-        let mut causes = FlowCauses { sites, copied, subject: Subject::Copies(index), taints };
+        let mut causes = FlowCauses { sites, copied, subject: Subject::Copies(index), labels };
         if let Some(flow) = copied.flow.map(|flow| &sites.flows[flow]) {
             let history = flow.partitions.get(&copied.partition).unwrap_or(&none);
             causes.of_restarts(flow, history);
@@ -51,7 +51,7 @@ fn record(sites: &SiteModel, taints: &mut Taints) {
     }
     for (id, group) in &sites.groups {
         for (index, copied) in sites.inputs_of(group) {
-            FlowCauses { sites, copied, subject: Subject::MovedReads(index, id.clone()), taints }
+            FlowCauses { sites, copied, subject: Subject::MovedReads(index, id.clone()), labels }
                 .of_group(id, group);
         }
     }
@@ -67,9 +67,9 @@ impl FlowCauses<'_> {
     ) {
         for (range, at) in self.copied.select(reached_at) {
             let scope = self.subject.clone().over(range.start as i64..range.end as i64);
-            let taint = Taint::new(Cause::Mirror(cause.clone()), scope, self.sites.event_at(at));
-            // The scope is complete, so the taint of the next range must not extend it.
-            self.taints.add(Taint { closed: Some(u64::MAX), ..taint.with_responsible(event.cloned()) });
+            let label = Label::new(Cause::Mirror(cause.clone()), scope, self.sites.event_at(at));
+            // The scope is complete, so the label of the next range must not extend it.
+            self.labels.add(Label { closed: Some(u64::MAX), ..label.with_responsible(event.cloned()) });
         }
     }
 
@@ -351,13 +351,13 @@ impl FlowCauses<'_> {
 pub struct Mirrors;
 
 impl Detector for Mirrors {
-    fn finish(&self, end: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
+    fn finish(&self, end: &EndOfRun, _: &Context, model: &Model, labels: &mut Labels) {
         for (group, moved) in &model.group_moves.departures {
             let scope = Subject::Group(group.as_str().into()).whole();
-            taints.add(Taint::new(MirrorCause::GroupMoved, scope, moved.event).stalling());
+            labels.add(Label::new(MirrorCause::GroupMoved, scope, moved.event).stalling());
         }
         if let Some(sites) = &end.sites {
-            record(sites, taints);
+            record(sites, labels);
         }
     }
 }

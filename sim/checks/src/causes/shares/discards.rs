@@ -18,7 +18,7 @@ use state::{Model, ShareKey, batch_offsets};
 
 use super::reads;
 use crate::causes::shares::{FailedAttempts, ShareCause};
-use crate::causes::{Observed, Taint, Taints};
+use crate::causes::{Label, Labels, Observed};
 
 /// The records of one share-partition whose deliveries have failed.
 #[derive(Debug, Default)]
@@ -28,9 +28,9 @@ struct Failures {
     /// The offsets in polls that have failed as a whole at the poison record.
     with_poison: RangeSet,
     /// The causes for the records that have reached the limit.
-    exhausted: Vec<Taint>,
+    exhausted: Vec<Label>,
     /// The causes for the dead letters that were dropped.
-    dropped: Vec<Taint>,
+    dropped: Vec<Label>,
 }
 
 /// The time and the records of a poll.
@@ -82,7 +82,7 @@ impl Discards {
         let topic = group.dead_letter_topic();
         let dropped = |offsets, drop: Option<DeadLetterDrop>| {
             let cause = ShareCause::DeadLetterDropped { topic: topic?.to_owned(), drop };
-            Some(taint(cause, key, offsets, "no dead letter is written for", observed))
+            Some(label(cause, key, offsets, "no dead letter is written for", observed))
         };
         match change {
             ShareChange::Changed { records, delivery_limit: limit, .. } => {
@@ -109,22 +109,22 @@ impl Discards {
     }
 
     /// Records the causes. In a group with a dead-letter topic, the limit explains only the records that have a dead letter.
-    pub fn finish(&self, model: &Model, taints: &mut Taints) {
+    pub fn finish(&self, model: &Model, labels: &mut Labels) {
         for (key, failures) in self.partitions.iter() {
             let partition = &model.shares().partitions[key];
-            let mut add = |taint: &Taint, parts: Vec<(Offset, Offset)>| {
+            let mut add = |label: &Label, parts: Vec<(Offset, Offset)>| {
                 for (from, to) in parts {
-                    taints.add(taint.derive(reads(key).over(from..to)));
+                    labels.add(label.derive(reads(key).over(from..to)));
                 }
             };
-            for taint @ Taint { scope, .. } in &failures.dropped {
-                add(taint, partition.dead_letters.gaps(scope.range.start, scope.range.end));
+            for label @ Label { scope, .. } in &failures.dropped {
+                add(label, partition.dead_letters.gaps(scope.range.start, scope.range.end));
             }
             let has_topic = model.config().share_groups[&key.0].dead_letter_topic().is_some();
-            for taint @ Taint { scope, .. } in &failures.exhausted {
+            for label @ Label { scope, .. } in &failures.exhausted {
                 let Range { start, end } = scope.range;
                 add(
-                    taint,
+                    label,
                     if has_topic { partition.dead_letters.overlaps(start, end) } else { vec![(start, end)] },
                 );
             }
@@ -132,18 +132,18 @@ impl Discards {
     }
 }
 
-fn taint(
+fn label(
     cause: ShareCause,
     key: &ShareKey,
     offsets: Range<Offset>,
     what: &str,
     observed: Observed<'_>,
-) -> Taint {
+) -> Label {
     let partition = &observed.model.log(key.1).id.partition;
     let last = offsets.end - 1;
     let description =
         format!("{what} offsets {} to {last} of {partition} in share group {}", offsets.start, key.0);
-    Taint::at_event(cause, reads(key).over(offsets), observed.event, description)
+    Label::at_event(cause, reads(key).over(offsets), observed.event, description)
 }
 
 impl Failures {
@@ -178,7 +178,7 @@ impl Failures {
         for run in reasons.chunk_by(|previous, next| previous.1 == next.1) {
             let cause = ShareCause::DeliveryLimit { limit, attempts: run[0].1 };
             let offsets = run[0].0..run[run.len() - 1].0 + 1;
-            self.exhausted.push(taint(cause, key, offsets, "the delivery limit is reached by", observed));
+            self.exhausted.push(label(cause, key, offsets, "the delivery limit is reached by", observed));
         }
     }
 }

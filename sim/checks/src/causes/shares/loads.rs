@@ -11,7 +11,7 @@ use state::{ContributingEvent, ShareKey, SharePartition};
 use super::reads;
 use crate::anomaly::Subject;
 use crate::causes::shares::ShareCause;
-use crate::causes::{Observed, Taint, Taints};
+use crate::causes::{Label, Labels, Observed};
 
 /// What is known to be stored of one share-partition.
 #[derive(Debug, Default)]
@@ -46,7 +46,7 @@ impl Loads {
         (key, partition): (&ShareKey, &SharePartition),
         (broker, change): (HostId, &ShareChange),
         observed: Observed<'_>,
-        taints: &mut Taints,
+        labels: &mut Labels,
     ) {
         let stored = self.0.get_or_insert_with(key, Stored::default);
         match change {
@@ -54,11 +54,11 @@ impl Loads {
                 stored.has_start = false;
                 if stored.state_epoch.replace(*state_epoch) == Some(*state_epoch) {
                     let earlier = subject(key).over(0..observed.event.event as i64);
-                    taints.add(Taint::caused_by(ShareCause::Reinitialized, earlier, step(observed)));
+                    labels.add(Label::caused_by(ShareCause::Reinitialized, earlier, step(observed)));
                 }
             }
             ShareChange::Loaded { start_offset: start, is_reset: true, .. }
-            | ShareChange::NoStartOffset { end: start } => stored.on_reset(key, *start, observed, taints),
+            | ShareChange::NoStartOffset { end: start } => stored.on_reset(key, *start, observed, labels),
             ShareChange::Written { .. } => stored.has_start |= observed.model.shares().step.stored.is_some(),
             ShareChange::Acquired { records, .. } => {
                 let epoch = partition.loads.get(&broker).map(|load| load.leader_epoch);
@@ -67,7 +67,7 @@ impl Loads {
                 });
                 for (later, _) in known.filter(|(other, _)| Some(other.leader_epoch) > epoch) {
                     let scope = subject(key).at(later.event as i64);
-                    taints.add_for_current_event(Taint::caused_by(
+                    labels.add_for_current_event(Label::caused_by(
                         ShareCause::StaleLeader,
                         scope,
                         step(observed),
@@ -81,7 +81,7 @@ impl Loads {
 
 impl Stored {
     /// Records what `share.auto.offset.reset` skips, if no start offset was stored.
-    fn on_reset(&mut self, key: &ShareKey, start: Offset, observed: Observed<'_>, taints: &mut Taints) {
+    fn on_reset(&mut self, key: &ShareKey, start: Offset, observed: Observed<'_>, labels: &mut Labels) {
         let model = observed.model;
         let Some(policy) = model.config().share_groups.get(&key.0).map(|group| group.reset_policy()) else {
             return;
@@ -94,6 +94,6 @@ impl Stored {
         let from = self.reset_to.unwrap_or(0);
         let start = start.min(model.log(key.1).max_high_watermark);
         self.reset_to = Some(from.max(start));
-        taints.add(Taint::caused_by(cause, reads(key).over(from..start), step(observed)));
+        labels.add(Label::caused_by(cause, reads(key).over(from..start), step(observed)));
     }
 }

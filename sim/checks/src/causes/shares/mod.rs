@@ -16,7 +16,7 @@ use state::{EndOfRun, Model, ShareKey};
 
 use crate::anomaly::{AnomalyKind, ReaderClass, Subject};
 use crate::causes::behaviour::{ABORTED, DUPLICATED, Explains, LOST, UNREAD};
-use crate::causes::{Behaviour, CauseRow, Context, Detector, Observed, Taint, Taints};
+use crate::causes::{Behaviour, CauseRow, Context, Detector, Label, Labels, Observed};
 
 /// The offsets of a share-partition that its group does not get.
 fn reads((group, log): &ShareKey) -> Subject {
@@ -30,12 +30,12 @@ pub struct Shares {
 }
 
 impl Detector for Shares {
-    fn observe(&mut self, observed: Observed<'_>, _: &Context, taints: &mut Taints) {
+    fn observe(&mut self, observed: Observed<'_>, _: &Context, labels: &mut Labels) {
         let Observed { event, model, .. } = observed;
         match (&event.data, event.host) {
             (EventData::Node(Observation::Share(share)), Some(broker)) => {
                 let Some((key, partition)) = model.share_partition(share) else { return };
-                self.loads.observe((&key, partition), (broker, &share.change), observed, taints);
+                self.loads.observe((&key, partition), (broker, &share.change), observed, labels);
                 self.discards.observe(&key, &share.change, observed);
             }
             (EventData::Client(HistoryEvent::Share(data)), Some(member)) => {
@@ -45,12 +45,12 @@ impl Detector for Shares {
         }
     }
 
-    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, taints: &mut Taints) {
-        self.discards.finish(model, taints);
+    fn finish(&self, _: &EndOfRun, _: &Context, model: &Model, labels: &mut Labels) {
+        self.discards.finish(model, labels);
         let is_uncommitted =
             |id| model.config().share_groups.get(id).is_some_and(|group| !group.is_read_committed());
         for key in model.shares().partitions.keys().filter(|(id, _)| is_uncommitted(id)) {
-            taints.add(Taint::new(ShareCause::ReadUncommitted, reads(key).whole(), 0));
+            labels.add(Label::new(ShareCause::ReadUncommitted, reads(key).whole(), 0));
         }
     }
 }

@@ -96,7 +96,7 @@ fn a_cause_does_not_explain_an_anomaly_that_happened_before_it_and_was_detected_
 }
 
 #[test]
-fn every_permitted_reason_is_kept_and_counted() {
+fn every_explained_reason_is_kept_and_counted() {
     for reasons in [Findings::MAX_VIOLATIONS as u64 + 1, 300] {
         let mut trace = TraceBuilder::started(config());
         trace.elect(Some(0), 0, &[0]).send(values(0..2 * reasons)).wait(120_000);
@@ -105,8 +105,8 @@ fn every_permitted_reason_is_kept_and_counted() {
         }
         let finding = trace.verdict("writes-succeed");
         assert_explained(&finding, CauseKind::SendFailed);
-        assert_eq!((finding.permitted.len() as u64, finding.count), (reasons, 2 * reasons));
-        for (n, loss) in finding.permitted.iter().enumerate() {
+        assert_eq!((finding.labeled.len() as u64, finding.count), (reasons, 2 * reasons));
+        for (n, loss) in finding.labeled.iter().enumerate() {
             assert!(loss.reason.contains(&format!("then UNKNOWN({n}) ")) && loss.records == 2, "{loss:?}");
         }
     }

@@ -15,14 +15,14 @@ use crate::Finding;
 use crate::fixture::*;
 use crate::properties::group::fixture::group_config;
 
-/// Where the anomaly of a trace is, relative to the taint.
+/// Where the anomaly of a trace is, relative to the label.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Case {
-    /// Inside the taint's scope: the cause explains the anomaly.
+    /// Inside the label's scope: the cause explains the anomaly.
     Inside,
-    /// Just outside the taint's scope: a violation.
+    /// Just outside the label's scope: a violation.
     Outside,
-    /// After the taint closed, or its range or condition ended: a violation. For a taint that never ends,
+    /// After the label closed, or its range or condition ended: a violation. For a label that never ends,
     /// another kind of anomaly is used.
     After,
 }
@@ -84,7 +84,7 @@ fn committed_suffix_lost(case: Case) -> Finding {
     match case {
         Inside => trace.ack(2, values(10..12)),
         Outside => trace.ack(1, values(10..11)),
-        // The taint closes when broker 0 has truncated the branch and the consumer has passed it.
+        // The label closes when broker 0 has truncated the branch and the consumer has passed it.
         After => {
             trace.truncate(0, 4, 2).poll(2, values(10..14));
             trace.poll(2, values(10..14)).poll(2, values(20..21))

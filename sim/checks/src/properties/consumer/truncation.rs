@@ -28,7 +28,7 @@ struct ReadPosition {
 /// The consumer asks the new leader for the end offset of the epoch of its last record. A leader that never
 /// had that epoch returns the end of the previous one. If that is not below the position, which takes several
 /// unclean elections, the truncation cannot be detected, and the records that the consumer missed are a
-/// permitted loss. There is also nothing to detect if the new log starts at or above the position, because
+/// explained loss. There is also nothing to detect if the new log starts at or above the position, because
 /// the divergent records are deleted (KIP-107), or if they were compacted away before the leader copied the log.
 ///
 /// A stale leader may still serve the old records, and a response from a former leader may still be in flight

@@ -433,7 +433,7 @@ fn reports_that_match_no_request_prove_nothing() {
 }
 
 #[test]
-fn a_reordering_inside_the_client_is_permitted_only_without_idempotence() {
+fn a_reordering_inside_the_client_is_explained_only_without_idempotence() {
     for (is_idempotent, sequences, expected) in
         [(false, [2, 0, 1], (Harm, 2)), (true, [2, 0, 1], (UnknownHarm, 2)), (true, [0, 0, 1], (Held, 0))]
     {

@@ -244,16 +244,16 @@ mod tests {
     }
 
     #[test]
-    fn g_9_losing_unprocessed_records_in_a_crash_is_permitted_only_with_background_processing() {
+    fn g_9_losing_unprocessed_records_in_a_crash_is_explained_only_with_background_processing() {
         assert_eq!(half_done(true, true), Outcome::Harm);
         assert_eq!(half_done(false, true), Outcome::UnknownHarm);
     }
 
-    /// Returns the permitted losses: the kind of harm, the number of records and the reason.
-    fn permitted(trace: TraceBuilder) -> Vec<(Harm, u64, String)> {
+    /// Returns the explained losses: the kind of harm, the number of records and the reason.
+    fn labeled(trace: TraceBuilder) -> Vec<(Harm, u64, String)> {
         let result = trace.verdict(NAME);
         assert!(!result.is_unexplained(), "{result:?}");
-        result.permitted.into_iter().map(|loss| (loss.anomaly, loss.records, loss.reason)).collect()
+        result.labeled.into_iter().map(|loss| (loss.anomaly, loss.records, loss.reason)).collect()
     }
 
     fn unread(records: u64, reason: &str) -> (Harm, u64, String) {
@@ -273,7 +273,7 @@ mod tests {
                 .world(CONSUMER, WorldEvent::Started { incarnation: 1 })
                 .positioned(8)
                 .poll(8, values(8..10));
-            assert_eq!(permitted(trace), [unread(6, reason)], "{away_s} s");
+            assert_eq!(labeled(trace), [unread(6, reason)], "{away_s} s");
         }
     }
 
@@ -291,7 +291,7 @@ mod tests {
         let partition = partition();
         let reason = PositionReason::Start;
         trace.client(LATE, HistoryEvent::Positioned { partition, offset: 13, reason });
-        assert_eq!(permitted(trace), [unread(3, NO_OFFSET)]);
+        assert_eq!(labeled(trace), [unread(3, NO_OFFSET)]);
     }
 
     #[test]
@@ -306,7 +306,7 @@ mod tests {
         trace.poll(9, values(0..1)).commit_acked(10);
         let deleted = (Harm::Lost, 3, "retention.ms=1".to_owned());
         assert_eq!(
-            permitted(trace),
+            labeled(trace),
             [deleted, unread(4, "OFFSET_OUT_OF_RANGE, then auto.offset.reset=latest")]
         );
     }
@@ -333,7 +333,7 @@ mod tests {
         trace.positioned(0).poll(0, values(0..2)).commit_acked(2);
         trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 5 });
         let result = trace.verdict_undrained(NAME);
-        let [loss] = &result.permitted[..] else { panic!("{result:?}") };
+        let [loss] = &result.labeled[..] else { panic!("{result:?}") };
         assert_eq!(result.outcome(), Outcome::Harm);
         assert_eq!((loss.anomaly, loss.records, loss.reason.as_str()), (Harm::Lost, 3, "retention.ms=1"));
     }

@@ -27,7 +27,7 @@ use crate::{Check, Findings, Interest};
 ///
 /// A broker is not checked while it is down or has not registered after its restart, because the controller
 /// does not know yet. Three cases are exempt: the last member of an ISR without eligible leader replicas (a
-/// permitted loss), replicas that were eligible before the feature was disabled, and the winner of an unclean
+/// explained loss), replicas that were eligible before the feature was disabled, and the winner of an unclean
 /// election. In ZooKeeper mode so is an [unnoticed restart](Model::unnoticed_restart).
 #[derive(Debug, Default)]
 pub struct UncleanExclusion {
@@ -466,21 +466,21 @@ mod tests {
         }
 
         #[test]
-        fn a_loss_by_an_unclean_election_that_the_topic_enables_is_permitted() {
+        fn a_loss_by_an_unclean_election_that_the_topic_enables_is_explained() {
             let config = config().with_unclean_elections();
             let mut trace = TraceBuilder::started(config);
             trace.elect(Some(0), 0, &[0]).write(0, &[], batch(0, 3, 0, 1)).commit(0, 0, 0, 3);
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1]).lead(1, 1, 0);
             let result = trace.verdict("leader-complete");
             assert_eq!(result.outcome(), Outcome::Harm);
-            assert_eq!((result.permitted[0].records, result.permitted[0].offsets), (3, (0, 2)));
-            let causes = &result.permitted[0].responsible;
+            assert_eq!((result.labeled[0].records, result.labeled[0].offsets), (3, (0, 2)));
+            let causes = &result.labeled[0].responsible;
             assert_eq!(causes[0].fault.as_deref(), Some("crash-0#1"));
             assert!(causes[1].description.contains("unclean election"));
         }
 
         #[test]
-        fn only_a_lossy_power_loss_of_the_last_in_sync_replica_is_permitted() {
+        fn only_a_lossy_power_loss_of_the_last_in_sync_replica_is_explained() {
             for (mode, isr, expected) in [
                 (CrashMode::Power, &[0][..], Outcome::Harm),
                 (CrashMode::Wipe, &[0], Outcome::Harm),
@@ -496,7 +496,7 @@ mod tests {
         }
 
         #[test]
-        fn a_power_loss_stays_permitted_when_the_disk_is_also_replaced() {
+        fn a_power_loss_stays_explained_when_the_disk_is_also_replaced() {
             let mut trace = TraceBuilder::started(config());
             trace.write(0, &[], batch(0, 2, 0, 1)).write(0, &[], batch(2, 2, 0, 2)).commit(0, 0, 0, 4);
             trace.node(0, Observation::LogStartAdvanced { log: log(), from: 0, to: 2 });
@@ -542,7 +542,7 @@ mod tests {
             let result = last_leader_loses(down, true);
             assert_eq!(result.outcome(), Outcome::Harm);
             let causes: Vec<_> =
-                result.permitted[0].responsible.iter().filter_map(|step| step.fault.clone()).collect();
+                result.labeled[0].responsible.iter().filter_map(|step| step.fault.clone()).collect();
             assert_eq!(causes, ["crash-1#1", "crash-0#1"]);
             assert_eq!(
                 last_leader_loses(down, false).outcome(),
@@ -631,7 +631,7 @@ mod tests {
         }
 
         #[test]
-        fn a_permitted_loss_names_its_cause() {
+        fn an_explained_loss_names_its_cause() {
             for (modes, lost) in [
                 ([CrashMode::Power, CrashMode::Power], "power"),
                 ([CrashMode::Wipe, CrashMode::Wipe], "disk"),
@@ -639,8 +639,8 @@ mod tests {
             ] {
                 let result = losing(1, &[(1, modes[0]), (0, modes[1])]);
                 let reason = format!("2 copies were enough for acks=all, and 2 replicas lost their {lost}");
-                let permitted = &result.permitted[0];
-                assert_eq!(permitted.reason, reason);
+                let labeled = &result.labeled[0];
+                assert_eq!(labeled.reason, reason);
             }
         }
 
@@ -656,9 +656,9 @@ mod tests {
             trace.crash(0, CrashMode::Wipe).open(0, 1, &[]).register(0);
             trace.register_partition(|state| state.leader_epoch = 1).lead(0, 1, 0);
             let result = trace.verdict("leader-complete");
-            let permitted = &result.permitted[0];
-            assert_eq!(permitted.reason, "a reassignment left 1 copy, and 1 replica lost its disk");
-            let crate::Cause::CommittedSuffixLost(reason) = permitted.cause else { panic!("{permitted:?}") };
+            let labeled = &result.labeled[0];
+            assert_eq!(labeled.reason, "a reassignment left 1 copy, and 1 replica lost its disk");
+            let crate::Cause::CommittedSuffixLost(reason) = labeled.cause else { panic!("{labeled:?}") };
             assert_eq!(
                 reason.crashes(),
                 Some(crate::causes::committed_suffix_lost::CrashPattern::Reduced { failed: 1 })

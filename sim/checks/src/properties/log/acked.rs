@@ -325,7 +325,7 @@ mod tests {
             trace.write(1, &[2], batch(0, 2, 1, 2)).ack_as(Acks::Leader, 0, values(3..5));
             let result = trace.verdict(NAME);
             assert_eq!(result.outcome(), Outcome::Harm);
-            assert_eq!(result.permitted.iter().map(|loss| loss.records).sum::<u64>(), 2);
+            assert_eq!(result.labeled.iter().map(|loss| loss.records).sum::<u64>(), 2);
         }
 
         #[test]
@@ -400,7 +400,7 @@ mod tests {
             trace.write(0, &[], batch(0, 2, 0, 1)).ack_as(Acks::Leader, 0, values(1..3));
             trace.crash(0, CrashMode::Process).elect(Some(1), 1, &[1, 2]).lead(1, 1, 0);
             let result = trace.verdict(NAME);
-            assert_eq!((result.outcome(), result.permitted[0].records), (Outcome::Harm, 2));
+            assert_eq!((result.outcome(), result.labeled[0].records), (Outcome::Harm, 2));
             config.producers[0].acks = Acks::None;
             assert_eq!(TraceBuilder::started(config).outcome(NAME), Outcome::NotApplicable);
         }

@@ -140,7 +140,7 @@ impl Check for OrderKept {
 
 /// Checks that a tombstone that is the latest record of its key is retained for `delete.retention.ms` after a
 /// cleaner first processed it. An application that has read the key's value and reaches the tombstone later
-/// than that misses the deletion, which is a permitted loss. Source: D-8, CMP-2, KIP-534.
+/// than that misses the deletion, which is an explained loss. Source: D-8, CMP-2, KIP-534.
 #[derive(Debug, Default)]
 pub struct TombstonesSeen {
     /// The time at which a cleaner first processed each tombstone, by log and offset.

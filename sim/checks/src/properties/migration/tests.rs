@@ -286,7 +286,7 @@ fn the_driver_fails_only_after_a_lost_connection_and_otherwise_keeps_writing() {
 }
 
 #[test]
-fn a_breakdown_is_permitted_only_after_the_step_that_causes_it() {
+fn a_breakdown_is_explained_only_after_the_step_that_causes_it() {
     assert_outcomes(
         Run::hybrid,
         DRIVER,
@@ -375,12 +375,12 @@ fn a_restarted_leader_may_lack_committed_records_only_after_a_request_for_its_pr
 
 #[test]
 fn only_a_leader_in_zookeeper_mode_may_rewrite_its_epoch_after_a_restart() {
-    for (mode, is_permitted) in [(NodeMode::Migrating, true), (NodeMode::KRaft, false)] {
+    for (mode, is_explained) in [(NodeMode::Migrating, true), (NodeMode::KRaft, false)] {
         let mut run = Run::hybrid();
         run.trace.lead(0, 0, 0).write(0, &[1], batch(0, 2, 0, 1)).crash(0, CrashMode::Power);
         run.trace.world(0, WorldEvent::Configured { mode }).open(0, 1, &[]).lead(0, 0, 0);
         run.trace.write(0, &[], batch(0, 2, 0, 7));
-        assert_eq!(run.trace.outcome("log-matching") != Violated, is_permitted, "{mode:?}");
+        assert_eq!(run.trace.outcome("log-matching") != Violated, is_explained, "{mode:?}");
     }
 }
 

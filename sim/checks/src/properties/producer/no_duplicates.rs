@@ -493,7 +493,7 @@ mod tests {
     }
 
     #[test]
-    fn application_resend_is_a_permitted_duplicate() {
+    fn application_resend_is_an_explained_duplicate() {
         // Record 1 expires, and so does its resend, record 7. Record 8 is the last resend.
         for (held, wanted) in [(vec![1, 8], Outcome::Harm), (vec![2, 8], Outcome::Held)] {
             let mut trace = TraceBuilder::started(config().with_producer(|producer| producer.resends = true));
@@ -525,7 +525,7 @@ mod tests {
             values(1..3),
         );
         let result = trace.verdict(NAME);
-        let duplicated = &result.permitted[0];
+        let duplicated = &result.labeled[0];
         assert_eq!((result.outcome(), duplicated.anomaly), (Outcome::Harm, Harm::Duplicated));
         assert_eq!(
             (duplicated.records, duplicated.offsets, duplicated.reason.as_str()),

@@ -230,12 +230,11 @@ mod tests {
         trace.fail(ErrorCode::InvalidRecord.into(), values(7..9));
         let result = trace.verdict(NAME);
         assert_eq!((result.outcome(), result.examined), (Outcome::Harm, 8));
-        let listed: Vec<_> =
-            result.permitted.iter().map(|loss| (loss.records, loss.reason.as_str())).collect();
+        let listed: Vec<_> = result.labeled.iter().map(|loss| (loss.records, loss.reason.as_str())).collect();
         let late = "TimeoutException (delivery.timeout.ms=5000)";
         let keyless = "INVALID_RECORD (cleanup.policy=compact, no key)";
         assert_eq!(listed, [(4, late), (2, keyless)]);
-        assert!(result.permitted.iter().all(|loss| loss.anomaly == Harm::Failed));
+        assert!(result.labeled.iter().all(|loss| loss.anomaly == Harm::Failed));
     }
 
     #[test]
@@ -263,7 +262,7 @@ mod tests {
     fn a_timeout_below_min_insync_replicas_names_that_setting() {
         let mut trace = TraceBuilder::started(short_timeout_config());
         trace.elect(Some(0), 0, &[0]).send(values(3..5)).wait(5_000).fail(ClientError::Timeout, values(3..5));
-        let reason = trace.verdict(NAME).permitted[0].reason.clone();
+        let reason = trace.verdict(NAME).labeled[0].reason.clone();
         assert_eq!(
             reason,
             "ISR below min.insync.replicas=2 (1 in sync, NOT_ENOUGH_REPLICAS), then TimeoutException (delivery.timeout.ms=5000)"
@@ -287,7 +286,7 @@ mod tests {
                 .crash(1, plan::trace::CrashMode::Process)
                 .add_final_records(0, None, values(in_log));
             let result = trace.verdict(NAME);
-            let loss = result.permitted.first();
+            let loss = result.labeled.first();
             assert_eq!(loss.map(|loss| (loss.anomaly, loss.records)), lost.map(|lost| (Harm::Lost, lost)));
         }
     }
@@ -303,7 +302,7 @@ mod tests {
             PRODUCER,
             HistoryEvent::Refused { topic: "orders".into(), value, error, setting, bytes: None },
         );
-        assert_eq!(trace.verdict(NAME).permitted[0].partition_label(), "orders");
+        assert_eq!(trace.verdict(NAME).labeled[0].partition_label(), "orders");
     }
 
     #[test]

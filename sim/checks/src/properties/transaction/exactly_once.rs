@@ -450,7 +450,7 @@ mod tests {
         trace.poll_output(0, values(1..4)).poll_output(5, values(9..10));
         let result = trace.verdict(NAME);
         let (records, seen) = result.unknown_harm();
-        assert_eq!((records, result.permitted[0].offsets), (1, (5, 5)));
+        assert_eq!((records, result.labeled[0].offsets), (1, (5, 5)));
         assert!(seen[0].starts_with("offset 1 of orders"), "{result:?}");
     }
 

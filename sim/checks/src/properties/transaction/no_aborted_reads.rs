@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn read_uncommitted_consumer_is_permitted_to_receive_aborted_records() {
+    fn read_uncommitted_consumer_may_receive_aborted_records() {
         for (is_aborted, is_read, is_verifier, wanted) in [
             (true, true, false, vec![1]),
             (false, true, false, vec![]),
@@ -188,8 +188,8 @@ mod tests {
             let mut trace = TraceBuilder::started(config);
             trace.write(0, &[1, 2], batch(0, 2, 0, 1)).transaction(2, is_aborted).commit(0, 0, 0, 4);
             trace.poll(0, values(1..3 + u64::from(is_read)));
-            let permitted = trace.verdict(NAME).permitted;
-            let records: Vec<u64> = permitted.iter().map(|loss| loss.records).collect();
+            let labeled = trace.verdict(NAME).labeled;
+            let records: Vec<u64> = labeled.iter().map(|loss| loss.records).collect();
             assert_eq!(records, wanted, "{is_aborted} {is_read} {is_verifier}");
         }
     }

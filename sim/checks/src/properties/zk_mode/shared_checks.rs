@@ -70,7 +70,7 @@ fn only_the_assignment_changes_without_a_new_partition_epoch() {
 
 #[test]
 fn a_lossy_restart_is_unnoticed_only_if_it_ends_before_a_new_controller_reads_the_brokers() {
-    for (takeover, is_permitted) in [("after", true), ("before", false), ("never", false)] {
+    for (takeover, is_explained) in [("after", true), ("before", false), ("never", false)] {
         let trace = || {
             let mut trace = committed();
             trace.crash(2, CrashMode::Power).expire_session(2);
@@ -85,7 +85,7 @@ fn a_lossy_restart_is_unnoticed_only_if_it_ends_before_a_new_controller_reads_th
             trace
         };
         for check in ["unclean-exclusion", "candidates-complete"] {
-            assert_eq!(trace().outcome(check) != Violated, is_permitted, "{check}, takeover {takeover}");
+            assert_eq!(trace().outcome(check) != Violated, is_explained, "{check}, takeover {takeover}");
         }
     }
 }
@@ -154,10 +154,10 @@ fn committed_during_reassignment(epoch: i32, follower: u32) -> TraceBuilder {
 /// Found by the random plan zookeeper-2026123000663.
 #[test]
 fn only_a_released_replica_may_lack_committed_records_and_only_from_the_next_leader_epoch() {
-    for (epoch, follower, is_permitted) in [(1, 1, true), (0, 1, false), (1, 2, false)] {
+    for (epoch, follower, is_explained) in [(1, 1, true), (0, 1, false), (1, 2, false)] {
         for check in ["high-watermark-on-quorum", "candidates-complete"] {
             let outcome = committed_during_reassignment(epoch, follower).outcome(check);
-            assert_eq!(outcome != Violated, is_permitted, "{check}, epoch {epoch}, follower {follower}");
+            assert_eq!(outcome != Violated, is_explained, "{check}, epoch {epoch}, follower {follower}");
         }
     }
     let mut trace = committed_during_reassignment(1, 1);

@@ -215,7 +215,7 @@ impl Shrinker {
         Some(run(plan))
     }
 
-    /// Returns the symptom if this run reproduces it with a matching verdict. A permitted loss must not be
+    /// Returns the symptom if this run reproduces it with a matching verdict. An explained loss must not be
     /// masked by a violation or an inconclusive run.
     fn symptom_in(&self, outcome: &RunOutcome) -> Option<Symptom> {
         let verdicts = [self.best.symptom.verdict(), self.best.outcome.conclusion.verdict];

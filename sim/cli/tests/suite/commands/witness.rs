@@ -97,7 +97,7 @@ fn the_counterexample_of_r06_leads_from_the_fault_to_the_loss() {
 }
 
 #[test]
-fn a_permitted_loss_names_every_fault_behind_it() {
+fn an_explained_loss_names_every_fault_behind_it() {
     let (_, report) = run(&["run", "scenarios/recipes/P05-unclean-election.toml", "--seed", "1"]);
     let report: Report = json::read(&report).unwrap();
     let loss = report.anomalies.first().expect("something is lost");

@@ -1,5 +1,5 @@
 //! Tests that the checker can be trusted: an injected defect is caught by the check that its scenario names, the
-//! same run without the defect passes, permitted losses are counted exactly, and no scenario proves anything
+//! same run without the defect passes, explained losses are counted exactly, and no scenario proves anything
 //! without its faults.
 //!
 //! Scenarios are found by walking the directories, so a new known-bug scenario is covered automatically. The

@@ -104,7 +104,7 @@ fn shrinking_removes_irrelevant_parts() {
 }
 
 #[test]
-fn shrinking_a_permitted_loss_does_not_weaken_the_configuration() {
+fn shrinking_an_explained_loss_does_not_weaken_the_configuration() {
     let parsed = shipped("replaced-disk");
     let small = run(&parse(&shrunk(&parsed, &run(&parsed, 1), u64::MAX).file()), 1);
     assert_eq!((small.plan.topics[0].replication_factor, small.stats.faults.len()), (2, 3));

@@ -33,7 +33,7 @@ fn assert_none(count: usize, problem: impl Fn(usize, &RunSetup<'_>) -> Option<St
     assert!(problems.is_empty(), "\n{}", problems.join("\n"));
 }
 
-/// Returns the verdict, and the number of records of each permitted anomaly.
+/// Returns the verdict, and the number of records of each explained anomaly.
 fn results(plan: &Plan, stage: &RunSetup<'_>) -> (Verdict, BTreeMap<String, u64>) {
     let outcome = simulate(plan, stage, RunOptions::default());
     let mut records = BTreeMap::new();

@@ -29,7 +29,7 @@ pub enum Consequence {
 /// One recorded occurrence of a cause, such as an unclean election: the offsets, records or clients whose
 /// anomalies it can explain, and the trace events during which it applies.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Taint {
+pub struct Label {
     /// The documented behaviour of Kafka that occurred.
     pub cause: Cause,
     /// The indirect effect of the cause that its description should mention, if any.
@@ -50,10 +50,10 @@ pub struct Taint {
     pub extensions: Vec<(u64, i64)>,
 }
 
-impl Taint {
+impl Label {
     /// Creates an occurrence of `cause` that can explain anomalies in `scope` from trace event `opened` on.
-    pub fn new(cause: impl Into<Cause>, scope: Scope, opened: u64) -> Taint {
-        Taint {
+    pub fn new(cause: impl Into<Cause>, scope: Scope, opened: u64) -> Label {
+        Label {
             cause: cause.into(),
             consequence: None,
             scope,
@@ -68,31 +68,31 @@ impl Taint {
 
     /// Creates an occurrence of `cause` that can explain anomalies in `scope` from the event `responsible`
     /// on.
-    pub fn caused_by(cause: impl Into<Cause>, scope: Scope, responsible: ContributingEvent) -> Taint {
-        Taint::new(cause, scope, responsible.event).with_responsible([responsible])
+    pub fn caused_by(cause: impl Into<Cause>, scope: Scope, responsible: ContributingEvent) -> Label {
+        Label::new(cause, scope, responsible.event).with_responsible([responsible])
     }
 
     /// Adds faults or events that led to this occurrence of the cause.
-    pub fn with_responsible(mut self, responsible: impl IntoIterator<Item = ContributingEvent>) -> Taint {
+    pub fn with_responsible(mut self, responsible: impl IntoIterator<Item = ContributingEvent>) -> Label {
         self.responsible.extend(responsible);
         self
     }
 
     /// Returns a copy that applies the same cause to another scope, such as the offset commits in a lost
     /// batch.
-    pub fn derive(&self, scope: Scope) -> Taint {
-        Taint { scope, closed: None, closed_for: VecMap::new(), extensions: Vec::new(), ..self.clone() }
+    pub fn derive(&self, scope: Scope) -> Label {
+        Label { scope, closed: None, closed_for: VecMap::new(), extensions: Vec::new(), ..self.clone() }
     }
 
     /// Returns a copy that applies the same cause to another scope and mentions `consequence` in its
     /// description.
-    pub fn derive_as(&self, consequence: Consequence, scope: Scope) -> Taint {
-        Taint { consequence: Some(consequence), ..self.derive(scope) }
+    pub fn derive_as(&self, consequence: Consequence, scope: Scope) -> Label {
+        Label { consequence: Some(consequence), ..self.derive(scope) }
     }
 
     /// Makes this the label of [stalls](Anomaly::is_stall) in its scope.
-    pub fn stalling(self) -> Taint {
-        Taint { is_stall: true, ..self }
+    pub fn stalling(self) -> Label {
+        Label { is_stall: true, ..self }
     }
 
     /// Returns whether it takes its subject out of Kafka's guarantees, so that an invariant which depends on those is
@@ -107,11 +107,11 @@ impl Taint {
     }
 
     /// Limits the cause to one event, so that it explains one repetition of earlier work and no further one.
-    pub fn once_at(self, event: u64) -> Taint {
-        Taint { closed: Some(event), ..self }
+    pub fn once_at(self, event: u64) -> Label {
+        Label { closed: Some(event), ..self }
     }
 
-    fn extend(&mut self, next: &Taint) {
+    fn extend(&mut self, next: &Label) {
         let end = self.scope.range.end;
         let last = self.extensions.last().map_or(self.opened, |(event, _)| *event);
         if next.scope.range.end > end {
@@ -128,14 +128,14 @@ impl Taint {
         self.scope.range.start..later.map_or(self.scope.range.end, |(_, end)| *end)
     }
 
-    /// Returns whether the taint closes separately for each producer. The record identities of two producers
+    /// Returns whether the label closes separately for each producer. The record identities of two producers
     /// can be adjacent.
     fn is_per_producer(&self) -> bool {
         self.consequence == Some(Consequence::Transactions) || matches!(self.cause, Cause::WeakAck(_))
     }
 
-    /// Returns whether `next` only extends this taint's range.
-    fn is_extended_by(&self, next: &Taint) -> bool {
+    /// Returns whether `next` only extends this label's range.
+    fn is_extended_by(&self, next: &Label) -> bool {
         let own = &self.scope;
         let other = &next.scope;
         own.range.start <= other.range.start
@@ -146,21 +146,21 @@ impl Taint {
             && (own.epoch, self.consequence, &self.cause) == (other.epoch, next.consequence, &next.cause)
     }
 
-    /// Creates a taint that opens at this event, which is responsible for it and is described by `what`.
-    pub fn at_event(cause: impl Into<Cause>, scope: Scope, event: &TraceEvent, what: String) -> Taint {
-        Taint::caused_by(cause, scope, ContributingEvent::event(event, what))
+    /// Creates a label that opens at this event, which is responsible for it and is described by `what`.
+    pub fn at_event(cause: impl Into<Cause>, scope: Scope, event: &TraceEvent, what: String) -> Label {
+        Label::caused_by(cause, scope, ContributingEvent::event(event, what))
     }
 }
 
-/// The index of a recorded cause in [`Taints`].
+/// The index of a recorded cause in [`Labels`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TaintId(usize);
+pub struct LabelId(usize);
 
 /// A part of an anomaly that one recorded cause explains.
 #[derive(Debug)]
 pub struct ExplainedPart<'a> {
     /// The recorded cause that explains this part of the anomaly.
-    pub taint: &'a Taint,
+    pub label: &'a Label,
     /// The kind of harm under which a report lists this part, or `None` if it is only counted.
     pub harm: Option<Harm>,
     /// The explained offsets or record ids, in the unit of the anomaly's first scope.
@@ -178,33 +178,33 @@ pub struct Explanation<'a> {
 
 /// All recorded occurrences of causes in a run, indexed by the log, group or client that they affect.
 #[derive(Debug, Clone, Default)]
-pub struct Taints {
-    all: Vec<Taint>,
-    by_subject: VecMap<Subject, Vec<TaintId>>,
+pub struct Labels {
+    all: Vec<Label>,
+    by_subject: VecMap<Subject, Vec<LabelId>>,
     /// The recorded causes that apply to the current trace event only.
-    single_event: Vec<Taint>,
+    single_event: Vec<Label>,
 }
 
-impl Taints {
+impl Labels {
     /// Records an occurrence of a cause, or extends the last one of its subject. An empty scope explains
     /// nothing and is dropped.
-    pub fn add(&mut self, taint: Taint) -> Option<TaintId> {
-        if taint.scope.range.is_empty() {
+    pub fn add(&mut self, label: Label) -> Option<LabelId> {
+        if label.scope.range.is_empty() {
             return None;
         }
-        let ids = self.by_subject.entry(taint.scope.subject.clone()).or_default();
-        if let Some(&last) = ids.last().filter(|last| self.all[last.0].is_extended_by(&taint)) {
-            self.all[last.0].extend(&taint);
+        let ids = self.by_subject.entry(label.scope.subject.clone()).or_default();
+        if let Some(&last) = ids.last().filter(|last| self.all[last.0].is_extended_by(&label)) {
+            self.all[last.0].extend(&label);
             return Some(last);
         }
-        ids.push(TaintId(self.all.len()));
-        self.all.push(taint);
+        ids.push(LabelId(self.all.len()));
+        self.all.push(label);
         ids.last().copied()
     }
 
     /// Records a cause that only explains anomalies of the current event.
-    pub fn add_for_current_event(&mut self, taint: Taint) {
-        self.single_event.push(taint);
+    pub fn add_for_current_event(&mut self, label: Label) {
+        self.single_event.push(label);
     }
 
     /// Drops the causes that applied to the previous trace event only.
@@ -212,58 +212,58 @@ impl Taints {
         self.single_event.clear();
     }
 
-    pub fn get(&self, id: TaintId) -> &Taint {
+    pub fn get(&self, id: LabelId) -> &Label {
         &self.all[id.0]
     }
 
-    pub fn get_mut(&mut self, id: TaintId) -> &mut Taint {
+    pub fn get_mut(&mut self, id: LabelId) -> &mut Label {
         &mut self.all[id.0]
     }
 
     /// Returns the recorded causes that affect a subject, oldest first.
-    pub fn of<'a>(&'a self, subject: &Subject) -> impl DoubleEndedIterator<Item = &'a Taint> + use<'a> {
+    pub fn of<'a>(&'a self, subject: &Subject) -> impl DoubleEndedIterator<Item = &'a Label> + use<'a> {
         self.by_subject.get(subject).into_iter().flatten().map(|id| self.get(*id))
     }
 
     /// Returns the newest recorded cause that covers this offset, record id or event number of a subject.
-    pub fn at(&self, subject: &Subject, position: i64) -> Option<&Taint> {
-        self.of(subject).rev().find(|taint| taint.scope.range.contains(&position))
+    pub fn at(&self, subject: &Subject, position: i64) -> Option<&Label> {
+        self.of(subject).rev().find(|label| label.scope.range.contains(&position))
     }
 
     /// Returns all recorded causes, oldest first, except those that apply to a single trace event.
-    pub fn all(&self) -> &[Taint] {
+    pub fn all(&self) -> &[Label] {
         &self.all
     }
 
     /// Decides which parts of an anomaly, detected at event `now`, are explained.
     ///
-    /// A taint explains a part if its cause can produce the anomaly's kind, its scope covers that
+    /// A label explains a part if its cause can produce the anomaly's kind, its scope covers that
     /// part, it had opened when the anomaly happened, and it had not closed before the anomaly's earlier
-    /// observation. The oldest taint wins.
+    /// observation. The oldest label wins.
     pub fn explain(&self, anomaly: &Anomaly, now: u64) -> Explanation<'_> {
         let whole = anomaly.scopes.first().map_or(0..1, |first| first.range.clone());
         let happened = anomaly.occurred_at.unwrap_or(now);
         let since = anomaly.since.unwrap_or(happened);
         let mut candidates = Vec::new();
         for scope in &anomaly.scopes {
-            let single_event = self.single_event.iter().filter(|taint| taint.scope.subject == scope.subject);
+            let single_event = self.single_event.iter().filter(|label| label.scope.subject == scope.subject);
             let all = self.of(&scope.subject).chain(single_event);
-            for taint in all.filter(|taint| !taint.is_stall || anomaly.is_stall()) {
+            for label in all.filter(|label| !label.is_stall || anomaly.is_stall()) {
                 let closed = anomaly
                     .observer
-                    .and_then(|observer| taint.closed_for.get(&observer).copied())
-                    .or(taint.closed);
-                let is_open = taint.opened <= happened && closed.is_none_or(|closed| since <= closed);
-                let Some(range) = covered(taint, happened, scope, &anomaly.scopes[0]) else { continue };
+                    .and_then(|observer| label.closed_for.get(&observer).copied())
+                    .or(label.closed);
+                let is_open = label.opened <= happened && closed.is_none_or(|closed| since <= closed);
+                let Some(range) = covered(label, happened, scope, &anomaly.scopes[0]) else { continue };
                 if !is_open {
                     continue;
                 }
-                let of_stall = NO_PROGRESS.iter().find(|(kind, _)| taint.is_stall && *kind == anomaly.kind);
-                let entry = taint.cause.entry(anomaly.kind).or(of_stall);
-                candidates.extend(entry.map(|(_, harm)| ExplainedPart { taint, harm: *harm, range }));
+                let of_stall = NO_PROGRESS.iter().find(|(kind, _)| label.is_stall && *kind == anomaly.kind);
+                let entry = label.cause.entry(anomaly.kind).or(of_stall);
+                candidates.extend(entry.map(|(_, harm)| ExplainedPart { label, harm: *harm, range }));
             }
         }
-        sort_by_key(&mut candidates, |candidate| candidate.taint.opened);
+        sort_by_key(&mut candidates, |candidate| candidate.label.opened);
         let mut explanation = Explanation { parts: Vec::new(), unexplained: vec![whole] };
         for candidate in candidates {
             explanation.subtract(&candidate);
@@ -272,11 +272,11 @@ impl Taints {
     }
 }
 
-/// Returns the part of an anomaly's first scope that a taint covered at an event, through one of its scopes. A
+/// Returns the part of an anomaly's first scope that a label covered at an event, through one of its scopes. A
 /// scope with another unit or range than the first counts only if it is covered entirely.
-fn covered(taint: &Taint, event: u64, scope: &Scope, first: &Scope) -> Option<Range<i64>> {
-    let is_newer = scope.epoch.zip(taint.scope.epoch).is_some_and(|(epoch, newest)| epoch > newest);
-    let own = taint.range_at(event);
+fn covered(label: &Label, event: u64, scope: &Scope, first: &Scope) -> Option<Range<i64>> {
+    let is_newer = scope.epoch.zip(label.scope.epoch).is_some_and(|(epoch, newest)| epoch > newest);
+    let own = label.range_at(event);
     let common = scope.range.start.max(own.start)..scope.range.end.min(own.end);
     if is_newer || common.is_empty() {
         return None;
@@ -293,7 +293,7 @@ fn covered(taint: &Taint, event: u64, scope: &Scope, first: &Scope) -> Option<Ra
 }
 
 impl<'a> Explanation<'a> {
-    /// Moves what a taint covers from the unexplained parts to the explained ones.
+    /// Moves what a label covers from the unexplained parts to the explained ones.
     fn subtract(&mut self, by: &ExplainedPart<'a>) {
         for part in std::mem::take(&mut self.unexplained) {
             let range = part.start.max(by.range.start)..part.end.min(by.range.end);
@@ -309,7 +309,7 @@ impl<'a> Explanation<'a> {
     }
 }
 
-impl Taint {
+impl Label {
     /// Returns the description of the cause, including any indirect effect.
     pub fn text(&self) -> String {
         let effect = match self.consequence {
