@@ -189,6 +189,14 @@ impl Node {
         earliest(own, earliest(broker, self.deleted_files.next_deadline()))
     }
 
+    /// Notes that a simulation holds the records of steady load back until this time, so that the page cache is
+    /// written back as if they arrived.
+    pub fn assume_load_until(&mut self, until: Instant) {
+        if let Some(broker) = &mut self.broker {
+            broker.replica.assume_load_until(until);
+        }
+    }
+
     /// Lists the timers that only run in steady state. See [`IdleTimers`].
     pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
         idle.prevent_if(self.is_booting);

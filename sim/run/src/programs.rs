@@ -1,5 +1,6 @@
 //! Kafka nodes as programs.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use broker::collections::VecMap;
@@ -9,7 +10,7 @@ use broker::io::{Address, Disk, Input, Listener};
 use broker::metadata::KRAFT_VERSION;
 use broker::time::{Duration, Instant};
 use broker::{IdleTimers, Node};
-use engine::world::{Boot, Machine, Outputs, Program, StartError, Timing};
+use engine::world::{Boot, Leaders, Machine, Outputs, Program, StartError, Timing};
 use plan::{HostId, HostKind, NodeMode, Plan};
 
 use super::RunError;
@@ -69,6 +70,11 @@ impl Machine for NodeMachine {
 
     fn idle_timers(&mut self, idle: &mut IdleTimers) {
         self.0.idle_timers(idle);
+    }
+
+    fn hold_records(&mut self, period: Range<Instant>, _leaders: &Leaders) -> bool {
+        self.0.assume_load_until(period.end);
+        false
     }
 }
 

@@ -82,6 +82,11 @@ impl ReplicaManager {
         earliest(tasks, earliest(self.partitions.remote.calls.due, self.lookups.next_deadline()))
     }
 
+    /// Notes that a simulation holds the records of steady load back until this time.
+    pub fn assume_load_until(&mut self, until: Instant) {
+        self.writeback.assume_load_until(until);
+    }
+
     /// Lists the fetches that wait in vain, and the periodic tasks that have nothing to do.
     pub fn idle_timers(&mut self, idle: &mut IdleTimers) {
         let partitions = &self.partitions;
@@ -129,7 +134,7 @@ impl ReplicaManager {
                     );
                 }
                 Timer::Writeback => {
-                    self.writeback.run(&mut self.partitions, scope.disk);
+                    self.writeback.run(scope.now, &mut self.partitions, scope.disk);
                     self.repeat(timer, WRITEBACK_INTERVAL, scope.now);
                 }
                 Timer::RecoveryPointCheckpoint => {

@@ -38,7 +38,7 @@ pub trait Machine: Send {
     }
 
     /// Makes a producer send the records of this period together at its end, with their own timestamps. It replaces the
-    /// last period, whose records are sent at once. Returns whether the machine holds records now.
+    /// last period, whose records are sent at once. A broker only takes note of it. Returns whether the machine holds records now.
     fn hold_records(&mut self, _period: Range<Instant>, _leaders: &Leaders) -> bool {
         false
     }

@@ -1,5 +1,6 @@
 //! Tests long runs: skipping steady state, batching steady load, and the budgets for events and memory.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use broker::trace::Observation;
@@ -147,6 +148,31 @@ fn batched(text: &str) -> (Vec<Range<u64>>, i64) {
         }
     }
     (periods, largest)
+}
+
+#[test]
+fn the_writeback_of_the_page_cache_keeps_its_phase_while_records_are_batched() {
+    let text = loaded("crash = { target = 'brokers', mode = 'power' }");
+    let plan = Plan::build(&LANGUAGE.parse("a.toml", &text).unwrap(), Seed(1)).unwrap();
+    let last_flushes = |plan: &Plan| {
+        let options = RunOptions { trace_until: Some(u64::MAX), ..RunOptions::default() };
+        let outcome = simulate(plan, &RunSetup::kafka(), options);
+        assert_eq!(outcome.stats.batched.is_zero(), plan.simulates_steady_state);
+        let mut flushes = BTreeMap::new();
+        for event in outcome.trace.unwrap() {
+            let second = event.at.0 / 1_000_000;
+            if let EventData::Node(Observation::Flushed { log, .. }) = event.data
+                && !log.is_metadata()
+                && second < 180
+            {
+                flushes.insert((event.host, log.partition), second);
+            }
+        }
+        flushes
+    };
+    let detailed = last_flushes(&Plan { simulates_steady_state: true, ..plan.clone() });
+    assert_eq!(detailed.len(), 9, "three partitions with three replicas");
+    assert_eq!(last_flushes(&plan), detailed);
 }
 
 #[test]
