@@ -24,6 +24,9 @@ const UNCHANGED_RERUNS: usize = 30;
 /// a coarser step can return to the same few phases.
 const SHORTENINGS_MS: Range<u64> = 1..60;
 
+/// The number of reruns without skipping that have another seed from the start.
+const OTHER_SEEDS: usize = 10;
+
 /// The results of one plan with and without skipping.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Comparison {
@@ -45,14 +48,14 @@ pub struct Comparison {
 pub fn compare(plan: &Plan) -> Comparison {
     let with = run(plan, None);
     let without = run(&Plan { simulates_steady_state: true, ..plan.clone() }, None);
-    let own = results(&with);
+    let actual = results(&with);
     let expected = results(&without);
     Comparison {
         verdict: with.conclusion.verdict,
         time_us: [with.at.0, with.skipped_us, with.stats.batched.as_micros() as u64],
         results: expected.len(),
-        needed_reruns: own != expected,
-        differences: differences(&own, &without),
+        needed_reruns: actual != expected,
+        differences: differences(&actual, &without),
         quantities: QUANTITIES
             .iter()
             .map(|(_, of)| [&with, &without].map(|run| of(&run.check_results)))
@@ -60,25 +63,29 @@ pub fn compare(plan: &Plan) -> Comparison {
     }
 }
 
-/// Describes where `own`, the results with skipping, differ from the run `without` it and from all its reruns.
+/// Describes where the results with skipping differ from the run `without` it and from all its reruns.
 ///
-/// The reruns have the same seed until the clients start, so that the same brokers are leaders and coordinators. They
-/// draw other latencies, and most give the heartbeats another phase, as skipping does.
-fn differences(own: &BTreeSet<String>, without: &RunOutcome) -> Vec<String> {
-    let mut open = own ^ &results(without);
+/// Most reruns have the same seed until the clients start, so that the same brokers are leaders and coordinators. They
+/// draw other latencies, and most give the heartbeats another phase, as skipping does. The last ones have other seeds,
+/// because batching also changes the clients' own choices, such as the sticky partition.
+fn differences(with: &BTreeSet<String>, without: &RunOutcome) -> Vec<String> {
     let clients_start =
         without.trace.iter().flatten().find(|event| matches!(event.data, EventData::Client(_)));
     let after = clients_start.map_or(0, |event| event.event);
-    for (n, ms) in SHORTENINGS_MS.chain([0; UNCHANGED_RERUNS]).enumerate() {
-        if open.is_empty() {
-            break;
-        }
-        let plan = with_shorter_heartbeats(&without.plan, ms);
-        let seed = Seed(plan.seed.derive(&format!("skipping/{n}")));
-        let other = results(&run(&plan, Some(BranchPoint { after, seed })));
-        open.retain(|result| other.contains(result) != own.contains(result));
+    let seed = |n: usize| Seed(without.plan.seed.derive(&format!("skipping/{n}")));
+    let branched = SHORTENINGS_MS.chain([0; UNCHANGED_RERUNS]).enumerate().map(|(n, ms)| {
+        run(&with_shorter_heartbeats(&without.plan, ms), Some(BranchPoint { after, seed: seed(n) }))
+    });
+    let reseeded = (0..OTHER_SEEDS).map(|n| run(&Plan { seed: seed(n), ..without.plan.clone() }, None));
+    let mut reruns = branched.chain(reseeded);
+    let mut open = with ^ &results(without);
+    while !open.is_empty()
+        && let Some(rerun) = reruns.next()
+    {
+        let other = results(&rerun);
+        open.retain(|result| other.contains(result) != with.contains(result));
     }
-    let side = |result| if own.contains(result) { "with" } else { "without" };
+    let side = |result| if with.contains(result) { "with" } else { "without" };
     open.iter().map(|result| format!("only {} skipping: {result}", side(result))).collect()
 }
 
