@@ -136,9 +136,9 @@ fn source_digest(sources: &[PathBuf]) -> io::Result<String> {
 
 /// Adds the manifest and the sources of the package in `directory`, if there is one, and of the packages in it.
 fn add_packages(directory: &Path, sources: &mut Vec<PathBuf>) -> io::Result<()> {
-    let own = ["Cargo.toml", "src"].map(|name| directory.join(name));
-    if own.iter().all(|path| path.exists()) {
-        sources.extend(own);
+    let package_paths = ["Cargo.toml", "src"].map(|name| directory.join(name));
+    if package_paths.iter().all(|path| path.exists()) {
+        sources.extend(package_paths);
     }
     for entry in entries(directory)? {
         if entry.join("Cargo.toml").exists() {

@@ -100,8 +100,8 @@ impl Executor {
     /// only task, and the process holds all copies of its waker.
     pub fn may_have_timers(&self, process: &Process) -> bool {
         let is_main = |waker: &&Waker| waker.data() == Arc::as_ptr(&self.woken).cast();
-        let known = process.state().waiters().iter().filter(is_main).count();
-        Arc::strong_count(&self.woken) > 1 + known || self.runtime.metrics().num_alive_tasks() > 0
+        let waiters_before = process.state().waiters().iter().filter(is_main).count();
+        Arc::strong_count(&self.woken) > 1 + waiters_before || self.runtime.metrics().num_alive_tasks() > 0
     }
 }
 

@@ -192,8 +192,8 @@ impl State {
         }
         if is_closed {
             self.clients.remove(&index);
-            let own = self.connections.extract_if(.., |_, (client, _)| *client == index);
-            self.outputs.effects.list.extend(own.map(|(connection, _)| Effect::Close { connection }));
+            let closed = self.connections.extract_if(.., |_, (client, _)| *client == index);
+            self.outputs.effects.list.extend(closed.map(|(connection, _)| Effect::Close { connection }));
         }
         result
     }
@@ -206,15 +206,16 @@ impl State {
         else {
             return;
         };
-        let own = (index, *connection);
-        let known = self.connections.iter().find(|(_, connection)| **connection == own).map(|(id, _)| *id);
-        *connection = known.unwrap_or(ConnectionId::outgoing(self.next_connection));
+        let client_end = (index, *connection);
+        let host_id =
+            self.connections.iter().find(|(_, connection)| **connection == client_end).map(|(id, _)| *id);
+        *connection = host_id.unwrap_or(ConnectionId::outgoing(self.next_connection));
         match effect {
             Effect::Connect { connection, .. } => {
                 self.next_connection += 1;
-                self.connections.insert(connection, own);
+                self.connections.insert(connection, client_end);
             }
-            _ if known.is_none() => return,
+            _ if host_id.is_none() => return,
             Effect::Close { connection } => _ = self.connections.remove(&connection),
             _ => {}
         }
@@ -240,13 +241,13 @@ impl State {
             Input::ConnectionOpened { connection }
             | Input::ConnectionClosed { connection }
             | Input::FrameReceived { connection, .. } => {
-                let known = if is_closed {
+                let client_end = if is_closed {
                     self.connections.remove(connection)
                 } else {
                     self.connections.get(connection).copied()
                 };
-                let Some((index, own)) = known else { return };
-                *connection = own;
+                let Some((index, client_connection)) = client_end else { return };
+                *connection = client_connection;
                 vec![index]
             }
             Input::TimerDue => {

@@ -107,7 +107,7 @@ fn language(has_external_clients: bool) -> Language {
 fn kafka_release(release: Release) -> KafkaRelease {
     let mut later_configs = Vec::new();
     for section in [Section::Broker, Section::Topic] {
-        let names = ConfigDef::all(section.name()).map(|known| known.name);
+        let names = ConfigDef::all(section.name()).map(|definition| definition.name);
         later_configs.extend(
             names.filter(|name| release.predates_config(section.name(), name)).map(|name| (section, name)),
         );
@@ -124,12 +124,12 @@ fn kafka_release(release: Release) -> KafkaRelease {
 /// Returns the broker configs that each kind of cluster lacks, with the reason.
 fn missing_configs() -> Vec<(Coordination, &'static str, &'static str)> {
     let modelled = BrokerConfig::ROWS.iter().map(|row| row.name);
-    let names = modelled.chain(ConfigDef::all("broker").map(|known| known.name));
+    let names = modelled.chain(ConfigDef::all("broker").map(|definition| definition.name));
     let kinds = [
         (Coordination::Kraft, release::Coordination::KRaft),
         (Coordination::Zookeeper, release::Coordination::ZooKeeper),
     ];
-    let of = |name| kinds.map(|(kind, own)| Some((kind, name, own.lacks_config(name)?)));
+    let of = |name| kinds.map(|(kind, release)| Some((kind, name, release.lacks_config(name)?)));
     names.flat_map(of).flatten().collect()
 }
 
@@ -223,14 +223,16 @@ fn topics_of(stream: &Stream, existing: &Partitions) -> Result<Partitions, Vec<D
 /// cluster's config files can be used unchanged.
 fn documented() -> impl Iterator<Item = (Section, ConfigSpec)> {
     Section::ALL.into_iter().flat_map(|section| {
-        ConfigDef::all(section.name()).map(move |known| as_documented(known, section, Effect::NoEffect))
+        ConfigDef::all(section.name())
+            .map(move |definition| as_documented(definition, section, Effect::NoEffect))
     })
 }
 
 /// Returns the group configs of share groups.
 fn share_group_configs() -> impl Iterator<Item = (Section, ConfigSpec)> {
-    let own = ConfigDef::all("group").filter(|known| ShareGroup::is_group_config(known.name));
-    own.map(|known| as_documented(known, Section::ShareGroup, Effect::Modelled))
+    let share_configs =
+        ConfigDef::all("group").filter(|definition| ShareGroup::is_group_config(definition.name));
+    share_configs.map(|definition| as_documented(definition, Section::ShareGroup, Effect::Modelled))
 }
 
 /// Returns the configs of MirrorMaker's clients under their prefixes, and common configs that have no effect.
@@ -249,11 +251,12 @@ fn mirror_configs() -> impl Iterator<Item = (Section, ConfigSpec)> {
     overrides.chain(ignored).map(|(row, effect)| (Section::Mirror, config(&row, Section::Mirror, effect)))
 }
 
-fn as_documented(known: &ConfigDef, section: Section, effect: Effect) -> (Section, ConfigSpec) {
-    let name = known.name;
-    let default = known.default;
+fn as_documented(definition: &ConfigDef, section: Section, effect: Effect) -> (Section, ConfigSpec) {
+    let name = definition.name;
+    let default = definition.default;
     let about = "As Kafka documents it.";
-    let row = ConfigRow { name, default, about, unit: "none", kind: known.kind(), is_for_controllers: false };
+    let row =
+        ConfigRow { name, default, about, unit: "none", kind: definition.kind(), is_for_controllers: false };
     (section, config(&row, section, effect))
 }
 
@@ -302,12 +305,12 @@ mod tests {
                         "{config:?}"
                     );
                 }
-                let Some(known) = documented.find(section, config.name) else { continue };
+                let Some(definition) = documented.find(section, config.name) else { continue };
                 // Assignors are given without their package.
                 if !matches!(config.effect, Effect::NoEffect | Effect::Security)
                     && config.name != "partition.assignment.strategy"
                 {
-                    assert_eq!(config.default, known.default, "{section:?} {}", config.name);
+                    assert_eq!(config.default, definition.default, "{section:?} {}", config.name);
                     seen += 1;
                 }
             }
@@ -365,7 +368,7 @@ mod tests {
         let library = scenarios::model::ClientLibrary::Librdkafka;
         let none = Default::default();
         let mut different = std::collections::BTreeSet::new();
-        for (section, own) in [
+        for (section, defaults) in [
             (Section::Producer, library.producer_config(&none)),
             (Section::Consumer, library.member_config(&none)),
         ] {
@@ -377,7 +380,7 @@ mod tests {
                     continue;
                 };
                 let measured = spec.kind.canonical(&java_value(property.name, default).unwrap()).unwrap();
-                if own.get(spec.name).map_or(spec.default, String::as_str) != measured {
+                if defaults.get(spec.name).map_or(spec.default, String::as_str) != measured {
                     different.insert(property.name);
                 }
             }
@@ -411,7 +414,7 @@ mod tests {
 
     #[test]
     fn apis_have_the_names_and_keys_of_the_protocol() {
-        let key = |name| LANGUAGE.apis.iter().find(|(known, _)| known == name).map(|(_, key)| *key);
+        let key = |name| LANGUAGE.apis.iter().find(|(api_name, _)| api_name == name).map(|(_, key)| *key);
         assert_eq!((key("Produce"), key("AlterPartition"), key("alterpartition")), (Some(0), Some(56), None));
     }
 }

@@ -424,9 +424,10 @@ fn a_scenario_that_is_written_out_means_the_same() {
         plan
     };
     for file in scenarios::shipped::files(&shipped).unwrap() {
-        let own = LANGUAGE.load(&file.path).unwrap_or_else(|error| panic!("{error}"));
-        let variants = own.scenario.variants.iter().map(|variant| own.apply_variant(&variant.name).unwrap());
-        for parsed in std::iter::once(own.clone()).chain(variants) {
+        let base = LANGUAGE.load(&file.path).unwrap_or_else(|error| panic!("{error}"));
+        let variants =
+            base.scenario.variants.iter().map(|variant| base.apply_variant(&variant.name).unwrap());
+        for parsed in std::iter::once(base.clone()).chain(variants) {
             let text = parsed.to_toml(|key| key != "variant");
             let again = LANGUAGE.parse("again.toml", &text);
             let again = again.unwrap_or_else(|report| panic!("{}: {report}\n{text}", file.name));

@@ -43,8 +43,8 @@ fn wait_of(loss: &ExplainedAnomaly, measured: &Measurements, model: &Model) -> O
         }
         Stalled::Client if loss.anomaly == Anomaly::Unread => {
             let consumers = model.config().plan.consumers.iter();
-            let mut own = consumers.filter(|consumer| *consumer.topic == *loss.partition.topic);
-            if own.any(|consumer| !consumer.is_verifier && model.is_retired(consumer.host)) {
+            let mut readers = consumers.filter(|consumer| *consumer.topic == *loss.partition.topic);
+            if readers.any(|consumer| !consumer.is_verifier && model.is_retired(consumer.host)) {
                 return Some((WaitReason::NotRunning, WaitReason::NotRunning.label().to_owned()));
             }
             let reads = measured.availability.get(&partition)?;
@@ -52,8 +52,11 @@ fn wait_of(loss: &ExplainedAnomaly, measured: &Measurements, model: &Model) -> O
         }
         Stalled::Client => {
             let topic = format!("{}/", loss.partition.topic);
-            let own = measured.availability.iter().filter(|(partition, _)| partition.starts_with(&topic));
-            let window = own.flat_map(|(_, own)| &own.windows).max_by_key(|window| window.to_us)?;
+            let of_topic =
+                measured.availability.iter().filter(|(partition, _)| partition.starts_with(&topic));
+            let window = of_topic
+                .flat_map(|(_, availability)| &availability.windows)
+                .max_by_key(|window| window.to_us)?;
             Some((window.cause?, window.reason.clone()))
         }
     }

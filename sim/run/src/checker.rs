@@ -149,8 +149,8 @@ pub(super) fn checker_config(plan: &Plan) -> CheckerConfig {
 /// internal topics are.
 fn has_compaction(plan: &Plan) -> bool {
     let broker = plan.first_broker_config();
-    let compacts = |own: &ConfigMap| {
-        TopicConfig::resolve(broker, own).is_ok_and(|config| config.cleanup_policy.compacts)
+    let compacts = |overrides: &ConfigMap| {
+        TopicConfig::resolve(broker, overrides).is_ok_and(|config| config.cleanup_policy.compacts)
     };
     let is_altered = |action: &FaultAction| matches!(action, FaultAction::Operate { operation: Operation::Alter { config, .. }, .. } if compacts(config));
     plan.has_group_members()
@@ -229,7 +229,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
             .topics
             .iter()
             .cloned()
-            .partition(|topic| originals.clone().any(|(_, own)| own.contains(topic)));
+            .partition(|topic| originals.clone().any(|(_, topics)| topics.contains(topic)));
     }
     for (id, group) in groups.iter_mut() {
         group.blocking_setting = group_misconfiguration(plan, id);

@@ -77,7 +77,7 @@ impl DeliveryLatency {
         for (host, name) in members.chain(consumers) {
             let first = readers.entry(name).or_default();
             for (value, us) in self.received.get(&host).into_iter().flatten() {
-                first.entry(*value).and_modify(|known| *known = *us.min(known)).or_insert(*us);
+                first.entry(*value).and_modify(|earliest| *earliest = *us.min(earliest)).or_insert(*us);
             }
         }
         let of =

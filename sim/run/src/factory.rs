@@ -329,8 +329,8 @@ fn stream_load(
     };
     let threads = plan.members.iter().filter(|other| plan.process_of(other.host) == member.host);
 
-    let thread = |own: &PlannedMember| {
-        Some(ThreadSpec { host: own.host, member: group_member(plan, own), number: own.number()? })
+    let thread = |member: &PlannedMember| {
+        Some(ThreadSpec { host: member.host, member: group_member(plan, member), number: member.number()? })
     };
     Ok(StreamLoad {
         application: Arc::new(application),

@@ -100,11 +100,12 @@ pub(super) fn of_own_clients(plan: &Plan, logs: &FinalLogs) -> FinalLogs {
             .map(|topic| &topic.name)
             .chain(plan.producers.iter().map(|producer| &producer.topic))
     };
-    let own = logs.iter().filter(|(partition, _)| topics().any(|topic| **topic == *partition.topic));
-    own.map(|(partition, log)| {
-        (partition.clone(), log.iter().filter(|record| is_simulated(plan, record.value)).collect())
-    })
-    .collect()
+    let of_topics = logs.iter().filter(|(partition, _)| topics().any(|topic| **topic == *partition.topic));
+    of_topics
+        .map(|(partition, log)| {
+            (partition.clone(), log.iter().filter(|record| is_simulated(plan, record.value)).collect())
+        })
+        .collect()
 }
 
 /// Returns whether one of the plan's own clients may have written a record with this id.

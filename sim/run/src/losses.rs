@@ -24,9 +24,10 @@ pub(super) fn listed(findings: &[Finding]) -> Vec<(&'static str, &ExplainedAnoma
     let mut losses: Vec<(&'static str, &ExplainedAnomaly)> = Vec::new();
     for (check, loss) in all.iter().filter(|(check, loss)| *check != "leader-complete" || !is_missed(loss)) {
         // Several checks may report the loss of the same records.
-        let is_known = |(_, known): &(&'static str, &ExplainedAnomaly)| {
-            is_alike(known, loss)
-                && (known.offsets, known.effect, &known.reason) == (loss.offsets, loss.effect, &loss.reason)
+        let is_known = |(_, reported): &(&'static str, &ExplainedAnomaly)| {
+            is_alike(reported, loss)
+                && (reported.offsets, reported.effect, &reported.reason)
+                    == (loss.offsets, loss.effect, &loss.reason)
         };
         if !losses.iter().any(is_known) {
             losses.push((check, loss));

@@ -168,8 +168,9 @@ fn memory_budget() -> Option<u64> {
     let machine = bytes_in(&read("/proc/meminfo")?, "MemTotal")?;
     // A limit may be set on the process's control group or on any above it, as Slurm and Kubernetes do.
     let groups = read("/proc/self/cgroup").unwrap_or_default();
-    let own = std::path::Path::new(groups.lines().find_map(|line| line.strip_prefix("0::")).unwrap_or("/"));
-    let files = own.ancestors().map(|group| format!("/sys/fs/cgroup{}/memory.max", group.display()));
+    let cgroup =
+        std::path::Path::new(groups.lines().find_map(|line| line.strip_prefix("0::")).unwrap_or("/"));
+    let files = cgroup.ancestors().map(|group| format!("/sys/fs/cgroup{}/memory.max", group.display()));
     let files = files.chain(["/sys/fs/cgroup/memory/memory.limit_in_bytes".to_owned()]);
     Some(files.filter_map(|file| number(read(&file)?)).fold(machine, u64::min) / 100 * BUDGET_PERCENT)
 }

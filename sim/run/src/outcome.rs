@@ -83,9 +83,9 @@ impl RunOutcome {
         let has_finding = |other: &&RunOutcome| {
             let mut findings =
                 other.check_results.findings.iter().filter(|finding| finding.check == query.check);
-            findings.any(|own| {
-                own.violations.iter().any(|violation| violation.event == query.event)
-                    || own.labeled.iter().any(|loss| loss.event == query.event)
+            findings.any(|finding| {
+                finding.violations.iter().any(|violation| violation.event == query.event)
+                    || finding.labeled.iter().any(|loss| loss.event == query.event)
             })
         };
         self.other_clusters.iter().find(has_finding).unwrap_or(self)

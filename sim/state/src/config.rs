@@ -130,7 +130,7 @@ pub struct ProducerSpec {
 impl ProducerSpec {
     /// Returns whether the application replays the transactions that it has not stored in a checkpoint.
     pub fn has_checkpoints(&self) -> bool {
-        self.transactions.is_some_and(|own| own.commit_delay_us.is_some())
+        self.transactions.is_some_and(|transactions| transactions.commit_delay_us.is_some())
     }
 
     /// Returns whether the sequence number of a failed request goes to the producer's next request.

@@ -79,7 +79,7 @@ impl FinalLog {
     /// Returns whether the log has another record at the offset of one of these, which begin at `base`.
     pub fn has_other_than(&self, base: Offset, ids: &Range<i64>) -> bool {
         self.runs(base..base + (ids.end - ids.start))
-            .any(|(offset, own)| own.start != ids.start + (offset - base))
+            .any(|(offset, run)| run.start != ids.start + (offset - base))
     }
 
     /// Returns the value of the record at an offset.

@@ -92,9 +92,9 @@ impl PullTracker {
             (EventData::Node(Observation::HighWatermark { log, to, leader: Some(_), .. }), _)
                 if is_input(&log.partition) =>
             {
-                let known = self.high_watermarks.entry(log.partition.clone()).or_default();
-                if known.last().is_none_or(|(last, _)| last < to) {
-                    known.push((*to, event.at));
+                let highest = self.high_watermarks.entry(log.partition.clone()).or_default();
+                if highest.last().is_none_or(|(last, _)| last < to) {
+                    highest.push((*to, event.at));
                 }
             }
             (EventData::World(WorldEvent::Stopped { kind }), Some((_, spec))) if *kind != StopKind::End => {
@@ -221,7 +221,7 @@ impl PullTracker {
             commit.changelog_ends.get(&served.changelog).is_none_or(|end| *end <= served.offset)
         };
         let applied = commits[..commits.partition_point(is_applied)].last().map(|commit| &commit.inputs);
-        let own = if served.role == StoreRole::Active {
+        let active_positions = if served.role == StoreRole::Active {
             self.threads.get(&host).map(|thread| &thread.positions)
         } else {
             None
@@ -231,7 +231,8 @@ impl PullTracker {
                 TopicPartition::new(spec.topology.topics[*topic].name.clone(), served.task.1 as i32);
             let buffered =
                 served.buffered.iter().find(|(other, _)| *other == partition).map(|(_, offset)| offset);
-            let next = buffered.or_else(|| own?.get(&partition)).or_else(|| applied?.get(&partition));
+            let next =
+                buffered.or_else(|| active_positions?.get(&partition)).or_else(|| applied?.get(&partition));
             let next = next.copied().unwrap_or(0);
             (partition, next)
         });
@@ -242,9 +243,9 @@ impl PullTracker {
     fn staleness(&self, response: &Response, is_read_committed: bool, model: &Model) -> Duration {
         let committed = response.inputs.iter().filter_map(|(partition, next)| {
             let log = model.log(model.log_of(partition)?);
-            let known = self.high_watermarks.get(partition)?;
+            let high_watermark = self.high_watermarks.get(partition)?;
             let first = log.first_readable(log.start.max(*next), log.committed.end(), is_read_committed)?;
-            known.get(known.partition_point(|(end, _)| *end <= first)).map(|(_, at)| *at)
+            high_watermark.get(high_watermark.partition_point(|(end, _)| *end <= first)).map(|(_, at)| *at)
         });
         committed.min().map_or(Duration::ZERO, |at| response.at.saturating_since(at))
     }
@@ -288,8 +289,8 @@ impl PullTracker {
 }
 
 fn raise(offsets: &mut Offsets, partition: &TopicPartition, to: Offset) {
-    let known = offsets.entry(partition.clone()).or_default();
-    *known = to.max(*known);
+    let offset = offsets.entry(partition.clone()).or_default();
+    *offset = to.max(*offset);
 }
 
 /// Returns the periods in which every attempt of one query failed. `series` is in the order of sending. A period ends

@@ -157,13 +157,13 @@ impl<T: Clone> RangeMap<T> {
         let mut next = range.start;
         for (&start, (end, value)) in self.ranges.range(first..).take_while(|(start, _)| **start < range.end)
         {
-            let own = start.max(next)..range.end.min(*end);
-            if next < own.start {
-                parts.push((next..own.start, None));
+            let overlap = start.max(next)..range.end.min(*end);
+            if next < overlap.start {
+                parts.push((next..overlap.start, None));
             }
-            next = next.max(own.end);
-            if !own.is_empty() {
-                parts.push((own, Some(value.clone())));
+            next = next.max(overlap.end);
+            if !overlap.is_empty() {
+                parts.push((overlap, Some(value.clone())));
             }
         }
         if next < range.end {

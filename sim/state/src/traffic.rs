@@ -44,7 +44,9 @@ impl Traffic {
         match target {
             Target::Client(_) | Target::Members(_) | Target::Clients => Some(Traffic::Clients),
             Target::Random { of, .. } | Target::Minus(of, _) | Target::Intersection(of, _) => Traffic::at(of),
-            Target::Union(left, right) => Traffic::at(left).filter(|own| Traffic::at(right) == Some(*own)),
+            Target::Union(left, right) => {
+                Traffic::at(left).filter(|traffic| Traffic::at(right) == Some(*traffic))
+            }
             Target::Bound(_) => None,
             _ => Some(Traffic::Nodes),
         }

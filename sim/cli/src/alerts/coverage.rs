@@ -29,15 +29,16 @@ impl Available<'_> {
     /// Adds the rules that lack a series, and those that depend on a recording rule with a gap.
     pub fn add_gaps(&self, rules: &[Rule], gaps: &mut Gaps) {
         loop {
-            let known = gaps.len();
+            let gaps_before = gaps.len();
             for (index, rule) in rules.iter().enumerate() {
                 if !gaps.contains_key(&index)
-                    && let Some(reason) = rule.selectors.iter().find_map(|own| self.gap(own, rules, gaps))
+                    && let Some(reason) =
+                        rule.selectors.iter().find_map(|selector| self.gap(selector, rules, gaps))
                 {
                     gaps.insert(index, reason);
                 }
             }
-            if gaps.len() == known {
+            if gaps.len() == gaps_before {
                 return;
             }
         }
@@ -117,17 +118,17 @@ impl Available<'_> {
 
 /// Returns why a selector matches none of these series; `None` if it matches one.
 fn mismatch(selector: &Selector, series: &[Labels]) -> Option<String> {
-    let own: Vec<_> = series.iter().filter(|labels| selector.accepts_name(&labels[NAME])).collect();
-    if own.iter().any(|labels| selector.matches(labels)) {
+    let same_name: Vec<_> = series.iter().filter(|labels| selector.accepts_name(&labels[NAME])).collect();
+    if same_name.iter().any(|labels| selector.matches(labels)) {
         return None;
     }
     let name = selector.name();
-    let is_unmatched = |matcher: &&Matcher| own.iter().all(|labels| !matcher.matches(labels));
-    let unmatched = if own.is_empty() { None } else { selector.label_matchers().find(is_unmatched) };
+    let is_unmatched = |matcher: &&Matcher| same_name.iter().all(|labels| !matcher.matches(labels));
+    let unmatched = if same_name.is_empty() { None } else { selector.label_matchers().find(is_unmatched) };
     let Some(matcher) = unmatched else {
         return Some(format!("the run has no series {selector}"));
     };
-    Some(match own.iter().find_map(|labels| labels.get(&matcher.label)) {
+    Some(match same_name.iter().find_map(|labels| labels.get(&matcher.label)) {
         Some(value) => format!("no series of {name} has {matcher}; one has {}={value:?}", matcher.label),
         None => format!("no series has {matcher}; add the label with --metric-label"),
     })

@@ -124,9 +124,10 @@ impl<'a> Evaluation<'a> {
     fn rules_for(&self, interval_s: u64) -> Vec<&'a Rule> {
         let mut chosen = BTreeMap::new();
         loop {
-            let known = chosen.len();
+            let chosen_before = chosen.len();
             for (index, rule) in self.rules().filter(|(index, _)| !self.gaps.contains_key(index)) {
-                let reads_it = |other: &&Rule| other.selectors.iter().any(|own| own.accepts_name(&rule.name));
+                let reads_it =
+                    |other: &&Rule| other.selectors.iter().any(|selector| selector.accepts_name(&rule.name));
                 let is_needed = if rule.is_alert {
                     self.interval_s(rule) == interval_s
                 } else {
@@ -136,7 +137,7 @@ impl<'a> Evaluation<'a> {
                     chosen.insert(index, rule);
                 }
             }
-            if chosen.len() == known {
+            if chosen.len() == chosen_before {
                 return chosen.into_values().collect();
             }
         }
@@ -154,9 +155,9 @@ impl<'a> Evaluation<'a> {
                 return Ok(());
             }
             let mut series = Vec::new();
-            for (own, labels) in self.metrics.series.iter().zip(&self.scraped) {
+            for (source, labels) in self.metrics.series.iter().zip(&self.scraped) {
                 if rules.iter().flat_map(|rule| &rule.selectors).any(|selector| selector.matches(labels)) {
-                    series.push(own);
+                    series.push(source);
                 }
             }
             let recorded: Vec<_> =
@@ -176,11 +177,11 @@ impl<'a> Evaluation<'a> {
 
     /// Excludes the rules with the name of a failed one, and those that depend on them.
     fn exclude(&mut self, failed: &FailedRule) -> Result<(), AlertError> {
-        let known = self.gaps.len();
+        let gaps_before = self.gaps.len();
         for (index, _) in self.rules().filter(|(_, rule)| rule.name == failed.name) {
             self.gaps.entry(index).or_insert_with(|| format!("the expression failed: {}", failed.error));
         }
-        if self.gaps.len() == known {
+        if self.gaps.len() == gaps_before {
             return Err(AlertError::Output(format!("rule {}: {}", failed.name, failed.error)));
         }
         self.add_gaps(false);
@@ -189,8 +190,8 @@ impl<'a> Evaluation<'a> {
 
     /// Returns the result of an alert. It counts as evaluated only if all rules with its name were.
     fn result(&self, name: &str, phases: &[BTreeMap<String, History>]) -> Evaluated {
-        let mut own = self.rules().filter(|(_, rule)| rule.is_alert && rule.name == name);
-        let gap = own.find_map(|(index, _)| self.gaps.get(&index).cloned());
+        let mut alerts = self.rules().filter(|(_, rule)| rule.is_alert && rule.name == name);
+        let gap = alerts.find_map(|(index, _)| self.gaps.get(&index).cloned());
         let mut result = Evaluated { name: name.to_owned(), phases: Vec::new(), gap };
         if result.gap.is_none() {
             result.phases.extend(phases.iter().map(|phase| phase.get(name).cloned().unwrap_or_default()));

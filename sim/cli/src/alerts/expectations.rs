@@ -125,7 +125,10 @@ impl Subject<'_> {
 /// Makes the result of a run no better than that of its expectations.
 pub fn apply(expectations: &[AlertExpectation], report: &mut Report) {
     let with = |outcome| {
-        expectations.iter().filter(move |own| own.outcome == outcome).map(|own| own.description.clone())
+        expectations
+            .iter()
+            .filter(move |expectation| expectation.outcome == outcome)
+            .map(|expectation| expectation.description.clone())
     };
     let failed: Vec<_> = with(Outcome::Unexpected).collect();
     let open: Vec<_> = with(Outcome::Inconclusive).collect();

@@ -82,12 +82,15 @@ impl Incident {
                     following.push(FirstAlert { name: name(), delay });
                 }
                 let periods: Vec<_> = alert.phases.iter().flat_map(History::periods).collect();
-                if periods.iter().any(|own| own.from_us < period.from_us && period.from_us < own.to_us) {
+                if periods
+                    .iter()
+                    .any(|firing| firing.from_us < period.from_us && period.from_us < firing.to_us)
+                {
                     harm.already_firing.push(name());
                 }
                 let is_early =
                     |t_us: &u64| harm.is_timed && period.from_us < *t_us && t_us + RECOVERY_US < period.to_us;
-                if let Some(t_us) = periods.iter().map(|own| own.to_us).filter(is_early).min() {
+                if let Some(t_us) = periods.iter().map(|firing| firing.to_us).filter(is_early).min() {
                     harm.resolved_early.push(ResolvedAlert { name: name(), t_us });
                 }
             }
@@ -107,8 +110,9 @@ impl Incident {
             None => AlertState::Silent,
         };
         let has_harm = |firing: &Firing| {
-            let overlaps =
-                |own: Period| firing.period.from_us <= own.to_us && own.from_us < firing.period.to_us;
+            let overlaps = |harm_period: Period| {
+                firing.period.from_us <= harm_period.to_us && harm_period.from_us < firing.period.to_us
+            };
             self.periods.iter().any(|period| overlaps(*period) || self.follows(firing, *period))
         };
         Alert {
@@ -118,9 +122,13 @@ impl Incident {
             firing_phases: fired.len() as u32,
             delay: alert.delay(self.start_us, |firing| firing.active_us >= self.start_us),
             periods: fired.first().map(|history| history.periods()).unwrap_or_default(),
-            fired_without_harm: !fired.is_empty() && !fired.iter().flat_map(|own| &own.firings).any(has_harm),
+            fired_without_harm: !fired.is_empty()
+                && !fired.iter().flat_map(|phase| &phase.firings).any(has_harm),
             is_firing_at_end: alert.phases.iter().any(|history| history.is_firing_at_end),
-            is_pending_at_end: alert.phases.iter().any(|own| own.is_pending_at_end && !own.is_firing_at_end),
+            is_pending_at_end: alert
+                .phases
+                .iter()
+                .any(|phase| phase.is_pending_at_end && !phase.is_firing_at_end),
         }
     }
 }

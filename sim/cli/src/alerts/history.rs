@@ -108,9 +108,9 @@ pub fn add(
         for labels in series {
             let mut labels = labels.clone();
             let is_firing = labels.remove("alertstate").is_some_and(|state| state == "firing");
-            let known =
+            let continued =
                 previous.remove(&labels).unwrap_or(Active { since_us: now_us, firing_since_us: None });
-            let active = current.entry(labels).or_insert(known);
+            let active = current.entry(labels).or_insert(continued);
             if is_firing {
                 active.firing_since_us.get_or_insert(now_us);
             }
@@ -146,7 +146,7 @@ mod tests {
         assert_eq!(a.periods(), [Period { from_us: 110 * SECOND, to_us: 130 * SECOND }]);
         assert_eq!(b.periods(), [Period { from_us: 140 * SECOND, to_us: 145 * SECOND }]);
         assert_eq!(
-            [a, b].map(|own| (own.is_pending_at_end, own.is_firing_at_end)),
+            [a, b].map(|phase| (phase.is_pending_at_end, phase.is_firing_at_end)),
             [(true, false), (false, true)]
         );
     }

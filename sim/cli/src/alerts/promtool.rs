@@ -163,7 +163,8 @@ pub fn parse_report(report: &str) -> Result<Results, FailedRule> {
         let Some(samples) = line.strip_prefix("got: ") else { continue };
         let mut scanner = Scanner::new(samples);
         while scanner.peek() == Some('{') {
-            let labels: Labels = scanner.matchers().into_iter().map(|own| (own.label, own.value)).collect();
+            let labels: Labels =
+                scanner.matchers().into_iter().map(|matcher| (matcher.label, matcher.value)).collect();
             let value = scanner.take_while(|c| c != ',').trim().parse::<f64>();
             scanner.skip_past(',');
             if labels.contains_key(NAME) {

@@ -103,10 +103,10 @@ impl RuleFile {
     /// Returns the groups with only these rules. Each is named by its index, because resources may repeat a name.
     pub fn groups_with(&self, rules: &[&Rule]) -> Vec<Value> {
         let mut groups = Vec::new();
-        for own in rules.chunk_by(|previous, next| previous.group == next.group) {
-            let mut group = self.groups[own[0].group].clone();
-            group["name"] = json!(own[0].group.to_string());
-            group["rules"] = own.iter().map(|rule| without(&rule.definition, "annotations")).collect();
+        for of_group in rules.chunk_by(|previous, next| previous.group == next.group) {
+            let mut group = self.groups[of_group[0].group].clone();
+            group["name"] = json!(of_group[0].group.to_string());
+            group["rules"] = of_group.iter().map(|rule| without(&rule.definition, "annotations")).collect();
             groups.push(group);
         }
         groups

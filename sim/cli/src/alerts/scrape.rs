@@ -104,8 +104,8 @@ mod tests {
         let all: Vec<_> = (0..PHASES).map(|phase| Schedule::new(phase, [0, 100], 15, 15)).collect();
         let spread = |time: fn(&Schedule) -> u64| all.iter().map(time).collect::<BTreeSet<_>>();
         let expected = BTreeSet::from([0, 3, 6, 9, 12]);
-        assert_eq!(spread(|own| own.origin_s), expected);
-        assert_eq!(spread(|own| own.offset_s), expected);
-        assert_eq!(spread(|own| (own.origin_s + own.offset_s) % 15), expected);
+        assert_eq!(spread(|schedule| schedule.origin_s), expected);
+        assert_eq!(spread(|schedule| schedule.offset_s), expected);
+        assert_eq!(spread(|schedule| (schedule.origin_s + schedule.offset_s) % 15), expected);
     }
 }

@@ -164,9 +164,10 @@ mod tests {
     #[test]
     fn every_jobs_option_defaults_to_the_number_of_cores() {
         fn check(command: &clap::Command) -> usize {
-            let own = command.get_arguments().filter(|argument| argument.get_short() == Some('j'));
-            let own = own.inspect(|argument| assert!(argument.get_default_values().is_empty(), "{command}"));
-            own.count() + command.get_subcommands().map(check).sum::<usize>()
+            let jobs = command.get_arguments().filter(|argument| argument.get_short() == Some('j'));
+            let checked =
+                jobs.inspect(|argument| assert!(argument.get_default_values().is_empty(), "{command}"));
+            checked.count() + command.get_subcommands().map(check).sum::<usize>()
         }
         assert!(check(&crate::commands::command::definition()) >= 6);
         assert_eq!(Jobs { jobs: None }.count(), std::thread::available_parallelism().unwrap().get());

@@ -14,7 +14,7 @@ const SCENARIOS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/scenarios
 
 /// Returns the text of the built-in scenario with this path.
 pub fn text(path: &Path) -> Option<&'static str> {
-    SCENARIOS.iter().find(|(known, _)| Path::new(known) == path).map(|(_, text)| *text)
+    SCENARIOS.iter().find(|(name, _)| Path::new(name) == path).map(|(_, text)| *text)
 }
 
 /// Returns the text of the built-in scenario with this path, unless a file on disk has the path.

@@ -253,11 +253,11 @@ impl Search {
     }
 
     /// Returns a progress line. The argument is the time and the number of states at the previous line.
-    fn progress(&self, (then_us, known): (u64, usize)) -> String {
+    fn progress(&self, (then_us, states_then): (u64, usize)) -> String {
         let runs = self.found.runs;
         let states = self.states.len();
         let failures = self.found.failures();
-        let rate = (states - known) as u64 * 1_000_000 / (self.spent_us - then_us).max(1);
+        let rate = (states - states_then) as u64 * 1_000_000 / (self.spent_us - then_us).max(1);
         let nearest = self
             .nearest
             .map(|steps| format!("closest to data loss: {}, ", counted(steps.into(), "step")))

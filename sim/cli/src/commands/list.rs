@@ -208,9 +208,9 @@ fn starting_scenarios(format: Format, screen: &Screen) -> Result<Exit, Failure> 
         }
         groups.push((title, scenario_rows(files)?));
     }
-    let own = rest
+    let user_files = rest
         .extract_if(.., |file| built_in::text(&file.path).is_none() && !file.path.starts_with(regress::DIR));
-    groups.push(("Your scenarios", scenario_rows(own.collect())?));
+    groups.push(("Your scenarios", scenario_rows(user_files.collect())?));
     if format == Format::Json {
         return show(
             "scenarios",

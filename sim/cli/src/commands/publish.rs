@@ -48,7 +48,7 @@ impl Publish {
         page::validate_output("--html", self.page.html.as_deref())?;
         page::validate_output("--junit", self.junit.as_deref())?;
         if let Some(path) =
-            self.junit.clone().filter(|path| path.symlink_metadata().is_ok_and(|it| it.is_file()))
+            self.junit.clone().filter(|path| path.symlink_metadata().is_ok_and(|metadata| metadata.is_file()))
         {
             std::fs::remove_file(&path).map_err(|source| WriteError::File { path, source })?;
         }

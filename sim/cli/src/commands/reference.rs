@@ -246,8 +246,8 @@ fn cli() -> String {
         }
         let is_common =
             |arg: &clap::Arg| arg.is_global_set() || ["help", "version"].contains(&arg.get_id().as_str());
-        let own = command.get_arguments().filter(|arg| !arg.is_hide_set() && !is_common(arg));
-        page += &table(["argument", "description"], own.map(argument));
+        let specific = command.get_arguments().filter(|arg| !arg.is_hide_set() && !is_common(arg));
+        page += &table(["argument", "description"], specific.map(argument));
         if !examples.is_empty() {
             page += &format!("\n```text\n{examples}\n```\n");
         }
@@ -456,19 +456,25 @@ fn releases() -> String {
     let mut behaviour = |title, has: fn(Behaviour) -> bool| {
         page += &row(title, &|release| if has(release.behaviour()) { "yes" } else { "no" }.to_owned());
     };
-    behaviour("controllers use pre-vote", |own| own.has_pre_vote);
-    behaviour("`unclean.leader.election.enable` has an effect", |own| own.elects_uncleanly);
-    behaviour("a restarted broker waits for its old session after a clean stop", |own| {
-        own.session_outlasts_fencing
+    behaviour("controllers use pre-vote", |release| release.has_pre_vote);
+    behaviour("`unclean.leader.election.enable` has an effect", |release| release.elects_uncleanly);
+    behaviour("a restarted broker waits for its old session after a clean stop", |release| {
+        release.session_outlasts_fencing
     });
-    behaviour("a reassignment waits for all target replicas", |own| own.reassignment_awaits_all_replicas);
-    behaviour("a static quorum can be made dynamic", |own| own.upgrades_static_quorum);
-    behaviour("an offset commit is appended below `min.insync.replicas`", |own| own.has_coordinator_runtime);
-    behaviour("automatically created topics have the controller's defaults", |own| own.defers_topic_defaults);
-    behaviour("ZooKeeper mode is simulated", |own| own.has_zookeeper_mode);
+    behaviour("a reassignment waits for all target replicas", |release| {
+        release.reassignment_awaits_all_replicas
+    });
+    behaviour("a static quorum can be made dynamic", |release| release.upgrades_static_quorum);
+    behaviour("an offset commit is appended below `min.insync.replicas`", |release| {
+        release.has_coordinator_runtime
+    });
+    behaviour("automatically created topics have the controller's defaults", |release| {
+        release.defers_topic_defaults
+    });
+    behaviour("ZooKeeper mode is simulated", |release| release.has_zookeeper_mode);
     behaviour(
         "bug KAFKA-20734: a partition without a leader gets no transaction marker; simulated, with the cause `marker-skipped`",
-        |own| own.skips_markers,
+        |release| release.skips_markers,
     );
     for bug in KNOWN_BUGS {
         let title = format!("bug {} ({}): {}", code(bug.defect.id()), bug.issue, bug.effect);

@@ -43,8 +43,8 @@ pub fn save(
     if exit == Exit::Interrupted {
         return Ok(exit);
     }
-    let known = if dir.exists() { shipped::files(dir)? } else { Vec::new() };
-    let numbers = known.iter().filter_map(|file| file.name.split('-').next()?.parse::<u32>().ok());
+    let saved = if dir.exists() { shipped::files(dir)? } else { Vec::new() };
+    let numbers = saved.iter().filter_map(|file| file.name.split('-').next()?.parse::<u32>().ok());
     let name = format!(
         "{:03}-{}",
         numbers.max().map_or(1, |last| u64::from(last) + 1),
@@ -52,7 +52,7 @@ pub fn save(
     );
     let text = regression(&shrinker, &format!("regressions/{name}"));
     let is_same = |other: String| other.lines().skip(2).eq(text.lines().skip(2));
-    match known.iter().find(|file| std::fs::read_to_string(&file.path).is_ok_and(is_same)) {
+    match saved.iter().find(|file| std::fs::read_to_string(&file.path).is_ok_and(is_same)) {
         Some(same) => screen.print(&format!("  already saved as {}\n", same.path.display())),
         None => {
             let file = page::write(&dir.join(format!("{name}.toml")), &text)?;

@@ -128,7 +128,7 @@ fn read(path: &Path) -> Result<Vec<Line>, Failure> {
 fn parse_line(text: &str, default_topic: &str, place: &str) -> Result<Line, &'static str> {
     let text = json::validated(text).ok_or("invalid JSON; expected one record per line")?;
     let members = json::members(text).unwrap_or_default();
-    let member = |name: &str| members.iter().find(|(known, _)| known == name).map(|(_, text)| *text);
+    let member = |name: &str| members.iter().find(|(key, _)| key == name).map(|(_, text)| *text);
     let is_envelope = member("value").and(member("key").or(member("topic"))).is_some()
         && members.iter().all(|(name, _)| ENVELOPE.contains(&&**name));
     let field = |name| member(name).filter(|text| is_envelope && *text != "null");
@@ -184,10 +184,10 @@ fn infer_streams(lines: &[Line]) -> Vec<Relation> {
             let is_number = |kind: &Type| matches!(kind, Type::Bigint | Type::Double);
             match columns.iter_mut().find(|column| column.name == name.to_uppercase()) {
                 None => columns.push(Column::new(name.to_uppercase(), kind)),
-                Some(known) if known.kind == kind => {}
-                Some(known) => {
-                    known.kind =
-                        if is_number(&known.kind) && is_number(&kind) { Type::Double } else { Type::String }
+                Some(column) if column.kind == kind => {}
+                Some(column) => {
+                    column.kind =
+                        if is_number(&column.kind) && is_number(&kind) { Type::Double } else { Type::String }
                 }
             }
         }
@@ -222,7 +222,7 @@ fn changes(topology: &Topology, written: &[OutputRecord], format: Format) -> Str
     let is_shown = |id: usize| topology.topics[id].is_written && (pulls.is_empty() || is_sink(id));
     let sinks = topology.script.relations.iter().enumerate().filter(|(id, _)| is_shown(*id));
     let section = |(id, Relation { topic, schema, .. }): (usize, &Relation)| {
-        let own = written.iter().filter(|(_, topic, _)| *topic == id);
+        let of_topic = written.iter().filter(|(_, topic, _)| *topic == id);
         let line = |(after, _, Record { key, value, timestamp, .. }): &OutputRecord| {
             let fields = [
                 ("after", after.to_string()),
@@ -255,8 +255,8 @@ fn changes(topology: &Topology, written: &[OutputRecord], format: Format) -> Str
         let times = times.iter().copied().map(str::to_owned);
         let head = times.chain(schema.keys.iter().chain(&schema.values).map(|column| column.name.clone()));
         match format {
-            Format::Json => own.map(line).collect(),
-            Format::Human => table(topic, head.collect(), own.map(row)),
+            Format::Json => of_topic.map(line).collect(),
+            Format::Human => table(topic, head.collect(), of_topic.map(row)),
         }
     };
     sinks.map(section).collect()

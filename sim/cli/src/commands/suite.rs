@@ -173,8 +173,8 @@ fn assignment(
         return Err(Failure::new(Exit::Usage, message));
     }
     let with_seeds = |origin: Arc<ScenarioSource>| {
-        let own = select::default_seed(&origin);
-        (origin, args.seeds.map_or(own..=own, SeedRange::seeds))
+        let default_seed = select::default_seed(&origin);
+        (origin, args.seeds.map_or(default_seed..=default_seed, SeedRange::seeds))
     };
     let scenarios: Vec<_> = origins.into_iter().map(with_seeds).collect();
     let mut options = format!("{} {}", args.determinism_check, args.inert_faults);

@@ -138,8 +138,9 @@ impl LogState {
 fn decode(value: &[u8]) -> Result<Option<MetadataRecord>, RecordError> {
     let mut bytes = value.to_vec();
     if let [_frame, kind, version, ..] = &mut bytes[..]
-        && let Some((.., ours)) =
-            EQUIVALENT_VERSIONS.iter().find(|(own, versions, _)| own == kind && versions.contains(version))
+        && let Some((.., ours)) = EQUIVALENT_VERSIONS
+            .iter()
+            .find(|(request_kind, versions, _)| request_kind == kind && versions.contains(version))
     {
         *version = *ours;
     }

@@ -159,17 +159,17 @@ impl Network {
             nodes: VecMap::new(),
             partitions: Vec::new(),
         };
-        let mut own = vec![OBSERVER];
+        let mut local_addresses = vec![OBSERVER];
         for (host, _) in plan.hosts() {
             if plan.is_server(host) {
                 let namespace = Namespace::create()?;
                 attach(router_id, namespace.0.id(), &[network.ip(host)])?;
                 network.nodes.insert(host, namespace);
             } else {
-                own.push(network.ip(host));
+                local_addresses.push(network.ip(host));
             }
         }
-        attach(router_id, std::process::id(), &own)?;
+        attach(router_id, std::process::id(), &local_addresses)?;
         Ok(network)
     }
 
@@ -241,14 +241,14 @@ fn attach(router: u32, process: u32, addresses: &[Ipv4Addr]) -> Result<(), Confi
     let link = format!("to{process}");
     let mut of_router =
         format!("link add name {link} type veth peer name eth0 netns {process}\nlink set {link} up\n");
-    let mut own = "link set lo up\nlink set eth0 up\n".to_owned();
+    let mut of_process = "link set lo up\nlink set eth0 up\n".to_owned();
     for address in addresses {
         of_router += &format!("route add {address}/32 dev {link}\n");
-        own += &format!("address add {address}/32 dev eth0\n");
+        of_process += &format!("address add {address}/32 dev eth0\n");
     }
-    own += &format!("route add default via {ROUTER} dev eth0 onlink src {}\n", addresses[0]);
+    of_process += &format!("route add default via {ROUTER} dev eth0 onlink src {}\n", addresses[0]);
     ip(router, &of_router)?;
-    ip(process, &own)
+    ip(process, &of_process)
 }
 
 /// Returns the parts of routing rules that select the packets of these classes, or of all if there are none.

@@ -267,13 +267,15 @@ fn config(plan: &Plan, host: HostId) -> ConfigMap {
     let directories = config.get("log.dirs").map_or(1, |list| list.split(',').count());
     let mut roles = Vec::new();
     let mut listeners = Vec::new();
-    for (role, hosts, own) in
+    for (role, hosts, role_listeners) in
         [("broker", plan.brokers(), &LISTENERS[..2]), ("controller", plan.controllers(), &LISTENERS[2..])]
     {
         if hosts.contains(&host) {
             roles.push(role);
             listeners.extend(
-                own.iter().map(|(listener, name)| format!("{name}://{}:{}", planned.name, listener.port())),
+                role_listeners
+                    .iter()
+                    .map(|(listener, name)| format!("{name}://{}:{}", planned.name, listener.port())),
             );
         }
     }
@@ -282,7 +284,7 @@ fn config(plan: &Plan, host: HostId) -> ConfigMap {
     } else {
         ("controller.quorum.voters", list_voters(plan, |id, endpoint| format!("{id}@{endpoint}")))
     };
-    let own = [
+    let node_configs = [
         quorum,
         ("node.id", plan.node_id(host).map_or(0, |id| id.0).to_string()),
         ("process.roles", roles.join(",")),
@@ -296,7 +298,7 @@ fn config(plan: &Plan, host: HostId) -> ConfigMap {
         // The default takes 128 MB of each heap.
         ("log.cleaner.dedupe.buffer.size", (8 << 20).to_string()),
     ];
-    config.extend(own.map(|(name, value)| (name.to_owned(), value)));
+    config.extend(node_configs.map(|(name, value)| (name.to_owned(), value)));
     config.extend(planned.rack.clone().map(|rack| ("broker.rack".to_owned(), rack)));
     config
 }

@@ -275,8 +275,8 @@ impl Run<'_> {
             return;
         }
         for host in self.plan.brokers() {
-            let own = self.plan.node_id(host).map(ConfigResource::Broker);
-            if *resource == ConfigResource::Brokers || Some(resource) == own.as_ref() {
+            let broker = self.plan.node_id(host).map(ConfigResource::Broker);
+            if *resource == ConfigResource::Brokers || Some(resource) == broker.as_ref() {
                 *self.view.state.throttled.entry(host).or_default() += 1;
             }
         }

@@ -189,7 +189,7 @@ impl<'a> FaultScheduler<'a> {
     /// Returns the time to which the fault's trigger is relative, or `None` while the fault may not fire.
     fn trigger_origin(&self, fault: &PlannedFault, (phase, since): (&str, u64)) -> Option<u64> {
         match (&fault.scope, &fault.trigger) {
-            (FaultScope::Phase(own), _) if own != phase => None,
+            (FaultScope::Phase(scope), _) if scope != phase => None,
             (_, PlannedTrigger::After { fault, .. }) => {
                 self.states[self.plan.faults.iter().position(|planned| planned.id == *fault)?].completed
             }

@@ -342,7 +342,7 @@ impl<'a> Run<'a> {
         let targets: String = targets.map(|(kind, names)| format!(", {kind} {names}")).collect();
         self.log(&format!("{}: {}{targets}", hook::describe(&variables), variables["verb"]));
         self.recorder.line("fault", json!({"f": variables["verb"], "value": variables}));
-        let own: Option<fn(&mut Client)> = match planned {
+        let client_action: Option<fn(&mut Client)> = match planned {
             FaultAction::Crash { .. } if !action.is_undo => Some(Client::kill),
             FaultAction::Shutdown { .. } if !action.is_undo => Some(Client::stop),
             FaultAction::Pause { .. } if !action.is_undo => Some(|client| client.is_paused = true),
@@ -353,16 +353,16 @@ impl<'a> Run<'a> {
             | FaultAction::Heal { .. } => Some(Client::start),
             _ => None,
         };
-        if let Some(own) = own {
+        if let Some(act_on) = client_action {
             for client in self
                 .clients
                 .iter_mut()
                 .filter(|client| action.targets.contains(&ResolvedTarget::Client(client.host)))
             {
-                own(client);
+                act_on(client);
             }
         }
-        let hook = if own.is_none() || !variables["nodes"].is_empty() { self.hook } else { None };
+        let hook = if client_action.is_none() || !variables["nodes"].is_empty() { self.hook } else { None };
         match hook {
             Some(command) => {
                 let command = command.to_owned();

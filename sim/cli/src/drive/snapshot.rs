@@ -49,7 +49,7 @@ impl ClusterSnapshot {
                 if self
                     .partitions
                     .get(&partition)
-                    .is_none_or(|known| known.leader_epoch <= reported.leader_epoch)
+                    .is_none_or(|partition_state| partition_state.leader_epoch <= reported.leader_epoch)
                 {
                     self.partitions.insert(partition, reported.clone());
                 }

@@ -58,7 +58,7 @@ impl FaultType {
             let length = planned.and_then(|planned| planned.hold_us);
             let step = Step { action: fault.action.clone(), duration: length.map(Micros) };
             let steps: Vec<_> = base.is_valid_alone(&fault.action).then_some(step).into_iter().collect();
-            if steps.is_empty() || all.iter().all(|known| known.steps != steps) {
+            if steps.is_empty() || all.iter().all(|existing| existing.steps != steps) {
                 all.push(FaultType {
                     name: format!("the file's {} ({})", fault.action.fault_type().key(), fault.id),
                     steps,

@@ -235,7 +235,7 @@ impl Choices {
     /// With forks: sends the leaves of this process and its children to the parent and exits. The root
     /// process returns them instead.
     #[cfg(unix)]
-    fn finish<T: Serialize + DeserializeOwned>(&mut self, own: T) -> Result<Branches<T>, TreeError> {
+    fn finish<T: Serialize + DeserializeOwned>(&mut self, leaf: T) -> Result<Branches<T>, TreeError> {
         use std::io::Write;
 
         let mut leaves = Vec::new();
@@ -246,7 +246,7 @@ impl Choices {
                 Err(error) => self.error = Some(error.to_string()),
             }
         }
-        leaves.push(own);
+        leaves.push(leaf);
         if let Some(mut to_parent) = self.to_parent.take() {
             // A process's CPU clock starts at zero when it is forked.
             let cpu_us = self.cpu_us + cpu_us();

@@ -34,11 +34,11 @@ impl ClusterDescription {
         };
         self.note("the keys and values are samples that fit the declared columns: edit them to match the conditions of the queries");
         self.note("the script is assumed to run on 2 instances, with the defaults of Kafka Streams");
-        let known = |source: &Source| self.topics.iter().find(|topic| topic.name == source.topic);
+        let declared = |source: &Source| self.topics.iter().find(|topic| topic.name == source.topic);
         // Joined topics need the same number of partitions.
         let most = sources
             .iter()
-            .filter_map(|source| known(source).map_or(source.partitions, |topic| topic.partitions))
+            .filter_map(|source| declared(source).map_or(source.partitions, |topic| topic.partitions))
             .max();
         let template = self.producers.iter().find(|producer| producer.topic.is_none());
         let Producer { config, is_librdkafka, .. } = template.cloned().unwrap_or_default();

@@ -109,12 +109,13 @@ fn topic(
     topic: &MetadataResponseTopic,
 ) -> Result<(), RemoteError> {
     let name = name_of(topic).to_owned();
-    let own = remote
+    let overrides = remote
         .configs(Resource::Topic, &name)?
         .into_iter()
         .filter(|entry| entry.config_source == DYNAMIC_TOPIC_CONFIG);
-    let own = own.map(|entry| (entry.name.to_string(), entry.value.unwrap_or_default().to_string()));
-    let config = description.import_configs(Section::Topic, own.collect());
+    let entries =
+        overrides.map(|entry| (entry.name.to_string(), entry.value.unwrap_or_default().to_string()));
+    let config = description.import_configs(Section::Topic, entries.collect());
     let mut partitions: Vec<_> = topic.partitions.iter().collect();
     sort_by_key(&mut partitions, |partition| partition.partition_index);
     let replication_factor =
@@ -127,7 +128,7 @@ fn topic(
     let assignment = partitions
         .iter()
         .map(|partition| partition.replica_nodes[..replication_factor].iter().map(|id| id.0).collect());
-    description.topics.retain(|known| known.name != name);
+    description.topics.retain(|topic| topic.name != name);
     description.topics.push(Topic {
         name,
         is_defined: true,
@@ -227,11 +228,11 @@ fn groups(description: &mut ClusterDescription, coordinator: &mut ClusterClient)
             continue;
         }
         group.config = description.import_configs(Section::Consumer, group.config);
-        match description.groups.iter().position(|known| known.id == group.id) {
+        match description.groups.iter().position(|existing| existing.id == group.id) {
             Some(at) => {
-                let known = description.groups.remove(at);
-                group.is_librdkafka = known.is_librdkafka;
-                group.config.extend(known.config);
+                let existing = description.groups.remove(at);
+                group.is_librdkafka = existing.is_librdkafka;
+                group.config.extend(existing.config);
             }
             None => {
                 // Brokers do not know this config, and its default is unsafe.

@@ -243,14 +243,14 @@ impl ClusterDescription {
             .values()
             .map(|broker| &broker.config)
             .chain(self.topics.iter().map(|topic| &topic.config));
-        let known = configs
+        let mentioned = configs
             .chain([&self.controller])
             .flat_map(ConfigMap::keys)
             .chain(&self.notes)
             .chain(self.skipped.values().flatten());
         let unread = RISKY
             .into_iter()
-            .find(|name| !known.clone().any(|text| text.contains(name)) && yaml::mentions(part, name));
+            .find(|name| !mentioned.clone().any(|text| text.contains(name)) && yaml::mentions(part, name));
         unread.map_or(Ok(()), |name| Err(FileError::Unread(name)))
     }
 

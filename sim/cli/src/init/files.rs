@@ -226,7 +226,7 @@ fn application(
     let given: Vec<_> = files.iter().filter_map(|(name, _)| profile(name)).collect();
     let profiles = if profiles.is_empty() && given.len() == 1 { &given } else { profiles };
     sort_by_key(&mut files, |(name, _)| {
-        profile(name).map(|own| profiles.iter().position(|active| *active == own))
+        profile(name).map(|file_profile| profiles.iter().position(|active| *active == file_profile))
     });
     let mut all = Vec::new();
     for (name, documents) in files {

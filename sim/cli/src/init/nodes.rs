@@ -61,9 +61,11 @@ pub fn add_pool(description: &mut ClusterDescription, mut pool: Pool) -> Result<
     for index in 0..pool.size {
         let mut settings = pool.settings.clone();
         let is_broker = settings.get("process.roles").is_none_or(|roles| roles != "controller");
-        let known = pool.first_id.map(|first| i32::from(first) + index as i32);
-        settings
-            .insert("node.id".into(), known.unwrap_or_else(|| free_id(description, is_broker)).to_string());
+        let declared_id = pool.first_id.map(|first| i32::from(first) + index as i32);
+        settings.insert(
+            "node.id".into(),
+            declared_id.unwrap_or_else(|| free_id(description, is_broker)).to_string(),
+        );
         let id = add_node(description, settings)?;
         if pool.is_ephemeral {
             mark_ephemeral(description, id);
@@ -191,19 +193,19 @@ pub fn assume_nodes(
     for id in &hints.replica_holders {
         description.brokers.entry(*id).or_insert_with(|| template.clone());
     }
-    let known = description.brokers.len();
+    let described = description.brokers.len();
     let usual =
-        if files <= 1 && !hints.has_combined_file && hints.replica_holders.len() < 2 { 3 } else { known };
+        if files <= 1 && !hints.has_combined_file && hints.replica_holders.len() < 2 { 3 } else { described };
     let mut needed = most_replicas(description);
-    if usual > known {
+    if usual > described {
         // With fewer brokers, the guessed count alone would make a single failure stop the writes.
         needed = needed.max(description.highest(MIN_ISR).unwrap_or(0) + 1);
     }
     let count = requested.unwrap_or(usual.max(needed.min(100)));
-    if count < known {
-        return Err(ImportError::BrokerCount(known));
+    if count < described {
+        return Err(ImportError::BrokerCount(described));
     }
-    for _ in known..count {
+    for _ in described..count {
         description.brokers.insert(free_id(description, true), template.clone());
     }
     if files == 0 {
@@ -236,8 +238,8 @@ fn most_replicas(description: &ClusterDescription) -> usize {
         factors.extend(source.replication_factor);
     }
     for flow in &description.flows {
-        let own = flow.values.iter().filter(|(name, _)| name.ends_with("replication.factor"));
-        factors.extend(own.filter_map(|(_, value)| value.parse::<usize>().ok()));
+        let factor_configs = flow.values.iter().filter(|(name, _)| name.ends_with("replication.factor"));
+        factors.extend(factor_configs.filter_map(|(_, value)| value.parse::<usize>().ok()));
     }
     factors.into_iter().max().unwrap_or(0)
 }

@@ -64,18 +64,18 @@ impl ClusterDescription {
         } else if self.uses_zookeeper {
             self.place_quorum(racks, "ZooKeeper servers", vec![None; self.hints.controllers]);
         } else if !self.is_combined() {
-            let known =
+            let voter_racks =
                 self.voters.iter().map(|id| self.hints.voter_racks.get(id).map(|rack| sanitize(rack)));
-            self.place_quorum(racks, "controllers", known.collect());
+            self.place_quorum(racks, "controllers", voter_racks.collect());
         }
     }
 
     /// Puts each member of the quorum into its `known` rack, or else into the emptiest of at least 3 racks.
-    fn place_quorum(&mut self, racks: BTreeSet<String>, noun: &str, known: Vec<Option<String>>) {
+    fn place_quorum(&mut self, racks: BTreeSet<String>, noun: &str, voter_racks: Vec<Option<String>>) {
         let further = (racks.len()..3).map(|index| format!("site-{}", index + 1));
         let racks: Vec<_> = racks.into_iter().chain(further).collect();
         let mut unknown = Vec::new();
-        for (number, rack) in known.into_iter().enumerate() {
+        for (number, rack) in voter_racks.into_iter().enumerate() {
             match rack {
                 Some(rack) => self.controller_racks.entry(rack).or_default().push(number),
                 None => unknown.push(number),

@@ -41,7 +41,7 @@ impl ReleaseHints {
         self.has_node_file = true;
         for name in settings.keys() {
             if let Some(last) = Release::last_with_broker_config(name)
-                && self.removed_config.as_ref().is_none_or(|(_, known)| last < *known)
+                && self.removed_config.as_ref().is_none_or(|(_, oldest)| last < *oldest)
             {
                 self.removed_config = Some((name.clone(), last));
             }

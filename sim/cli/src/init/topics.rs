@@ -51,9 +51,9 @@ impl ClusterDescription {
             self.note(format!("{name} has throttled replicas; the rates are dynamic broker configs, and are assumed to be unlimited (see `kafkasim show throttle-left-behind`)"));
         }
         match self.topics.iter_mut().find(|topic| topic.name == name) {
-            Some(known) => {
+            Some(topic) => {
                 for (name, value) in config {
-                    known.config.entry(name).or_insert(value);
+                    topic.config.entry(name).or_insert(value);
                 }
             }
             None => self.topics.push(Topic {

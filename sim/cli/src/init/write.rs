@@ -95,9 +95,10 @@ fn node_configs(description: &ClusterDescription, ids: &[i32]) -> String {
     let mut out =
         table("broker.config", brokers().take(1).flat_map(|(_, first)| &first.config).filter(is_common));
     for (number, broker) in brokers() {
-        let own = table("broker.override.config", broker.config.iter().filter(|entry| !is_common(entry)));
-        if !own.is_empty() {
-            out += &format!("\n[[broker.override]]\nbrokers = [{number}]{own}");
+        let overrides =
+            table("broker.override.config", broker.config.iter().filter(|entry| !is_common(entry)));
+        if !overrides.is_empty() {
+            out += &format!("\n[[broker.override]]\nbrokers = [{number}]{overrides}");
         }
     }
     if !description.is_combined() {
@@ -108,7 +109,7 @@ fn node_configs(description: &ClusterDescription, ids: &[i32]) -> String {
 
 fn topics(description: &ClusterDescription, ids: &[i32]) -> String {
     let numbers = |replicas: &Vec<i32>| {
-        replicas.iter().filter_map(|id| ids.iter().position(|known| known == id)).collect::<Vec<_>>()
+        replicas.iter().filter_map(|id| ids.iter().position(|broker_id| broker_id == id)).collect::<Vec<_>>()
     };
     let mut out = String::new();
     for topic in &description.topics {
@@ -145,8 +146,9 @@ fn clients(description: &ClusterDescription) -> String {
     };
     let library = |is_librdkafka: bool| if is_librdkafka { "client = \"librdkafka\"\n" } else { "" };
     for producer in &description.producers {
-        let own = description.topics.iter().find(|topic| Some(&topic.name) == producer.topic.as_ref());
-        let topic = &own.unwrap_or(&description.topics[0]).name;
+        let written_topic =
+            description.topics.iter().find(|topic| Some(&topic.name) == producer.topic.as_ref());
+        let topic = &written_topic.unwrap_or(&description.topics[0]).name;
         // With keys, every partition receives records continuously.
         let plain = "rate = \"50/s\"\nkeys = { dist = \"uniform\", n = 1000 }\n".to_owned();
         let records =

@@ -83,8 +83,8 @@ fn sampled(outcome: &RunOutcome, metric: Metric) -> Vec<(ScrapeTarget, &Subject,
         .map(|consumer| ScrapeTarget::Client(consumer.host))
         .collect();
     let mut all = Vec::new();
-    for ((target, own, subject), changes) in &outcome.metrics {
-        if *own == metric && !verifiers.contains(target) {
+    for ((target, series_metric, subject), changes) in &outcome.metrics {
+        if *series_metric == metric && !verifiers.contains(target) {
             all.push((*target, subject, &changes[..]));
         }
     }

@@ -55,7 +55,7 @@ impl Naming {
             vec![("topic", partition.topic.to_string()), ("partition", partition.partition.to_string())]
         };
         let of_group = |group: &str| vec![("consumergroup", group.to_owned())];
-        let own = match subject {
+        let subject_labels = match subject {
             Subject::Process if metric == Metric::MaxLag => vec![("clientId", "Replica".to_owned())],
             Subject::Process => Vec::new(),
             Subject::Broker(id) => vec![("broker", id.0.to_string())],
@@ -72,7 +72,7 @@ impl Naming {
             Subject::GroupPartition(group, partition) => [of_group(group), of_partition(partition)].concat(),
         };
         let mut labels = self.labels.clone();
-        labels.extend(own.into_iter().map(|(name, value)| (name.to_owned(), value)));
+        labels.extend(subject_labels.into_iter().map(|(name, value)| (name.to_owned(), value)));
         labels
     }
 }

@@ -13,12 +13,12 @@ pub fn open_metrics(metrics: &Metrics, naming: &Naming, interval_us: u64) -> Str
     let mut text = String::new();
     for metric in Metric::ALL {
         let name = naming.name(*metric);
-        let mut own = metrics.series.iter().filter(|series| series.name == name).peekable();
-        if own.peek().is_some() {
+        let mut same_name = metrics.series.iter().filter(|series| series.name == name).peekable();
+        if same_name.peek().is_some() {
             // The family of a counter is named without the suffix of its samples.
             text += &header(name.trim_end_matches("_total"), *metric, naming);
         }
-        for series in own {
+        for series in same_name {
             let labels = label_set(&series.labels);
             for t_us in (0..=metrics.end_us).step_by(interval_us.max(1) as usize) {
                 if let Some(value) = series.value_at(t_us) {

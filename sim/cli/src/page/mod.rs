@@ -211,10 +211,10 @@ impl Recorder {
         state: &PartitionSnapshot,
         is_unclean: bool,
     ) {
-        let known = self.partition(partition).committed.last();
-        let is_known = known.is_some_and(|known| {
-            !known.replicas.is_empty()
-                && (known.leader_epoch, known.partition_epoch) == (state.leader_epoch, state.partition_epoch)
+        let last = self.partition(partition).committed.last();
+        let is_known = last.is_some_and(|last| {
+            !last.replicas.is_empty()
+                && (last.leader_epoch, last.partition_epoch) == (state.leader_epoch, state.partition_epoch)
         });
         if is_known {
             return;
@@ -287,9 +287,9 @@ impl Recorder {
 
     /// Removes acknowledged or failed records from the client's in-flight count.
     fn on_completed(&mut self, event: &TraceEvent, host: HostId, values: &[Value]) {
-        let mut known = 0;
-        self.in_flight[host.0 as usize].remove(values, &mut |_, count| known += count);
-        self.add_in_flight(event, host, -(known as i64));
+        let mut removed = 0;
+        self.in_flight[host.0 as usize].remove(values, &mut |_, count| removed += count);
+        self.add_in_flight(event, host, -(removed as i64));
     }
 
     fn add_in_flight(&mut self, event: &TraceEvent, host: HostId, more: i64) {

@@ -45,8 +45,9 @@ impl Change {
 
     /// Returns this change followed by one of its result, unless both set the same key.
     pub fn followed_by(&self, next: &Change) -> Option<Change> {
-        let is_set =
-            |path: &String| self.edits.iter().any(|edit| matches!(edit, Edit::Set(own, _) if own == path));
+        let is_set = |path: &String| {
+            self.edits.iter().any(|edit| matches!(edit, Edit::Set(edited, _) if edited == path))
+        };
         if next.is_empty() || next.edits.iter().any(|edit| matches!(edit, Edit::Set(path, _) if is_set(path)))
         {
             return None;

@@ -28,18 +28,22 @@ pub(crate) struct ClientTable<'a> {
 pub(crate) fn tables<'a>(clusters: &[ClusterTables<'a>]) -> Vec<ClientTable<'a>> {
     let mut all = Vec::new();
     for cluster in clusters {
-        let own = cluster.scenario;
+        let scenario = cluster.scenario;
         for (list, section, names) in [
             (
                 "producer",
                 Section::Producer,
-                own.producers.iter().map(|table| &*table.name).collect::<Vec<_>>(),
+                scenario.producers.iter().map(|table| &*table.name).collect::<Vec<_>>(),
             ),
-            ("consumer", Section::Consumer, own.consumers.iter().map(|table| &*table.name).collect()),
-            ("group", Section::Consumer, own.groups.iter().map(|table| table.name()).collect()),
-            ("share_group", Section::ShareGroup, own.share_groups.iter().map(|table| table.name()).collect()),
-            ("transform", Section::Transform, own.transforms.iter().map(|table| &*table.name).collect()),
-            ("stream", Section::Stream, own.streams.iter().map(|table| &*table.name).collect()),
+            ("consumer", Section::Consumer, scenario.consumers.iter().map(|table| &*table.name).collect()),
+            ("group", Section::Consumer, scenario.groups.iter().map(|table| table.name()).collect()),
+            (
+                "share_group",
+                Section::ShareGroup,
+                scenario.share_groups.iter().map(|table| table.name()).collect(),
+            ),
+            ("transform", Section::Transform, scenario.transforms.iter().map(|table| &*table.name).collect()),
+            ("stream", Section::Stream, scenario.streams.iter().map(|table| &*table.name).collect()),
         ] {
             for (index, name) in cluster.indexes(list).zip(names) {
                 let path = format!("{list}.{index}");
@@ -141,7 +145,7 @@ pub(crate) fn mirror_keys(name: &str, from: &str, to: &str) -> Vec<String> {
         Some(("consumer", _)) => {
             vec![format!("{flow}.{name}"), format!("{from}.{name}"), format!("{flow}.source.{name}")]
         }
-        Some(("producer", own)) => vec![of_target, format!("{flow}.producer.override.{own}")],
+        Some(("producer", config_name)) => vec![of_target, format!("{flow}.producer.override.{config_name}")],
         Some(("source" | "target", _)) => Vec::new(),
         _ => {
             if name.starts_with("offset.storage.") {

@@ -135,7 +135,7 @@ impl<'a> Editor<'a> {
         let mut group = None;
         let mut local = |name: &'a str| {
             let Some((name, site)) = name.rsplit_once('@') else { return name };
-            let is_own = |own: &&ClusterTables<'_>| own.scenario.cluster.name.as_deref() == Some(site);
+            let is_own = |tables: &&ClusterTables<'_>| tables.scenario.cluster.name.as_deref() == Some(site);
             cluster = *file.clusters.iter().find(is_own).unwrap_or(&cluster);
             name
         };
@@ -147,11 +147,11 @@ impl<'a> Editor<'a> {
                 topic = topic.or(offsets_topic);
             }
             EffectSubject::Host(name) => {
-                if let Some((own, host)) =
-                    file.clusters.iter().find_map(|own| Some((own, own.plan.client(name)?)))
+                if let Some((tables, host)) =
+                    file.clusters.iter().find_map(|other| Some((other, other.plan.client(name)?)))
                 {
-                    cluster = *own;
-                    group = own.plan.group_of(host).map(String::as_str);
+                    cluster = *tables;
+                    group = tables.plan.group_of(host).map(String::as_str);
                 }
             }
             EffectSubject::Mirror(_) | EffectSubject::Deployment | EffectSubject::Several(_) => {}
@@ -246,7 +246,7 @@ impl<'a> Editor<'a> {
     }
 
     fn is_topic(&self, topic: &str) -> bool {
-        self.topic.is_none_or(|own| own == topic)
+        self.topic.is_none_or(|affected| affected == topic)
     }
 
     fn writers(&self) -> Vec<&'a ClientTable<'a>> {
@@ -570,12 +570,12 @@ impl<'a> Editor<'a> {
     fn separate_transactional_ids(&mut self) {
         for table in self.file.clients.iter().filter(|table| table.list == "producer") {
             let path = format!("{}.config.transactional.id", table.path);
-            let own = self
+            let edit = self
                 .file
                 .draft
                 .get(&path)
                 .map(|id| set(path, format!("{}-{}", id.value.trim_matches('"'), Producer::OWN_NAME)));
-            self.change.add("producers", "a transactional.id for each", own);
+            self.change.add("producers", "a transactional.id for each", edit);
         }
     }
 }

@@ -92,13 +92,13 @@ fn of_effects(
             merge_alike(&mut changes, changes_for(&member, &causes, report, outcome, file));
         }
         for change in changes {
-            let Some(known) = all.iter_mut().find(|known| known.change.overlaps(&change)) else {
+            let Some(suggestion) = all.iter_mut().find(|earlier| earlier.change.overlaps(&change)) else {
                 all.push(Candidate { change, effects: vec![index] });
                 continue;
             };
-            known.change.merge(change);
-            if !known.effects.contains(&index) {
-                known.effects.push(index);
+            suggestion.change.merge(change);
+            if !suggestion.effects.contains(&index) {
+                suggestion.effects.push(index);
             }
         }
     }
@@ -109,8 +109,8 @@ fn of_effects(
 fn merge_alike(changes: &mut Vec<Change>, further: Vec<Change>) {
     let earlier = changes.len();
     for change in further {
-        match changes[..earlier].iter_mut().find(|known| known.has_same_settings(&change)) {
-            Some(known) => known.merge(change),
+        match changes[..earlier].iter_mut().find(|alike| alike.has_same_settings(&change)) {
+            Some(alike) => alike.merge(change),
             None => changes.push(change),
         }
     }

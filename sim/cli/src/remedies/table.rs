@@ -629,7 +629,7 @@ impl<'a> Table<'a> {
         removed.sort_unstable();
         let more = plan
             .topic(topic)
-            .map_or(0, |own| own.replication_factor as usize + 1)
+            .map_or(0, |planned| planned.replication_factor as usize + 1)
             .min(plan.initial_broker_count());
         let settings =
             [Vacate(removed), Replicas(3), AwaitReady, RackAware, MinIsr(AtMost(2)), Replicas(more.max(3))];
@@ -642,25 +642,31 @@ impl<'a> Table<'a> {
         let bounds = |min, max| [Brokers(min, AtMost(ms)), Brokers(max, AtLeast(ms))];
         let mut all = Vec::new();
         for member in self.members() {
-            let (own, bounds) = match (member.config.typed().consumer.is_assigned_by_broker(), &member.stream)
-            {
-                (false, _) => (
-                    vec![
-                        Affected("session.timeout.ms", value),
-                        Affected("heartbeat.interval.ms", AtMost(ms / 10 * 3)),
-                    ],
-                    bounds("group.min.session.timeout.ms", "group.max.session.timeout.ms"),
-                ),
-                (true, None) => (
-                    vec![Brokers("group.consumer.session.timeout.ms", value)],
-                    bounds("group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms"),
-                ),
-                (true, Some(_)) => (
-                    vec![Brokers("group.streams.session.timeout.ms", value)],
-                    bounds("group.streams.min.session.timeout.ms", "group.streams.max.session.timeout.ms"),
-                ),
-            };
-            all.push([own, bounds.into()].concat());
+            let (timeouts, bounds) =
+                match (member.config.typed().consumer.is_assigned_by_broker(), &member.stream) {
+                    (false, _) => (
+                        vec![
+                            Affected("session.timeout.ms", value),
+                            Affected("heartbeat.interval.ms", AtMost(ms / 10 * 3)),
+                        ],
+                        bounds("group.min.session.timeout.ms", "group.max.session.timeout.ms"),
+                    ),
+                    (true, None) => (
+                        vec![Brokers("group.consumer.session.timeout.ms", value)],
+                        bounds(
+                            "group.consumer.min.session.timeout.ms",
+                            "group.consumer.max.session.timeout.ms",
+                        ),
+                    ),
+                    (true, Some(_)) => (
+                        vec![Brokers("group.streams.session.timeout.ms", value)],
+                        bounds(
+                            "group.streams.min.session.timeout.ms",
+                            "group.streams.max.session.timeout.ms",
+                        ),
+                    ),
+                };
+            all.push([timeouts, bounds.into()].concat());
         }
         all.dedup();
         all

@@ -106,8 +106,8 @@ impl VersionConverter {
 
     /// Fills in a topic's name from its id, or its id from its name.
     fn resolve_topic(&self, name: &mut TopicName, id: &mut TopicId) {
-        if let Some(known) = self.topics.iter().find(|known| known.0 == *name || known.1 == *id) {
-            (*name, *id) = known.clone();
+        if let Some(topic) = self.topics.iter().find(|entry| entry.0 == *name || entry.1 == *id) {
+            (*name, *id) = topic.clone();
         }
     }
 }

@@ -29,8 +29,9 @@ pub(super) fn describe(event: &ExternalEvent) -> (TraceLevel, String) {
             (Info, format!("{client} requests to join group {group}"))
         }
         ExternalEvent::OffsetsFetched { client, group, offsets } => {
-            let known = list(offsets.iter().filter_map(|(partition, offset)| Some((partition, (*offset)?))));
-            (Info, format!("{client} fetches the committed offsets of group {group}: [{known}]"))
+            let committed =
+                list(offsets.iter().filter_map(|(partition, offset)| Some((partition, (*offset)?))));
+            (Info, format!("{client} fetches the committed offsets of group {group}: [{committed}]"))
         }
         ExternalEvent::Committed { client, group, offsets, .. } => {
             let offsets = list(offsets.iter().map(|(partition, offset)| (partition, *offset)));

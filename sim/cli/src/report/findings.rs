@@ -124,7 +124,7 @@ fn reported_anomaly(
     check: Option<&str>,
     loss: &checks::ExplainedAnomaly,
 ) -> m::ReportedAnomaly {
-    let known = loss.responsible.iter().map(|cause| {
+    let responsible_events = loss.responsible.iter().map(|cause| {
         let partition = cause.partition.as_ref().map(ToString::to_string);
         m::ResponsibleEvent::new(cause.fault.clone(), cause.event, cause.at.0, partition, &cause.description)
     });
@@ -141,7 +141,7 @@ fn reported_anomaly(
         None => Vec::new(),
     };
     // Add the events that the cause names, unless the explanation already has them.
-    for cause in known {
+    for cause in responsible_events {
         if !responsible.iter().any(|explained| explained.event == cause.event) {
             responsible.push(cause);
         }

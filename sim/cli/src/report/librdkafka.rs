@@ -18,17 +18,17 @@ pub(super) fn own_names(outcome: &RunOutcome) -> Option<String> {
     for (_, loss) in outcome.losses() {
         let Cause::SendFailed(failure) = &loss.cause else { continue };
         configs.extend(loss.cause.exceeded_config());
-        let own = match failure.error {
+        let librdkafka_name = match failure.error {
             ClientError::Timeout => "`Local: Message timed out`",
             ClientError::RecordTooLarge => "`Broker: Message size too large`",
             _ => continue,
         };
-        names.insert(failure.error.to_string(), own);
+        names.insert(failure.error.to_string(), librdkafka_name);
     }
     names.extend(
         configs.into_iter().filter_map(|java| Some((java.to_owned(), ClientNames::in_librdkafka(java)?))),
     );
-    let pairs: Vec<_> = names.iter().map(|(java, own)| format!("{java} is {own}")).collect();
+    let pairs: Vec<_> = names.iter().map(|(java, librdkafka)| format!("{java} is {librdkafka}")).collect();
     if pairs.is_empty() {
         return None;
     }

@@ -112,7 +112,9 @@ fn measured_report(outcome: &RunOutcome, origin: &ScenarioSource) -> Report {
     report.cluster.delays = outcome.stats.delays(plan, outcome.at);
     report.cluster.elections = events::elections(outcome);
     report.clients = clients(outcome);
-    for (cluster, results) in outcome.clusters().map(|own| &own.check_results).enumerate() {
+    for (cluster, results) in
+        outcome.clusters().map(|cluster_outcome| &cluster_outcome.check_results).enumerate()
+    {
         let site = if cluster > 0 { plan.sites.as_ref().map(|sites| &sites.all[cluster]) } else { None };
         if let Some(ledger) = &results.ledger {
             report.ledger.get_or_insert_default().add(ledger, site.map(|site| site.name.as_str()));

@@ -77,7 +77,7 @@ impl Reruns<'_> {
     /// It tries the next candidate of each effect in rounds, until every effect has a remedy.
     pub fn add_to(&self, report: &mut Report, mut open: Vec<Candidate>) -> Vec<Change> {
         let mut tried: Vec<AdvisedChange> = Vec::new();
-        let mut known: Vec<_> = open.iter().map(|candidate| candidate.change.clone()).collect();
+        let mut listed: Vec<_> = open.iter().map(|candidate| candidate.change.clone()).collect();
         loop {
             let round = next_round(&mut open, &tried, report, self.affordable_changes(&tried, report));
             if round.is_empty() {
@@ -88,8 +88,8 @@ impl Reruns<'_> {
             self.test_other_seeds(&round, &mut results, report);
             tried.extend(results);
             for next in further.into_iter().flatten() {
-                if !known.iter().any(|change| change.is_same(&next.change)) {
-                    known.push(next.change.clone());
+                if !listed.iter().any(|change| change.is_same(&next.change)) {
+                    listed.push(next.change.clone());
                     open.push(next);
                 }
             }
@@ -109,7 +109,7 @@ impl Reruns<'_> {
             None => (change.effects[0], change.status, false, 0, 0),
         });
         report.changes = tried;
-        known
+        listed
     }
 
     /// Returns the number of changes that may still be tested.
@@ -145,13 +145,13 @@ impl Reruns<'_> {
         let result = compare(candidate, report, &rerun);
         let mut open = candidate.effects.clone();
         open.retain(|index| !is_sufficient(&result, *index, report));
-        let is_uncovered = |own: &usize| {
-            let own = &rerun.effects[*own];
+        let is_uncovered = |rerun_index: &usize| {
+            let in_rerun = &rerun.effects[*rerun_index];
             open.iter().map(|index| &report.effects[*index]).any(|effect| {
-                own.measures_same(effect) && own.reason != effect.reason
+                in_rerun.measures_same(effect) && in_rerun.reason != effect.reason
                     || result.status == ChangeStatus::Remedy
-                        && own.subject.overlaps(&effect.subject)
-                        && result.new_effects.contains(own)
+                        && in_rerun.subject.overlaps(&effect.subject)
+                        && result.new_effects.contains(in_rerun)
             })
         };
         let mut for_rest = next.iter().filter(|next| next.effects.iter().any(is_uncovered));
@@ -269,7 +269,7 @@ fn next_round(
         let wanted = if round.is_empty() { 2 } else { 1 };
         let is_own = |candidate: &Candidate| candidate.effects.contains(&effect);
         while round.len() < limit
-            && round.iter().filter(|own| is_own(own)).count() < wanted
+            && round.iter().filter(|chosen| is_own(chosen)).count() < wanted
             && let Some(index) = open.iter().position(is_own)
         {
             round.push(open.remove(index));

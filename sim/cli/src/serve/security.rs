@@ -136,8 +136,8 @@ fn client_protocol(configs: &mut Unread) -> Result<String, SecurityError> {
     let mut protocol = "PLAINTEXT".to_owned();
     for entry in split_list(&configs.take(PROTOCOL_MAP).unwrap_or_default().to_ascii_uppercase()) {
         match entry.split_once(':') {
-            Some(("CLIENT", own @ ("PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL"))) => {
-                protocol = own.to_owned()
+            Some(("CLIENT", name @ ("PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL"))) => {
+                protocol = name.to_owned()
             }
             Some(("REPLICATION" | "CONTROLLER", "PLAINTEXT")) => {}
             _ => {

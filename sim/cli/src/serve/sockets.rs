@@ -163,14 +163,14 @@ async fn accept(listener: tokio::net::TcpListener, broker: Arc<Broker>) {
             continue;
         };
         of_ip.retain(|_, permits| permits.available_permits() < max_per_ip);
-        let own = of_ip.entry(from.ip()).or_insert_with(|| Arc::new(Semaphore::new(max_per_ip)));
-        let Ok(own) = own.clone().try_acquire_owned() else { continue };
+        let permits = of_ip.entry(from.ip()).or_insert_with(|| Arc::new(Semaphore::new(max_per_ip)));
+        let Ok(ip_permit) = permits.clone().try_acquire_owned() else { continue };
         let broker = broker.clone();
         tokio::spawn(async move {
             if let Err(error) = serve_connection(stream, from, &broker).await {
                 tracing::info!(%error, %from, "failed to set up a client's connection");
             }
-            drop((permit, own));
+            drop((permit, ip_permit));
         });
     }
 }

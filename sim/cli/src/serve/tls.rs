@@ -105,7 +105,7 @@ fn attribute(der: &[u8]) -> Option<String> {
     let [id, encoded] = <[Vec<u8>; 2]>::try_from(sequence(der)?).ok()?;
     let id = yasna::parse_der(&id, |reader| reader.read_oid()).ok()?.to_string();
     let value = yasna::parse_der(&encoded, |reader| reader.read_tagged_der()).ok()?;
-    let keyword = KEYWORDS.iter().find(|(known, _)| *known == id).map(|(_, keyword)| *keyword);
+    let keyword = KEYWORDS.iter().find(|(oid, _)| *oid == id).map(|(_, keyword)| *keyword);
     let is_text = [TAG_UTF8STRING, TAG_PRINTABLESTRING, TAG_IA5STRING].contains(&value.tag());
     Some(match (keyword, std::str::from_utf8(value.value())) {
         (Some(keyword), Ok(text)) if is_text => format!("{keyword}={}", escape(text)),

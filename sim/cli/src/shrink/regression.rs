@@ -67,10 +67,12 @@ impl RegressionStatus {
     /// # Errors
     ///
     /// Fails if the scenario's values are inconsistent.
-    pub fn of(parsed: &Parsed, own: Seed) -> Result<RegressionStatus, PlanError> {
+    pub fn of(parsed: &Parsed, file_seed: Seed) -> Result<RegressionStatus, PlanError> {
         let expects_no_failure = parsed.scenario.expect.check.is_none();
         let mut problem = None;
-        for seed in [own].into_iter().chain((1..=Self::SEEDS).map(Seed).filter(|seed| *seed != own)) {
+        for seed in
+            [file_seed].into_iter().chain((1..=Self::SEEDS).map(Seed).filter(|seed| *seed != file_seed))
+        {
             let outcome = run(&Plan::build(parsed, seed)?);
             let why = format!("seed {seed}: {}", outcome.conclusion.reasons.join("; "));
             let is_expected =
@@ -81,7 +83,7 @@ impl RegressionStatus {
                     problem = problem.or(Some(format!("reproduces, but not for the cause in `tags`; {why}")));
                 }
                 Outcome::AsExpected => {
-                    return Ok(if seed == own {
+                    return Ok(if seed == file_seed {
                         RegressionStatus::Reproduces
                     } else {
                         RegressionStatus::ReproducesOn(seed)

@@ -79,12 +79,12 @@ impl Shards {
     /// once. Also fails if a file cannot be read or written.
     pub fn merge_suite(&self, out: &Path) -> Result<Merged, SuiteError> {
         let mut entries = Vec::new();
-        for (part, own) in self.parts.iter().zip(self.entries::<Entry>()?) {
+        for (part, of_part) in self.parts.iter().zip(self.entries::<Entry>()?) {
             let from = part.out();
             if from.canonicalize().ok() != out.canonicalize().ok() {
-                own.values().try_for_each(|entry| copy_report(&entry.item, &from, out))?;
+                of_part.values().try_for_each(|entry| copy_report(&entry.item, &from, out))?;
             }
-            entries.extend(own.into_values().map(|entry| *entry));
+            entries.extend(of_part.into_values().map(|entry| *entry));
         }
         let head = SuiteHeader { shard: None, keys: Vec::new(), ..self.parts[0].head.clone() };
         Ok(Merged { head, entries })
@@ -129,7 +129,7 @@ impl Shards {
         let parts = &self.parts;
         let reference = &self.parts[0];
         let entries = parts.iter().map(ShardOutput::entries::<E>).collect::<Result<Vec<_>, _>>()?;
-        let unfinished = parts.iter().zip(&entries).filter_map(|(part, own)| part.unfinished(own));
+        let unfinished = parts.iter().zip(&entries).filter_map(|(part, of_part)| part.unfinished(of_part));
         fail_if_any(missing_or_duplicated(parts, reference).chain(unfinished))?;
         fail_if_any(assignment_conflict(parts, reference).into_iter())?;
         Ok(entries)
@@ -194,24 +194,24 @@ impl ShardOutput {
     /// Returns the reason this shard cannot be merged with `other`, if any.
     fn mismatch_with(&self, other: &ShardOutput) -> Option<String> {
         const ONE_BINARY: &str = "build once, and give every shard that binary";
-        let own = &self.head;
-        let its = &other.head;
-        let command = own.command;
-        let (what, remedy) = if command != its.command {
+        let head = &self.head;
+        let other_head = &other.head;
+        let command = head.command;
+        let (what, remedy) = if command != other_head.command {
             (
-                format!("another command (a {command}, not a {})", its.command),
+                format!("another command (a {command}, not a {})", other_head.command),
                 "name only the shard directories of one command",
             )
-        } else if own.tool != its.tool {
-            (format!("another version ({}, not {})", own.tool.build(), its.tool.build()), ONE_BINARY)
-        } else if own.build != its.build {
+        } else if head.tool != other_head.tool {
+            (format!("another version ({}, not {})", head.tool.build(), other_head.tool.build()), ONE_BINARY)
+        } else if head.build != other_head.build {
             ("another build".to_owned(), ONE_BINARY)
-        } else if own.plan_digest != its.plan_digest {
+        } else if head.plan_digest != other_head.plan_digest {
             (
                 format!("another {command} (other scenarios or seeds)"),
                 "omit this shard, or run it with the same arguments as the other shards",
             )
-        } else if own.inputs != its.inputs || own.parameters != its.parameters {
+        } else if head.inputs != other_head.inputs || head.parameters != other_head.parameters {
             (
                 format!("another {command} (files or options differ)"),
                 "run all shards on the same commit, with the same arguments",

@@ -111,9 +111,10 @@ impl Grid {
         let rounds = (samples.len() / width).max(1).min(samples.len());
         let mut durability = vec![Vec::new(); self.cells.len()];
         for (turn, (place, origin)) in self.valid.iter().enumerate() {
-            let own: Vec<&Sample> = samples.iter().skip(turn).step_by(width).collect();
-            fill(&mut self.cells[*place], origin, &own, rounds);
-            durability[*place] = own.iter().take(rounds).map(|sample| &sample.durability).collect();
+            let samples_of_cell: Vec<&Sample> = samples.iter().skip(turn).step_by(width).collect();
+            fill(&mut self.cells[*place], origin, &samples_of_cell, rounds);
+            durability[*place] =
+                samples_of_cell.iter().take(rounds).map(|sample| &sample.durability).collect();
         }
         let measures: Vec<model::Measure> = MEASURES.iter().map(|row| row.measure()).collect();
         pareto::mark_dominated(&mut self.cells, &durability, &measures);
@@ -213,8 +214,9 @@ mod tests {
                 (done == 6, u64::from(done > 4))
             );
             for cell in report.cells.iter().filter(|cell| cell.state != CellState::Skipped) {
-                let own: Vec<_> = report.seeds.iter().map(|seed| Some(cell.number * 10 + seed.0)).collect();
-                assert_eq!(cell.measurements["lost"].by_seed, own);
+                let expected: Vec<_> =
+                    report.seeds.iter().map(|seed| Some(cell.number * 10 + seed.0)).collect();
+                assert_eq!(cell.measurements["lost"].by_seed, expected);
             }
         }
     }

@@ -215,9 +215,11 @@ impl Threads {
             return true;
         }
         self.find_members();
-        let known: BTreeSet<_> = self.threads.iter().map(|thread| thread.id).collect();
+        let thread_ids: BTreeSet<_> = self.threads.iter().map(|thread| thread.id).collect();
         for process in self.members.keys() {
-            for id in ids_in(&format!("/proc/{process}/task")).into_iter().filter(|id| !known.contains(id)) {
+            for id in
+                ids_in(&format!("/proc/{process}/task")).into_iter().filter(|id| !thread_ids.contains(id))
+            {
                 let Ok(thread) = Thread::open(*process, id) else { return false };
                 self.threads.push(thread);
             }

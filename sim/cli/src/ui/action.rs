@@ -111,8 +111,10 @@ fn variant(text: &str, name: &str) -> Result<Draft, String> {
     match LANGUAGE.parse_with("scenario.toml", text, &overrides) {
         Ok(parsed) => Ok(Draft::of(&parsed)),
         Err(report) => {
-            let errors =
-                report.diagnostics.into_iter().filter(|own| own.severity == scenarios::Severity::Error);
+            let errors = report
+                .diagnostics
+                .into_iter()
+                .filter(|diagnostic| diagnostic.severity == scenarios::Severity::Error);
             Err(errors.map(describe).collect::<Vec<_>>().join("\n"))
         }
     }

@@ -120,9 +120,9 @@ impl Form {
 fn target_of(plan: &Plan, host: HostId, kind: &HostKind) -> Option<Target> {
     let target = match kind {
         HostKind::Node { node_id, is_broker: true, .. } => Target::Broker(node_id.0.try_into().ok()?),
-        HostKind::Node { .. } => {
-            Target::Controller(plan.controller_targets().iter().position(|own| *own == host)? as u32)
-        }
+        HostKind::Node { .. } => Target::Controller(
+            plan.controller_targets().iter().position(|controller| *controller == host)? as u32,
+        ),
         HostKind::ZooKeeper { id } => Target::Zookeeper(*id),
         HostKind::Client { name } => Target::Client(name.clone()),
     };

@@ -80,7 +80,7 @@ fn is_same(a: &Item, b: &Item) -> bool {
     text(a) == text(b)
 }
 
-fn patch_table(own: &mut Item, before: &Item, after: &Item) {
+fn patch_table(target: &mut Item, before: &Item, after: &Item) {
     let before = leaves(before);
     let after = leaves(after);
     for old in &before {
@@ -88,29 +88,29 @@ fn patch_table(own: &mut Item, before: &Item, after: &Item) {
         let is_parent =
             |new: &Leaf<'_>| old.item().is_table_like() && rest_of(&new.path, &old.path).is_some();
         if !after.iter().any(|new| new.path == old.path || is_parent(new)) {
-            remove(own, &old.path);
+            remove(target, &old.path);
         }
     }
     for new in &after {
-        match (before.iter().find(|old| old.path == new.path), find(own, &new.path)) {
+        match (before.iter().find(|old| old.path == new.path), find(target, &new.path)) {
             (Some(old), _) if is_same(old.item(), new.item()) => {}
             (Some(old), Some(item)) => patch_item(item, old.item(), new.item()),
-            _ => insert(own, &new.chain),
+            _ => insert(target, &new.chain),
         }
     }
 }
 
-fn patch_item(own: &mut Item, before: &Item, after: &Item) {
-    match (tables(own), tables(before), tables(after)) {
-        (Some(elements), Some(before), Some(after)) => match own.as_array_mut() {
+fn patch_item(target: &mut Item, before: &Item, after: &Item) {
+    match (tables(target), tables(before), tables(after)) {
+        (Some(elements), Some(before), Some(after)) => match target.as_array_mut() {
             Some(list) => patch_inline_list(list, &before, &after),
-            None => *own = with_headers(patch_list(elements, &before, &after)),
+            None => *target = with_headers(patch_list(elements, &before, &after)),
         },
         _ => {
-            let decor = own.as_value().map(|old| old.decor().clone()).unwrap_or_default();
+            let decor = target.as_value().map(|old| old.decor().clone()).unwrap_or_default();
             let mut value = value_of(after);
             *value.decor_mut() = decor;
-            *own = Item::Value(value);
+            *target = Item::Value(value);
         }
     }
 }
@@ -149,7 +149,7 @@ fn patch_inline_list(list: &mut Array, before: &[Item], after: &[Item]) {
 }
 
 /// Changes, removes and adds the tables that are between the unchanged start and end of a list.
-fn patch_list(mut own: Vec<Item>, before: &[Item], after: &[Item]) -> Vec<Item> {
+fn patch_list(mut targets: Vec<Item>, before: &[Item], after: &[Item]) -> Vec<Item> {
     let start = before.iter().zip(after).take_while(|(old, new)| is_same(old, new)).count();
     let from_end = before[start..].iter().rev().zip(after[start..].iter().rev());
     let end = from_end.take_while(|(old, new)| is_same(old, new)).count();
@@ -159,15 +159,15 @@ fn patch_list(mut own: Vec<Item>, before: &[Item], after: &[Item]) -> Vec<Item> 
     for index in start..common_end {
         // A draft sorts the clusters, so that a table may have another index in the file.
         let name = |table: &Item| table.get("name").and_then(Item::as_str).map(str::to_owned);
-        let by_name = own.iter().position(|table| name(table) == name(&before[index]));
+        let by_name = targets.iter().position(|table| name(table) == name(&before[index]));
         let place = match by_name {
-            Some(moved) if name(&own[index]) != name(&before[index]) => moved,
+            Some(moved) if name(&targets[index]) != name(&before[index]) => moved,
             _ => index,
         };
-        patch_table(&mut own[place], &before[index], &after[index]);
+        patch_table(&mut targets[place], &before[index], &after[index]);
     }
-    own.splice(common_end..old_end, after[common_end..new_end].iter().map(detached));
-    own
+    targets.splice(common_end..old_end, after[common_end..new_end].iter().map(detached));
+    targets
 }
 
 /// Returns the elements of a list of tables, however it is written.
@@ -236,9 +236,9 @@ fn find<'a>(mut item: &'a mut Item, path: &str) -> Option<&'a mut Item> {
 }
 
 /// Removes a key, and the tables that become empty.
-fn remove(own: &mut Item, path: &str) {
-    let Some(key) = keys_of(own, path).and_then(|keys| keys.into_iter().next()) else { return };
-    let Some(table) = own.as_table_like_mut() else { return };
+fn remove(target: &mut Item, path: &str) {
+    let Some(key) = keys_of(target, path).and_then(|keys| keys.into_iter().next()) else { return };
+    let Some(table) = target.as_table_like_mut() else { return };
     let mut is_empty = true;
     if let (Some(rest), Some(child)) = (rest_of(path, &key), table.get_mut(&key)) {
         remove(child, rest);
@@ -247,13 +247,13 @@ fn remove(own: &mut Item, path: &str) {
     if is_empty {
         table.remove(&key);
     }
-    normalize_spaces(own);
+    normalize_spaces(target);
 }
 
 /// Adds a leaf. A missing table gets the style that it has in the chain.
-fn insert(own: &mut Item, chain: &[(&str, &Item)]) {
-    let is_inline = own.is_inline_table();
-    let (Some(table), [(key, item), rest @ ..]) = (own.as_table_like_mut(), chain) else { return };
+fn insert(target: &mut Item, chain: &[(&str, &Item)]) {
+    let is_inline = target.is_inline_table();
+    let (Some(table), [(key, item), rest @ ..]) = (target.as_table_like_mut(), chain) else { return };
     let leaf = chain[chain.len() - 1].1;
     let new = if is_inline { Item::Value(value_of(leaf)) } else { detached(leaf) };
     match table.get_mut(key) {
@@ -273,7 +273,7 @@ fn insert(own: &mut Item, chain: &[(&str, &Item)]) {
             table.insert(key, new);
         }
     }
-    normalize_spaces(own);
+    normalize_spaces(target);
 }
 
 fn empty_like(model: &Item, is_inline: bool) -> Item {

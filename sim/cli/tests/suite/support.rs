@@ -221,8 +221,8 @@ pub fn assert_remedy(text: &str, change: &str) -> Report {
     let outcome =
         simulate(&Plan::build(&origin.parsed, Seed(1)).unwrap(), &RunSetup::kafka(), RunOptions::default());
     let (mut report, mut candidates) = report_with_candidates(&outcome, &origin);
-    let advised: Vec<_> = candidates.iter().map(|own| own.change.to_string()).collect();
-    candidates.retain(|own| own.change.to_string().ends_with(change));
+    let advised: Vec<_> = candidates.iter().map(|suggestion| suggestion.change.to_string()).collect();
+    candidates.retain(|suggestion| suggestion.change.to_string().ends_with(change));
     Reruns {
         origin: &origin,
         other_seeds: &[],
@@ -234,7 +234,7 @@ pub fn assert_remedy(text: &str, change: &str) -> Report {
     .add_to(&mut report, candidates);
     let summary = reports::render::run(&report, &Default::default());
     assert!(
-        report.changes.iter().any(|own| own.status == ChangeStatus::Remedy),
+        report.changes.iter().any(|advised_change| advised_change.status == ChangeStatus::Remedy),
         "expected the remedy {change} among {advised:?}:\n{summary}"
     );
     report

@@ -18,12 +18,12 @@ pub fn add_details(sites: &SiteModel, measured: &mut Mirroring) {
         let is_only = |copied: &CopiedPartition| {
             copied.flow == sites.flows_of(copied.cluster, &copied.partition).next()
         };
-        let own = durable(sites, |partition| partition.cluster == *cluster && is_only(partition));
+        let only_here = durable(sites, |partition| partition.cluster == *cluster && is_only(partition));
         let copied = sites.copied_by(|flow| {
             flow.planned.from == *cluster
                 && sites.lost.get(&flow.planned.to).is_none_or(|other| other.at > loss.at)
         });
-        let recovery_point = lag(own.filter(|record| !copied.contains(&record.value())), loss.at);
+        let recovery_point = lag(only_here.filter(|record| !copied.contains(&record.value())), loss.at);
         m::LostSite { cluster: sites.name(*cluster).to_owned(), t_us: loss.at.0, recovery_point }
     });
     measured.lost_sites = lost.collect();
@@ -48,7 +48,7 @@ fn add_to_flow(sites: &SiteModel, index: usize, measured: &mut m::MirrorFlow) {
     let flow = &sites.flows[index];
     let records =
         || sites.copied.iter().filter(|copied| copied.flow == Some(index)).flat_map(|copied| &copied.records);
-    let passes = flow.partitions.values().flat_map(|own| &own.passes);
+    let passes = flow.partitions.values().flat_map(|partition| &partition.passes);
     let mut errors: Vec<_> =
         passes.filter_map(|pass| Some(pass.failure.as_ref()?.1.description.clone())).collect();
     errors.extend(flow.requests.iter().filter_map(|event| match &event.data {
@@ -166,8 +166,9 @@ fn add_to_failover(sites: &SiteModel, index: usize, measured: &mut m::SiteFailov
                 || record.copied_at > Some(switched)
                 || record.has_expired_by(switched))
     };
-    let flow_of =
-        |copied: &CopiedPartition| sites.flows_of(*from, &copied.partition).find(|own| Some(*own) == flow);
+    let flow_of = |copied: &CopiedPartition| {
+        sites.flows_of(*from, &copied.partition).find(|flow_index| Some(*flow_index) == flow)
+    };
     let missing =
         durable(sites, |copied| (copied.cluster, copied.flow) == (*from, flow_of(copied))).filter(is_missing);
     measured.recovery_point =

@@ -63,11 +63,11 @@ impl Redeliveries {
                 }
             }
             HistoryEvent::GroupRevoked { is_lost: true, .. } => {
-                let own = self
+                let read_by_host = self
                     .partitions
                     .values_mut()
-                    .filter(|partition| partition.reader.is_some_and(|(own, _)| own == host));
-                for partition in own {
+                    .filter(|partition| partition.reader.is_some_and(|(reader, _)| reader == host));
+                for partition in read_by_host {
                     partition.is_reader_evicted = true;
                 }
             }

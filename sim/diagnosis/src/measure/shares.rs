@@ -50,8 +50,9 @@ impl Deliveries {
 
     fn begin(&mut self, member: HostId, offsets: Range<Offset>) {
         let others = self.in_progress.iter().filter(|(other, _)| **other != member);
-        for (part, _) in
-            others.flat_map(|(_, own)| own.parts(offsets.clone())).filter(|(_, busy)| busy.is_some())
+        for (part, _) in others
+            .flat_map(|(_, deliveries)| deliveries.parts(offsets.clone()))
+            .filter(|(_, busy)| busy.is_some())
         {
             self.concurrent.insert_range(part.start, part.end);
         }
@@ -78,9 +79,9 @@ impl ShareMeter {
                     return;
                 };
                 let log = key.1;
-                let own = self.0.entry(key).or_default();
+                let deliveries = self.0.entry(key).or_default();
                 for batch in records.iter() {
-                    own.deliver(
+                    deliveries.deliver(
                         log,
                         batch.first_offset..batch.last_offset + 1,
                         &partition.accepted,
@@ -90,8 +91,8 @@ impl ShareMeter {
                 }
             }
             (EventData::World(WorldEvent::Stopped { .. }), Some(host)) => {
-                for own in self.0.values_mut() {
-                    own.in_progress.remove(&host);
+                for deliveries in self.0.values_mut() {
+                    deliveries.in_progress.remove(&host);
                 }
             }
             _ => {}
@@ -108,20 +109,20 @@ impl ShareMeter {
         let Some(key) = event.log().and_then(|log| model.share_key(member, log)) else { return };
         let Some(partition) = model.shares().partitions.get(&key) else { return };
         let log = key.1;
-        let own = self.0.entry(key).or_default();
+        let deliveries = self.0.entry(key).or_default();
         match event {
             ShareMemberEvent::Polled { records, .. } => {
                 for offsets in offset_runs(records) {
-                    own.deliver(log, offsets.clone(), &partition.processed, times, model);
-                    own.begin(member, offsets);
+                    deliveries.deliver(log, offsets.clone(), &partition.processed, times, model);
+                    deliveries.begin(member, offsets);
                 }
             }
             ShareMemberEvent::Processed { records, .. } => {
                 for offsets in offset_runs(records) {
-                    own.in_progress.entry(member).or_default().set(offsets, None);
+                    deliveries.in_progress.entry(member).or_default().set(offsets, None);
                 }
             }
-            ShareMemberEvent::AcknowledgeFailed { count, .. } => own.failed_acknowledgements += count,
+            ShareMemberEvent::AcknowledgeFailed { count, .. } => deliveries.failed_acknowledgements += count,
             ShareMemberEvent::Assigned { .. }
             | ShareMemberEvent::Hidden { .. }
             | ShareMemberEvent::Acknowledged { .. }
@@ -156,11 +157,11 @@ impl ShareMeter {
             }
             group.processed_again += partition.processed_again.count();
             group.expired_locks += partition.expired_locks;
-            let Some(own) = self.0.get(key) else { continue };
-            group.redeliveries += own.redeliveries;
-            group.processed_concurrently += own.concurrent.count();
-            group.failed_acknowledgements += own.failed_acknowledgements;
-            group.longest_wait_us = group.longest_wait_us.max(own.longest_wait_us);
+            let Some(deliveries) = self.0.get(key) else { continue };
+            group.redeliveries += deliveries.redeliveries;
+            group.processed_concurrently += deliveries.concurrent.count();
+            group.failed_acknowledgements += deliveries.failed_acknowledgements;
+            group.longest_wait_us = group.longest_wait_us.max(deliveries.longest_wait_us);
         }
         groups
     }

@@ -31,10 +31,10 @@ impl StreamMeter {
         self.pull_queries.observe(event, model);
         let Some(((name, _), host)) = model.config().stream_of(event).zip(event.host) else { return };
         let mut stop = |only: Option<TaskId>| {
-            let own = self.owners.iter_mut().filter(|((_, task), (owner, _))| {
+            let of_host = self.owners.iter_mut().filter(|((_, task), (owner, _))| {
                 *owner == host && only.is_none_or(|selected| selected == *task)
             });
-            for (_, (_, since)) in own {
+            for (_, (_, since)) in of_host {
                 since.get_or_insert(event.at);
             }
         };

@@ -83,8 +83,9 @@ impl TopicMeter {
             LocalUsage { pending_bytes: if is_leader { usage.pending_bytes } else { 0 }, ..usage },
         );
         let total = |part: fn(&LocalUsage) -> u64| {
-            let own = self.usage.range((host, 0)..(host, usize::MAX));
-            own.filter(|((_, log), _)| model.log(*log).replica(host).is_some())
+            let of_host = self.usage.range((host, 0)..(host, usize::MAX));
+            of_host
+                .filter(|((_, log), _)| model.log(*log).replica(host).is_some())
                 .map(|(_, usage)| part(usage))
                 .sum()
         };
@@ -105,8 +106,8 @@ impl TopicMeter {
         let key = (log, client_id.clone());
         let now = model.now();
         let fetched_at = Instant(now.0.saturating_sub(timeout.unwrap_or_default().as_micros() as u64));
-        let ongoing = self.stalls.remove(&key).filter(|(own, since, stall)| {
-            *own == offset && fetched_at <= Instant(since.0 + stall.duration_us) + MAX_RETRY_PAUSE
+        let ongoing = self.stalls.remove(&key).filter(|(stalled_offset, since, stall)| {
+            *stalled_offset == offset && fetched_at <= Instant(since.0 + stall.duration_us) + MAX_RETRY_PAUSE
         });
         let (_, since, mut stall) = ongoing.unwrap_or_else(|| {
             let client_id = client_id.to_string();
@@ -116,7 +117,7 @@ impl TopicMeter {
         stall.duration_us = now.0 - since.0;
         stall.timeouts += u64::from(timeout.is_some());
         stall.errors += u64::from(timeout.is_none());
-        match self.result.stalled_consumers.iter_mut().find(|known| known.client_id == stall.client_id) {
+        match self.result.stalled_consumers.iter_mut().find(|longest| longest.client_id == stall.client_id) {
             Some(longest) if longest.duration_us < stall.duration_us => longest.clone_from(&stall),
             None if stall.duration_us >= MIN_STALL_US => self.result.stalled_consumers.push(stall.clone()),
             _ => {}
@@ -129,18 +130,18 @@ impl TopicMeter {
             if !log.is_deleted {
                 self.end_lag(index, model);
             }
-            let newest = log.remote.segments.values().filter_map(|known| known.began).max();
+            let newest = log.remote.segments.values().filter_map(|remote| remote.began).max();
             // If an earlier run has committed all records, only the replicas know the log.
             let chain = if log.committed.end() == 0 { log.replicas.values().next() } else { None };
             let chain = chain.map_or(&log.committed, |replica| &replica.chain);
-            for known in log.remote.segments.values().filter(|known| known.is_stored) {
-                let own = agreeing(&known.segment, chain);
-                let is_live = known.state == SegmentState::CopyFinished
-                    || known.state == SegmentState::CopyStarted && known.began == newest;
-                self.result.remote_bytes += known.segment.bytes;
-                if log.is_deleted || !is_live || own.end <= own.start.max(log.start) {
+            for stored in log.remote.segments.values().filter(|remote| remote.is_stored) {
+                let agreed = agreeing(&stored.segment, chain);
+                let is_live = stored.state == SegmentState::CopyFinished
+                    || stored.state == SegmentState::CopyStarted && stored.began == newest;
+                self.result.remote_bytes += stored.segment.bytes;
+                if log.is_deleted || !is_live || agreed.end <= agreed.start.max(log.start) {
                     self.result.unreferenced_segments += 1;
-                    self.result.unreferenced_bytes += known.segment.bytes;
+                    self.result.unreferenced_bytes += stored.segment.bytes;
                 }
             }
         }

@@ -152,7 +152,7 @@ impl DeletedRecords {
 /// Returns whether a consumer without a position wants every record.
 fn starts_at_beginning(host: HostId, model: &Model) -> bool {
     let mut configs = model.config().plan.consumer_configs();
-    configs.any(|(own, config)| own == host && config.auto_offset_reset == OffsetReset::Earliest)
+    configs.any(|(consumer, config)| consumer == host && config.auto_offset_reset == OffsetReset::Earliest)
 }
 
 fn notice(reader: &LedgerReader, need: &Need, count: u64, model: &Model) -> Notice {

@@ -82,11 +82,11 @@ impl WaitReasons {
                 }
             }
             (EventData::Node(Observation::SessionExpired { group }), _) => {
-                let own = self
+                let of_group = self
                     .readers
                     .iter_mut()
                     .filter(|reader| reader.planned.group.as_deref() == Some(&**group));
-                for reader in own {
+                for reader in of_group {
                     reader.on_session_expired(model);
                 }
             }
@@ -123,23 +123,23 @@ impl WaitReasons {
             reader.finish(progress, &mut alone, now, &self.unanswered, model);
             for stall in alone.stalls {
                 let time = stall.duration_us();
-                let known = measured.availability.entry(stall.partition).or_default();
-                let is_same_outage = (known.unreadable_from_us
-                    ..known.unreadable_from_us + known.unreadable_us)
+                let availability = measured.availability.entry(stall.partition).or_default();
+                let is_same_outage = (availability.unreadable_from_us
+                    ..availability.unreadable_from_us + availability.unreadable_us)
                     .contains(&stall.from_us);
-                if time > known.unreadable_us {
-                    known.unreadable_from_us = stall.from_us;
-                    known.unreadable_us = time;
-                    known.is_unreadable_at_end = !stall.is_resolved;
-                    known.unreadable_wait = stall.wait;
-                    known.unreadable_reason = stall.reason;
+                if time > availability.unreadable_us {
+                    availability.unreadable_from_us = stall.from_us;
+                    availability.unreadable_us = time;
+                    availability.is_unreadable_at_end = !stall.is_resolved;
+                    availability.unreadable_wait = stall.wait;
+                    availability.unreadable_reason = stall.reason;
                 } else if is_same_outage
-                    && time > known.unreadable_us / 2
-                    && known.unreadable_wait.is_none()
+                    && time > availability.unreadable_us / 2
+                    && availability.unreadable_wait.is_none()
                     && stall.wait.is_some()
                 {
-                    known.unreadable_wait = stall.wait;
-                    known.unreadable_reason = stall.reason;
+                    availability.unreadable_wait = stall.wait;
+                    availability.unreadable_reason = stall.reason;
                 }
             }
         }

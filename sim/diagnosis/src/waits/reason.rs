@@ -55,15 +55,15 @@ pub(super) type Times = VecMap<Reason, Duration>;
 /// account for less than a quarter of the period, it returns the fault that was active.
 pub(super) fn summarize(times: &Times, (from, to): (Instant, Instant), model: &Model) -> Option<Reason> {
     let length = to - from;
-    let known: Duration = times.values().sum();
-    if known * 4 < length {
+    let explained: Duration = times.values().sum();
+    if explained * 4 < length {
         return active_fault(from, to, model).map(Reason::during);
     }
     let (main, _) = times.iter().max_by_key(|(_, time)| **time)?;
     let notable = NOTABLE.max(length / 8);
     let mut parts: Vec<_> =
         times.iter().filter(|(reason, time)| *reason == main || **time >= notable).collect();
-    if parts.len() == 1 && length.saturating_sub(known) < NOTABLE.max(length / 3) {
+    if parts.len() == 1 && length.saturating_sub(explained) < NOTABLE.max(length / 3) {
         return Some(main.clone());
     }
     sort_by_key(&mut parts, |(_, time)| Reverse(**time));

@@ -53,7 +53,7 @@ impl Stalls {
         }
         self.longest
             .get(&class(key, wait))
-            .is_none_or(|(known, _)| known.duration_us() < micros(to - wait.since))
+            .is_none_or(|(longest, _)| longest.duration_us() < micros(to - wait.since))
     }
 
     /// Keeps a stall as the longest of its class.

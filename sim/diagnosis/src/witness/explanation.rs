@@ -73,7 +73,7 @@ fn records(plan: &Plan, trace: &[TraceEvent], query: &ExplainQuery<'_>) -> Vec<S
     let (Some(partition), Some((first, last))) = (query.partition, query.offsets) else {
         return Vec::new();
     };
-    let mut known: Vec<(Offset, String)> = Vec::new();
+    let mut named: Vec<(Offset, String)> = Vec::new();
     for event in trace {
         let records: Vec<_> = match &event.data {
             EventData::Client(HistoryEvent::Acked {
@@ -87,12 +87,12 @@ fn records(plan: &Plan, trace: &[TraceEvent], query: &ExplainQuery<'_>) -> Vec<S
             _ => continue,
         };
         for (offset, value) in records.into_iter().filter(|(offset, _)| (first..=last).contains(offset)) {
-            known.push((offset, record_name(plan, value)));
+            named.push((offset, record_name(plan, value)));
         }
     }
-    sort(&mut known);
-    known.dedup();
-    known.into_iter().take(MAX_RECORDS).map(|(_, name)| name).collect()
+    sort(&mut named);
+    named.dedup();
+    named.into_iter().take(MAX_RECORDS).map(|(_, name)| name).collect()
 }
 
 struct Selector<'a> {

@@ -86,8 +86,9 @@ fn find_record_events(
         return;
     }
     let epoch = appends(&trace[append], partition, offset);
-    let is_other =
-        |event: &TraceEvent| appends(event, partition, offset).is_some_and(|own| Some(own) != epoch);
+    let is_other = |event: &TraceEvent| {
+        appends(event, partition, offset).is_some_and(|appended_epoch| Some(appended_epoch) != epoch)
+    };
     window.overwrite = trace[append..].iter().position(is_other).map(|at| append + at);
 }
 

@@ -213,7 +213,7 @@ impl Bench {
     pub fn freeze(&mut self, i: usize) -> impl FnOnce(&mut Bench) + use<> {
         let machine = self.slots[i].machine.take();
         let ends: Vec<_> =
-            self.peers.iter().filter(|((owner, _), _)| *owner == i).map(|(own, _)| *own).collect();
+            self.peers.iter().filter(|((owner, _), _)| *owner == i).map(|(end, _)| *end).collect();
         self.crash(i);
         move |bench| {
             bench.slots[i].machine = machine;

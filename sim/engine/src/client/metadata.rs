@@ -235,9 +235,9 @@ impl Metadata {
 
     /// Returns a partition's leader and leader epoch, if the leader is a known broker.
     pub fn leader(&self, partition: &TopicPartition) -> Option<(NodeId, LeaderEpoch)> {
-        let known = self.partition(partition)?;
-        let leader = known.leader.filter(|node| self.brokers.contains_key(node))?;
-        Some((leader, known.leader_epoch))
+        let cached = self.partition(partition)?;
+        let leader = cached.leader.filter(|node| self.brokers.contains_key(node))?;
+        Some((leader, cached.leader_epoch))
     }
 
     /// Returns the number of live brokers in the cached metadata.
@@ -332,11 +332,11 @@ impl Metadata {
         hint: &LeaderHint,
     ) -> bool {
         let is_reachable = hint.address.is_some() || self.brokers.contains_key(&hint.leader);
-        let Some((known_id, known)) = self.partition_mut(partition) else { return false };
-        if known_id != topic_id || hint.leader_epoch <= known.leader_epoch || !is_reachable {
+        let Some((known_id, cached)) = self.partition_mut(partition) else { return false };
+        if known_id != topic_id || hint.leader_epoch <= cached.leader_epoch || !is_reachable {
             return false;
         }
-        *known = PartitionMetadata { leader: Some(hint.leader), leader_epoch: hint.leader_epoch };
+        *cached = PartitionMetadata { leader: Some(hint.leader), leader_epoch: hint.leader_epoch };
         if let Some(address) = &hint.address {
             self.brokers.insert(hint.leader, address.clone());
         }
@@ -346,9 +346,9 @@ impl Metadata {
     /// Records that this leader epoch of the partition was observed (`updateLastSeenEpochIfNewer`). If it is
     /// newer than the cached one, the leader is unknown until metadata is refreshed.
     pub fn update_last_seen_epoch(&mut self, partition: &TopicPartition, leader_epoch: LeaderEpoch) {
-        let Some((_, known)) = self.partition_mut(partition) else { return };
-        if known.leader_epoch < leader_epoch {
-            *known = PartitionMetadata { leader: None, leader_epoch };
+        let Some((_, cached)) = self.partition_mut(partition) else { return };
+        if cached.leader_epoch < leader_epoch {
+            *cached = PartitionMetadata { leader: None, leader_epoch };
             self.needs_update = true;
         }
     }
@@ -376,8 +376,8 @@ impl Metadata {
                 });
             }
             // A re-created topic starts with no cached state.
-            let known = if is_known { before } else { None };
-            let mut seen = known.unwrap_or_else(|| CachedTopic::new(id));
+            let cached = if is_known { before } else { None };
+            let mut seen = cached.unwrap_or_else(|| CachedTopic::new(id));
             let mut before = std::mem::take(&mut seen.omitted);
             before.append(&mut seen.topic.partitions);
             let reported = topic.partitions.iter();
@@ -387,7 +387,7 @@ impl Metadata {
             seen.topic.partitions = reported.collect();
             seen.omitted = before;
             seen.is_listed = true;
-            self.needs_update |= seen.topic.partitions.values().any(|known| known.leader.is_none());
+            self.needs_update |= seen.topic.partitions.values().any(|partition| partition.leader.is_none());
             self.topics.insert(name, seen);
         }
         self.needs_update |= self.wanted.iter().any(|name| self.topic(name).is_none());

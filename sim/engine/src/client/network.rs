@@ -505,13 +505,13 @@ impl<T> Network<T> {
     /// backoff ends, or throttling ends.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.peers.values().fold(None, |soonest, peer| {
-            let own = match peer.state {
+            let peer_deadline = match peer.state {
                 State::Down { retry_at } if peer.is_wanted => Some(retry_at),
                 State::Down { .. } => None,
                 State::Connecting { deadline, .. } => Some(deadline),
                 State::Up { .. } => earliest(peer.deadline(), peer.throttled_until),
             };
-            earliest(soonest, own)
+            earliest(soonest, peer_deadline)
         })
     }
 

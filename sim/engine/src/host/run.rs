@@ -85,9 +85,9 @@ pub fn run_monitored(
         Err(end) => return *end,
     };
     let (done, is_done) = channel();
-    let own = world.clone();
+    let thread_world = world.clone();
     let thread = std::thread::Builder::new().name("simulation".to_owned()).spawn(move || {
-        let result = own.drive();
+        let result = thread_world.drive();
         // Sending fails only if the caller's thread has died.
         let _ = done.send(());
         result

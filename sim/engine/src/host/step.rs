@@ -120,8 +120,8 @@ fn apply_outputs(sim: &mut Sim, host: u32) -> Option<StopKind> {
             Effect::Halt { reason } => stop = Some(StopKind::Halt { reason }),
         }
     }
-    let own = out.history.drain(..).map(|event| (HostId(host), event));
-    for (thread, mut event) in own.chain(out.thread_history.drain(..)) {
+    let of_process = out.history.drain(..).map(|event| (HostId(host), event));
+    for (thread, mut event) in of_process.chain(out.thread_history.drain(..)) {
         // Convert times from the client's clock to world time.
         if let HistoryEvent::Throttled { until: time } | HistoryEvent::OffsetsFetched { sent_at: time, .. } =
             &mut event

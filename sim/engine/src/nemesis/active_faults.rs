@@ -328,7 +328,7 @@ impl ActiveFaults {
     /// Returns whether a fault or a restart policy decides when this machine starts again.
     pub(super) fn keeps_down(&self, host: HostId) -> bool {
         self.must_stay_down(host)
-            || self.active_effects.iter().any(|effect| effect.stopped().any(|own| own == host))
+            || self.active_effects.iter().any(|effect| effect.stopped().any(|stopped| stopped == host))
     }
 
     /// Returns the machines that permanent faults keep down, paused or isolated. The pause of a process for which

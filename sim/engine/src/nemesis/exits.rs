@@ -16,8 +16,8 @@ pub(super) struct ExitLog {
 impl ExitLog {
     /// Records an exit.
     pub fn record(&mut self, host: HostId, name: &str, error: &str, detail: Option<&str>, now: Instant) {
-        let known = self.all.iter().position(|exit| exit.host == name && exit.error == error);
-        let index = known.unwrap_or_else(|| {
+        let position = self.all.iter().position(|exit| exit.host == name && exit.error == error);
+        let index = position.unwrap_or_else(|| {
             let host = name.to_owned();
             let error = error.to_owned();
             let detail = detail.map(str::to_owned);

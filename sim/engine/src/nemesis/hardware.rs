@@ -88,7 +88,7 @@ fn impairment(fault: &DiskFault) -> (Option<DiskImpairment>, &'static str) {
 fn log_dir(plan: &Plan, host: HostId, path: &str) -> Option<LogDir> {
     plan.node_id(host)?;
     let config = plan.hosts[host.0 as usize].config.typed();
-    config.effective_log_dirs().iter().position(|own| own == path).map(|place| LogDir(place as u32))
+    config.effective_log_dirs().iter().position(|dir| dir == path).map(|place| LogDir(place as u32))
 }
 
 /// Makes the object store fail or slow for those targets that are brokers.

@@ -183,8 +183,9 @@ impl Application {
     /// Marks the unfinished polls of a partition that end below an offset that another worker has reached.
     fn overtake(&mut self, partition: &TopicPartition, offset: Offset) {
         if self.is_concurrent() {
-            let own = self.in_progress.iter_mut().filter(|work| work.records.partition == *partition);
-            for work in own {
+            let of_partition =
+                self.in_progress.iter_mut().filter(|work| work.records.partition == *partition);
+            for work in of_partition {
                 work.is_overtaken |= work.records.next < offset;
             }
         }

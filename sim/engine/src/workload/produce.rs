@@ -270,7 +270,7 @@ impl ProduceMachine {
     }
 
     fn may_send(&self) -> bool {
-        self.transactions.as_ref().is_none_or(|own| own.accepts_records(&self.producer))
+        self.transactions.as_ref().is_none_or(|transactions| transactions.accepts_records(&self.producer))
     }
 
     fn is_at_end(&self) -> bool {
@@ -491,7 +491,7 @@ impl Machine for ProduceMachine {
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        let own = if !self.may_send() {
+        let send_at = if !self.may_send() {
             None
         } else {
             match &self.pending {
@@ -502,8 +502,9 @@ impl Machine for ProduceMachine {
                 None => Some(self.due_at()),
             }
         };
-        let commit = self.transactions.as_ref().and_then(|own| own.next_deadline(&self.producer));
-        earliest(earliest(own, commit), self.producer.next_deadline())
+        let commit =
+            self.transactions.as_ref().and_then(|transactions| transactions.next_deadline(&self.producer));
+        earliest(earliest(send_at, commit), self.producer.next_deadline())
     }
 
     fn idle_timers(&mut self, idle: &mut IdleTimers) {
@@ -516,10 +517,10 @@ impl Machine for ProduceMachine {
 
     /// A producer with outdated metadata must find that out with one record, not with a batch.
     fn hold_records(&mut self, period: Range<Instant>, leaders: &Leaders) -> bool {
-        let mut own = leaders.iter().filter(|(partition, _)| partition.topic == self.load.topic);
+        let mut of_topic = leaders.iter().filter(|(partition, _)| partition.topic == self.load.topic);
         let is_ready = self.pending.is_none()
             && !self.is_at_end()
-            && own.all(|(partition, leader)| self.producer.leader(partition) == Some(*leader));
+            && of_topic.all(|(partition, leader)| self.producer.leader(partition) == Some(*leader));
         self.held = if is_ready { period } else { period.start..period.start };
         is_ready
     }

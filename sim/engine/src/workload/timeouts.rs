@@ -72,7 +72,7 @@ fn min_latency(plan: &Plan, from: HostId, to: &[HostId]) -> Duration {
             let joins = |left: &[HostId], right: &[HostId]| left.contains(&from) && right.contains(&to);
             joins(&link.one, &link.other) || joins(&link.other, &link.one)
         };
-        let own = plan
+        let link_latency = plan
             .infrastructure
             .network
             .links
@@ -80,7 +80,7 @@ fn min_latency(plan: &Plan, from: HostId, to: &[HostId]) -> Duration {
             .rev()
             .filter(is_between)
             .find_map(|link| link.latency.as_ref());
-        usual_range(own.unwrap_or(&plan.infrastructure.network.latency)).0
+        usual_range(link_latency.unwrap_or(&plan.infrastructure.network.latency)).0
     };
     Duration::from_micros(to.iter().map(|to| latency(*to)).min().unwrap_or(0))
 }

@@ -52,7 +52,7 @@ impl NodeClock {
 /// A [`NodeClock`] that faults set forward, speed up, slow down and stop.
 #[derive(Debug, Clone)]
 pub(crate) struct SkewedClock {
-    own: NodeClock,
+    undisturbed: NodeClock,
     /// The periods of constant speed, oldest first.
     periods: Vec<Period>,
     /// The speeds set by active faults; the newest applies.
@@ -64,7 +64,7 @@ pub(crate) struct SkewedClock {
 #[derive(Debug, Clone, Copy)]
 struct Period {
     /// The undisturbed clock's reading at the start of the period; `reading` is the skewed clock's.
-    own: u64,
+    undisturbed: u64,
     reading: u64,
     speed: Milli,
 }
@@ -72,7 +72,7 @@ struct Period {
 impl SkewedClock {
     pub(crate) fn new(spec: ClockSpec) -> SkewedClock {
         SkewedClock {
-            own: NodeClock::new(spec),
+            undisturbed: NodeClock::new(spec),
             periods: Vec::new(),
             speeds: VecMap::new(),
             wall_clock_lag: Duration::ZERO,
@@ -81,11 +81,11 @@ impl SkewedClock {
 
     /// Returns the current reading.
     pub(crate) fn read(&self, now: u64) -> Instant {
-        let own = self.own.read(now);
-        self.periods.last().map_or(own, |last| {
-            Instant(
-                last.reading.saturating_add((own.0 - last.own).saturating_mul(last.speed.0) / Milli::ONE.0),
-            )
+        let undisturbed = self.undisturbed.read(now);
+        self.periods.last().map_or(undisturbed, |last| {
+            Instant(last.reading.saturating_add(
+                (undisturbed.0 - last.undisturbed).saturating_mul(last.speed.0) / Milli::ONE.0,
+            ))
         })
     }
 
@@ -97,12 +97,12 @@ impl SkewedClock {
         let reached = match before.last() {
             None => Some(reading.0),
             Some(Period { speed: Milli(0), .. }) => None,
-            Some(last) => Some(last.own.saturating_add(
+            Some(last) => Some(last.undisturbed.saturating_add(
                 (reading.0 - last.reading).saturating_mul(Milli::ONE.0).div_ceil(last.speed.0),
             )),
         };
-        let own = reached.into_iter().chain(after.first().map(|next| next.own)).min()?;
-        Some(self.own.to_world_time(Instant(own)))
+        let undisturbed = reached.into_iter().chain(after.first().map(|next| next.undisturbed)).min()?;
+        Some(self.undisturbed.to_world_time(Instant(undisturbed)))
     }
 
     /// Applies a clock fault: a forward jump and, optionally, a new speed.
@@ -110,7 +110,7 @@ impl SkewedClock {
         self.speeds.extend(speed.map(|speed| (id, speed)));
         let speed = self.speeds.last_key_value().map_or(Milli::ONE, |(_, speed)| *speed);
         self.periods.push(Period {
-            own: self.own.read(now).0,
+            undisturbed: self.undisturbed.read(now).0,
             reading: self.read(now).0.saturating_add(jump_us),
             speed,
         });

@@ -111,8 +111,8 @@ impl Core {
                 hosts[thread.0 as usize].process = Some(HostId(process as u32));
             }
         }
-        for (site, own) in spec.sampled_clusters.iter().flatten().enumerate() {
-            for host in own.iter() {
+        for (site, site_hosts) in spec.sampled_clusters.iter().flatten().enumerate() {
+            for host in site_hosts.iter() {
                 hosts[host.0 as usize].site = site;
             }
         }

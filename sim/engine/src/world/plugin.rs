@@ -95,7 +95,7 @@ impl Simulator for WorldPlugin {
 
     /// Drops the waker of a node whose task is gone.
     fn reset_node(&self, id: NodeId) {
-        let host = self.nodes().ids.iter().position(|known| *known == Some(id));
+        let host = self.nodes().ids.iter().position(|node| *node == Some(id));
         if let (Some(host), Some(shared)) = (host, self.shared.get()) {
             shared.lock().core.hosts[host].waker = Default::default();
         }

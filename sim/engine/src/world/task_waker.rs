@@ -14,7 +14,7 @@ impl TaskWaker {
     /// Records that the task with this waker waits.
     pub fn wait(&mut self, waker: &Waker) {
         match &mut self.waker {
-            Some(known) => known.clone_from(waker),
+            Some(registered) => registered.clone_from(waker),
             None => self.waker = Some(waker.clone()),
         }
         self.is_waiting = true;

@@ -72,13 +72,21 @@ impl ClusterSet {
         let mut cluster_of = Vec::new();
         let mut configs = Vec::new();
         for mut recorder in std::iter::once(first).chain(others) {
-            let own = &recorder.plan;
-            cluster_of.resize(own.hosts.len() - own.multi_cluster.hosts_after as usize, clusters.len());
-            configs.push(super::checker::checker_config(own));
-            let servers = own.hosts().map(|(host, _)| host).filter(|host| own.is_server(*host)).collect();
-            let applications = own.applications.iter().map(|application| &application.group);
-            let groups = own.all_members().map(|(group, ..)| group).chain(applications).cloned().collect();
-            for host in &own.multi_cluster.moved_clients {
+            let cluster_plan = &recorder.plan;
+            cluster_of.resize(
+                cluster_plan.hosts.len() - cluster_plan.multi_cluster.hosts_after as usize,
+                clusters.len(),
+            );
+            configs.push(super::checker::checker_config(cluster_plan));
+            let servers = cluster_plan
+                .hosts()
+                .map(|(host, _)| host)
+                .filter(|host| cluster_plan.is_server(*host))
+                .collect();
+            let applications = cluster_plan.applications.iter().map(|application| &application.group);
+            let groups =
+                cluster_plan.all_members().map(|(group, ..)| group).chain(applications).cloned().collect();
+            for host in &cluster_plan.multi_cluster.moved_clients {
                 recorder.nemesis.retire(*host);
             }
             recorder.directed = Some(Vec::new());

@@ -32,8 +32,9 @@ impl ClusterSet {
         for (Cluster { mut recorder, .. }, site) in self.clusters.into_iter().zip(&self.model.sites.all) {
             recorder.stopped_early = stopped_early;
             recorder.check_pending();
-            let own = recorder.plan.hosts().filter(|(host, _)| !recorder.plan.is_foreign(*host)).count();
-            let mut data = FinalData::read(&recorder, disks.by_ref().take(own).collect());
+            let host_count =
+                recorder.plan.hosts().filter(|(host, _)| !recorder.plan.is_foreign(*host)).count();
+            let mut data = FinalData::read(&recorder, disks.by_ref().take(host_count).collect());
             let own_logs = final_logs::of_own_clients(&recorder.plan, &data.logs);
             let logs = std::mem::replace(&mut data.logs, own_logs);
             let lacks_broker = recorder.view.has_node_out_of_service();
@@ -54,10 +55,10 @@ impl ClusterSet {
         }
         let (first, mut data) = all.remove(0);
         let mut lines = Vec::new();
-        for (recorder, own) in all {
+        for (recorder, cluster_data) in all {
             let end =
                 SimulationEnd { reason: end.reason.clone(), traffic: Vec::new(), disks: Vec::new(), ..end };
-            let (outcome, own_lines) = build_outcome_with(recorder, end, own, options);
+            let (outcome, own_lines) = build_outcome_with(recorder, end, cluster_data, options);
             data.other_clusters.push(outcome);
             lines.extend(own_lines);
         }
@@ -108,30 +109,37 @@ pub(crate) fn merge(outcome: &mut RunOutcome) {
     }
     for (other, site) in outcome.other_clusters.iter().zip(&sites.all[1..]) {
         let results = &mut outcome.check_results;
-        for (finding, own) in results.findings.iter_mut().zip(&other.check_results.findings) {
-            merge_finding(finding, own.clone(), site);
+        for (finding, of_site) in results.findings.iter_mut().zip(&other.check_results.findings) {
+            merge_finding(finding, of_site.clone(), site);
         }
         results.coverage.add(&other.check_results.coverage);
         outcome.warnings.extend(
-            other.warnings.iter().filter(|own| !outcome.warnings.contains(own)).cloned().collect::<Vec<_>>(),
+            other
+                .warnings
+                .iter()
+                .filter(|warning| !outcome.warnings.contains(warning))
+                .cloned()
+                .collect::<Vec<_>>(),
         );
         outcome.stats.add(&other.stats);
         outcome.skipped_faults += other.skipped_faults;
         outcome.unfired.extend_from_slice(&other.unfired);
         outcome.unsettled.extend(other.unsettled.iter().map(|reason| format!("on {}, {reason}", site.name)));
         let operations = &mut outcome.operations;
-        let own = other.operations.clone();
-        operations.exits.extend(own.exits);
-        operations.cut_short.extend(own.cut_short);
-        operations.pending.extend(own.pending);
-        operations.permanent_faults.extend(own.permanent_faults);
-        operations.healed_by_settle.extend(own.healed_by_settle);
-        operations.never_ready.extend(own.never_ready);
-        operations.migration.extend(own.migration);
-        operations.stuck.extend(own.stuck);
-        operations.unsettled.extend(own.unsettled.iter().map(|stuck| format!("on {}, {stuck}", site.name)));
-        for (phase, own) in outcome.phases.iter_mut().zip(&other.phases) {
-            phase.is_met &= own.is_met;
+        let of_site = other.operations.clone();
+        operations.exits.extend(of_site.exits);
+        operations.cut_short.extend(of_site.cut_short);
+        operations.pending.extend(of_site.pending);
+        operations.permanent_faults.extend(of_site.permanent_faults);
+        operations.healed_by_settle.extend(of_site.healed_by_settle);
+        operations.never_ready.extend(of_site.never_ready);
+        operations.migration.extend(of_site.migration);
+        operations.stuck.extend(of_site.stuck);
+        operations
+            .unsettled
+            .extend(of_site.unsettled.iter().map(|stuck| format!("on {}, {stuck}", site.name)));
+        for (phase, of_site) in outcome.phases.iter_mut().zip(&other.phases) {
+            phase.is_met &= of_site.is_met;
         }
         if outcome.end_reason == EndReason::Settled {
             outcome.end_reason = other.end_reason;
@@ -148,34 +156,40 @@ fn mark_mirror_writes(findings: &mut [Finding], plan: &Plan) {
     }
 }
 
-fn merge_finding(finding: &mut Finding, mut own: Finding, site: &Site) {
-    for violation in &mut own.violations {
+fn merge_finding(finding: &mut Finding, mut of_site: Finding, site: &Site) {
+    for violation in &mut of_site.violations {
         violation.summary = format!("on {}, {}", site.name, violation.summary);
     }
-    for loss in &mut own.labeled {
+    for loss in &mut of_site.labeled {
         loss.reason = format!("on {}, {}", site.name, loss.reason);
         loss.cluster = (*loss.partition.topic != *METADATA_TOPIC).then(|| site.name.clone());
     }
     use CheckResult::{Harm, Held, NotChecked, Vacuous, Violated};
     let rank =
         |result| [Vacuous, Held, NotChecked, Harm, Violated].iter().position(|ranked| *ranked == result);
-    if rank(own.result) > rank(finding.result) {
-        finding.result = own.result;
+    if rank(of_site.result) > rank(finding.result) {
+        finding.result = of_site.result;
         finding.count = 0;
     }
-    finding.count += if own.result == finding.result { own.count } else { 0 };
-    finding.evaluations += own.evaluations;
-    finding.examined += own.examined;
-    finding.explained += own.explained;
-    finding.violations.extend(own.violations);
-    finding.labeled.extend(own.labeled);
-    finding.causes.extend(own.causes);
-    finding.not_checked =
-        finding.not_checked.take().or(own.not_checked.map(|reason| format!("on {}, {reason}", site.name)));
+    finding.count += if of_site.result == finding.result { of_site.count } else { 0 };
+    finding.evaluations += of_site.evaluations;
+    finding.examined += of_site.examined;
+    finding.explained += of_site.explained;
+    finding.violations.extend(of_site.violations);
+    finding.labeled.extend(of_site.labeled);
+    finding.causes.extend(of_site.causes);
+    finding.not_checked = finding
+        .not_checked
+        .take()
+        .or(of_site.not_checked.map(|reason| format!("on {}, {reason}", site.name)));
     // One cluster with a group is enough to check `max_lag`.
-    finding.unverified.retain(|reason| reason != WithinLimits::NO_GROUP || own.unverified.contains(reason));
-    finding.unverified.extend(own.unverified.into_iter().filter(|reason| reason != WithinLimits::NO_GROUP));
-    for (reason, count) in own.skipped {
+    finding
+        .unverified
+        .retain(|reason| reason != WithinLimits::NO_GROUP || of_site.unverified.contains(reason));
+    finding
+        .unverified
+        .extend(of_site.unverified.into_iter().filter(|reason| reason != WithinLimits::NO_GROUP));
+    for (reason, count) in of_site.skipped {
         *finding.skipped.entry(reason).or_default() += count;
     }
 }

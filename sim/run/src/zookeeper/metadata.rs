@@ -148,7 +148,9 @@ impl Znodes<'_> {
         let path = Entity::Resource(ResourceType::Broker, String::new()).relative_path().unwrap_or_default();
         let path = format!("{}/{path}", znodes::CONFIG);
         let zxids = [&path, &znodes::topic_config(topic)].map(|path| Some(self.tree.get(path)?.1.mzxid));
-        if let Some((_, min_isr)) = self.cache.min_isrs.get(topic).filter(|(known, _)| *known == zxids) {
+        if let Some((_, min_isr)) =
+            self.cache.min_isrs.get(topic).filter(|(cached_zxids, _)| *cached_zxids == zxids)
+        {
             return *min_isr;
         }
         let shared: EntityConfig = self.read(&path).unwrap_or_default();

@@ -39,7 +39,9 @@ impl Program for ServerProgram {
                     changes.get(at + 1).is_none_or(|next| next.path != change.path)
                 };
                 let writes = (changes.iter().enumerate().filter(is_last).map(|(_, change)| change))
-                    .filter_map(|it| ZnodeWrite::of(&it.path, it.before.as_ref(), it.after.as_ref()));
+                    .filter_map(|change| {
+                        ZnodeWrite::of(&change.path, change.before.as_ref(), change.after.as_ref())
+                    });
                 for write in writes {
                     out.observe(Observation::ZkMode(ZkModeEvent::Committed { zxid, write }));
                 }

@@ -115,7 +115,10 @@ impl Ensemble {
     pub fn has_quorum(&self, works: impl Fn(HostId) -> bool) -> bool {
         let Some(leader) = self.leader().filter(|leader| works(*leader)) else { return false };
         let epoch = self.roles.get(&leader).map(|(_, epoch)| *epoch);
-        let members = self.roles.iter().filter(|(host, (_, own))| Some(*own) == epoch && works(**host));
+        let members = self
+            .roles
+            .iter()
+            .filter(|(host, (_, member_epoch))| Some(*member_epoch) == epoch && works(**host));
         members.count() * 2 > self.servers.len()
     }
 

@@ -272,11 +272,11 @@ impl ClusterNodes {
 
     /// Sets the run state of a machine.
     pub fn set_state(&mut self, host: HostId, state: HostState) {
-        let own = &mut self.hosts[host.0 as usize];
-        own.state = state;
+        let host_state = &mut self.hosts[host.0 as usize];
+        host_state.state = state;
         if state == HostState::Down {
-            own.has_started = false;
-            own.is_shutting_down = false;
+            host_state.has_started = false;
+            host_state.is_shutting_down = false;
             self.ensemble.on_host_down(host);
             self.kraft.depose(host);
             self.zookeeper.depose(host);

@@ -81,7 +81,9 @@ impl Ledger {
     fn enter(&mut self, outcome: RecordOutcome, records: impl IntoIterator<Item = Range<i64>>, at: Instant) {
         for ids in records {
             match self.entries.last_mut() {
-                Some((own, last, time)) if (*own, last.end, *time) == (outcome, ids.start, at) => {
+                Some((last_outcome, last, time))
+                    if (*last_outcome, last.end, *time) == (outcome, ids.start, at) =>
+                {
                     last.end = ids.end
                 }
                 _ => self.entries.push((outcome, ids, at)),
@@ -169,13 +171,13 @@ impl Ledger {
         // A site can be lost before the election after a restart. `mirror-copies-all` reports its records.
         let leader = host
             .and_then(|host| log.replica(host))
-            .filter(|own| !end.is_site_lost || own.led_until == u64::MAX);
+            .filter(|replica| !end.is_site_lost || replica.led_until == u64::MAX);
         let Some(leader) = leader.map(|leader| &leader.chain) else {
             self.without_leader += acked.0.len() as u64;
             return;
         };
         if let Some(stopped) =
-            model.leader_of(log).filter(|own| Some(*own) != host).and_then(|own| log.replica(own))
+            model.leader_of(log).filter(|leader| Some(*leader) != host).and_then(|leader| log.replica(leader))
         {
             // Until the election, the leader may return with the uncommitted `acks=1` records that only it has.
             let is_undecided = |batch: &AckedBatch| {

@@ -43,14 +43,15 @@ impl LedgerReader {
     /// Returns the logs that it is meant to read.
     fn logs(&self, model: &Model) -> Vec<usize> {
         let config = model.config();
-        let own = model.logs().filter(|(_, log)| match self {
-            LedgerReader::Consumer(host) => {
-                config.consumers.iter().any(|own| own.host == *host && own.reads(&log.id.partition))
-            }
+        let read_logs = model.logs().filter(|(_, log)| match self {
+            LedgerReader::Consumer(host) => config
+                .consumers
+                .iter()
+                .any(|consumer| consumer.host == *host && consumer.reads(&log.id.partition)),
             LedgerReader::Group(id) => config.groups[&**id].subscribes_to(&log.id.partition.topic),
             LedgerReader::ShareGroup(id) => config.share_groups[id].subscribes_to(&log.id.partition.topic),
         });
-        own.map(|(index, _)| index).collect()
+        read_logs.map(|(index, _)| index).collect()
     }
 
     /// Returns whether it has processed a record only once a transaction has committed.

@@ -44,7 +44,7 @@ impl Ledger {
         let mut totals = reports::model::Ledger { sent: self.sent.count(), ..Default::default() };
         let mut open = self.sent.clone();
         for outcome in PRECEDENCE {
-            let entries = self.entries.iter().filter(|(own, ..)| *own == outcome);
+            let entries = self.entries.iter().filter(|(entry_outcome, ..)| *entry_outcome == outcome);
             let mut claimed: RangeSet = entries.clone().map(|(_, ids, _)| ids.clone()).collect();
             match outcome {
                 RecordOutcome::InLog => {
@@ -61,17 +61,18 @@ impl Ledger {
                     claimed.remove_range(ids.start, ids.end);
                 }
             }
-            let own: Vec<_> = open.ranges().flat_map(|ids| claimed.overlaps(ids.start, ids.end)).collect();
-            *totals.count_mut(outcome) = own.iter().map(|(from, to)| (to - from) as u64).sum();
-            for &(from, to) in &own {
+            let matching: Vec<_> =
+                open.ranges().flat_map(|ids| claimed.overlaps(ids.start, ids.end)).collect();
+            *totals.count_mut(outcome) = matching.iter().map(|(from, to)| (to - from) as u64).sum();
+            for &(from, to) in &matching {
                 open.remove_range(from, to);
             }
             if outcome == RecordOutcome::Lost {
                 totals.lost_by_topic =
-                    self.by_topic(own.iter().map(|(from, to)| *from..*to).collect(), model);
+                    self.by_topic(matching.iter().map(|(from, to)| *from..*to).collect(), model);
             }
             for &(from, to) in
-                own.iter().take(RecordRange::MAX_PER_OUTCOME).filter(|_| outcome != RecordOutcome::InLog)
+                matching.iter().take(RecordRange::MAX_PER_OUTCOME).filter(|_| outcome != RecordOutcome::InLog)
             {
                 let at =
                     entries.clone().find(|(_, ids, _)| ids.contains(&from)).map_or(end.at, |(.., at)| *at);

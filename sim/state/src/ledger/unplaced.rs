@@ -104,7 +104,8 @@ impl Unplaced {
     /// Returns whether a log has removed a record of which no client has learned the identity.
     fn has_removed_unidentified(&self, index: usize, log: &LogModel) -> bool {
         let end = removed_end(log);
-        let gaps = self.identified.get(&index).map_or_else(|| vec![(0, end)], |known| known.gaps(0, end));
+        let gaps =
+            self.identified.get(&index).map_or_else(|| vec![(0, end)], |identified| identified.gaps(0, end));
         // Two records can have had an offset of a fork, and a deleted topic can have had uncommitted records.
         log.is_deleted
             || log.forks.iter().any(|fork| fork.offsets.start < end)

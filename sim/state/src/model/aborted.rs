@@ -53,8 +53,8 @@ impl LogModel {
             transactional.contains(id)
                 || self.aborted.iter().any(|transaction| transaction.producer_id == *id)
         };
-        let own = later.iter().take_while(move |(_, offsets)| offsets.start < to);
-        own.filter(move |(id, _)| is_transactional(id)).map(|(_, offsets)| (offsets.start, offsets.end))
+        let in_range = later.iter().take_while(move |(_, offsets)| offsets.start < to);
+        in_range.filter(move |(id, _)| is_transactional(id)).map(|(_, offsets)| (offsets.start, offsets.end))
     }
 
     /// Records that the leader on this host appended the marker that aborts a transaction.
@@ -123,11 +123,14 @@ impl LogModel {
         for transaction in self.aborted.iter().filter(is_in_log) {
             for appends in self.appends_by_epoch.values() {
                 let first = appends.batches.partition_point(|batch| batch.base < transaction.from);
-                let own = appends.batches[first..].iter().take_while(|batch| batch.base < transaction.marker);
-                let own = own.filter(|batch| batch.producer_id == transaction.producer_id);
-                let own = own.map(|batch| (batch.base, batch.base + i64::from(batch.records), batch.hash));
-                let own = own.filter(|(_, end, hash)| *end > from && self.committed.has_hash_at(*end, *hash));
-                ranges.extend(own.map(|(base, end, _)| (base, end)));
+                let before_marker =
+                    appends.batches[first..].iter().take_while(|batch| batch.base < transaction.marker);
+                let of_producer = before_marker.filter(|batch| batch.producer_id == transaction.producer_id);
+                let spans =
+                    of_producer.map(|batch| (batch.base, batch.base + i64::from(batch.records), batch.hash));
+                let surviving =
+                    spans.filter(|(_, end, hash)| *end > from && self.committed.has_hash_at(*end, *hash));
+                ranges.extend(surviving.map(|(base, end, _)| (base, end)));
             }
         }
         // The same marker may have been appended again after a truncation.

@@ -58,9 +58,9 @@ impl HashChain {
 
     /// Returns the chain of a log that starts at `start`, with the prefix of the first chain in `known` that
     /// has a batch boundary there. `LogModel::start` tracks how much of that the log still holds.
-    pub fn starting_at<'a>(start: Offset, known: impl IntoIterator<Item = &'a HashChain>) -> HashChain {
-        let mut known = known.into_iter().filter(|chain| chain.is_anchored);
-        let below = known.find(|chain| chain.hash_at(start).is_some());
+    pub fn starting_at<'a>(start: Offset, chains: impl IntoIterator<Item = &'a HashChain>) -> HashChain {
+        let mut anchored = chains.into_iter().filter(|chain| chain.is_anchored);
+        let below = anchored.find(|chain| chain.hash_at(start).is_some());
         let up_to = |chain: &HashChain| HashChain {
             links: chain.links[..chain.links.partition_point(|link| link.end() <= start)].to_vec(),
             merged_end: chain.merged_end.min(start),

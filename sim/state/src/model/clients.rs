@@ -164,8 +164,8 @@ impl Client {
     ) {
         let Some((&first, &last)) = values.first().zip(values.last()) else { return };
         if !is_definite {
-            let known = self.indeterminate.entry(partition.clone()).or_insert((first, last));
-            *known = (known.0.min(first), known.1.max(last));
+            let range = self.indeterminate.entry(partition.clone()).or_insert((first, last));
+            *range = (range.0.min(first), range.1.max(last));
         }
         let retries = self.retries.get(partition).into_iter().flatten();
         step.retries = retries.filter(|(from, to)| (from..=to).contains(&&first)).count() as u32;
@@ -258,8 +258,9 @@ impl Model {
     /// says. It learns only at its next poll that it has lost its partitions (KIP-62).
     pub fn exceeds_poll_interval(&self, host: HostId, group: &GroupSpec) -> bool {
         let client = self.client(host);
-        let own = group.processing.slow_polls.iter().find(|slow| slow.host == host && client.is_processing);
-        own.is_some_and(|slow| {
+        let slow_poll =
+            group.processing.slow_polls.iter().find(|slow| slow.host == host && client.is_processing);
+        slow_poll.is_some_and(|slow| {
             (slow.limit..=group.processing.max_time).contains(&(self.now() - client.polled_at))
         })
     }
@@ -326,8 +327,8 @@ impl Model {
             }
             HistoryEvent::Bootstrap { is_done } => client.bootstrapped += if *is_done { 1 } else { -1 },
             HistoryEvent::BrokersKnown { brokers } => {
-                let known = self.cluster.nodes().filter(|(node, _)| brokers.contains(node));
-                client.known_brokers = Some(known.map(|(_, host)| host).collect());
+                let listed = self.cluster.nodes().filter(|(node, _)| brokers.contains(node));
+                client.known_brokers = Some(listed.map(|(_, host)| host).collect());
             }
             HistoryEvent::Throttled { until } => client.throttled_until = Some(*until),
             HistoryEvent::GroupRevoked { .. } => client.unassign(|_| false),
@@ -421,8 +422,8 @@ impl Model {
         for producer in
             self.config.producers.iter().filter(|producer| !producer.is_idempotent() || producer.resends)
         {
-            let own = records.iter().filter(|(_, value)| value.load() == producer.number);
-            self.logs[log].delivered.extend(own.copied());
+            let of_producer = records.iter().filter(|(_, value)| value.load() == producer.number);
+            self.logs[log].delivered.extend(of_producer.copied());
         }
     }
 }

@@ -207,8 +207,8 @@ impl LogModel {
             .replicas
             .values()
             .flat_map(|replica| replica.before_truncations.iter().chain([&replica.chain]));
-        let mut known = [&self.committed].into_iter().chain(held).chain(&self.former_chains);
-        known.find(|chain| {
+        let mut chains = [&self.committed].into_iter().chain(held).chain(&self.former_chains);
+        chains.find(|chain| {
             chain.is_anchored()
                 && chain.epoch_at(batch.base_offset) == Some(batch.leader_epoch)
                 && chain.hash_at(batch.base_offset).is_some()

@@ -123,8 +123,8 @@ impl Model {
         // The operator works on one request at a time, and an `alter` takes effect as a whole.
         let current = self.firings.requests().find(|(firing, _)| firing.end.is_none());
         if let Some((firing, operation @ Operation::Alter { .. })) = current
-            && let Some((own, edits)) = effect_of(operation)
-            && own == *resource
+            && let Some((edited, edits)) = effect_of(operation)
+            && edited == *resource
             && edits.contains(&edit)
         {
             self.settings.last_request = firing.start.event;
@@ -163,8 +163,8 @@ impl Model {
                 name == MIN_ISR && self.is_unified_min_isr(resource, value)
             }
             (Operation::Reassign { throttle: Some(rate), .. }, None) => is_unlimited || is_rate(*rate),
-            _ => effect_of(operation).is_some_and(|(own, edits)| {
-                own == *resource && edits.contains(&(name.to_owned(), value.map(str::to_owned)))
+            _ => effect_of(operation).is_some_and(|(edited, edits)| {
+                edited == *resource && edits.contains(&(name.to_owned(), value.map(str::to_owned)))
             }),
         };
         self.config.has_external_clients

@@ -55,8 +55,8 @@ impl Model {
         let shares = &mut self.shares;
         let log = &self.logs[index];
         let is_committed = |letter: &mut DeadLetter| {
-            let (own, offset, epoch) = letter.position;
-            own == index
+            let (letter_log, offset, epoch) = letter.position;
+            letter_log == index
                 && log.replica(host).is_some_and(|replica| {
                     offset < replica.high_watermark && replica.chain.epoch_at(offset) == Some(epoch)
                 })

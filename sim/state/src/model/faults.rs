@@ -100,7 +100,7 @@ impl Model {
     /// Returns whether a group subscribes to a copy only after a failback, which has not happened.
     pub fn awaits_failback(&self, group: &str, topic: &str) -> bool {
         if let Some(spec) = self.config.groups.get(group) {
-            return spec.failback_topics.iter().any(|own| own == topic);
+            return spec.failback_topics.iter().any(|failback_topic| failback_topic == topic);
         }
         let Some(spec) = self.config.share_groups.get(group) else { return false };
         let mut originals = spec
@@ -109,7 +109,7 @@ impl Model {
             .filter(|member| !self.config.plan.multi_cluster.moved_clients.contains(&member.host));
         spec.subscribes_to(topic)
             && !self.group_moves.arrivals.contains_key(group)
-            && originals.all(|member| member.topics.iter().all(|own| own != topic))
+            && originals.all(|member| member.topics.iter().all(|subscribed| subscribed != topic))
     }
 
     /// Returns whether a stream application has moved here, and MirrorMaker writes to its changelogs or repartition topics.

@@ -40,8 +40,8 @@ impl Model {
         let batches = &batches[batches.partition_point(|batch| batch.last_offset < log_start)..];
         let local_start = log.remote.recovered_start.take().unwrap_or(log_start);
         let first = batches.first().map_or(local_start, |batch| batch.base_offset);
-        let own = log.replica(host).map(|replica| &replica.chain);
-        let mut chain = HashChain::starting_at(first, own.into_iter().chain([&log.committed]));
+        let previous_chain = log.replica(host).map(|replica| &replica.chain);
+        let mut chain = HashChain::starting_at(first, previous_chain.into_iter().chain([&log.committed]));
         if log.compacted.predates_run {
             chain.unanchor();
         }
@@ -49,21 +49,21 @@ impl Model {
         for batch in batches {
             log.append_original(&mut chain, batch);
         }
-        if let Some(own) = log.replica(host).filter(|own| {
-            log.is_removed(chain.end(), log_end) && own.chain.has_hash_at(chain.end(), chain.hash())
+        if let Some(replica) = log.replica(host).filter(|previous| {
+            log.is_removed(chain.end(), log_end) && previous.chain.has_hash_at(chain.end(), chain.hash())
         }) {
-            chain.extend_from(&own.chain, log_end);
+            chain.extend_from(&replica.chain, log_end);
         }
         if chain.hash_at(log.committed.merged_end()).is_some() {
             chain.merge(log.committed.merged_end());
         }
-        let known = log.replicas.contains_key(&host);
-        if !known && self.config.has_external_clients {
+        let has_replica = log.replicas.contains_key(&host);
+        if !has_replica && self.config.has_external_clients {
             log.inherit(local_start, batches);
             self.has_inherited_logs |= log_end > 0;
         }
         let replica = log.replica_mut(host);
-        if !known {
+        if !has_replica {
             *replica = Replica {
                 chain,
                 start: log_start,
@@ -168,10 +168,10 @@ impl Model {
                 let base = batch.base_offset;
                 let producer_id = batch.producer_id;
                 let above = appends.batches.partition_point(|appended| appended.end() <= base);
-                if let Some(known) = appends.batches.get(above) {
+                if let Some(appended) = appends.batches.get(above) {
                     let is_resumed = appends.resumes_at.take() == Some(base);
                     step.matches_leader =
-                        if is_resumed { None } else { Some(known.base == base && known.hash == hash) };
+                        if is_resumed { None } else { Some(appended.base == base && appended.hash == hash) };
                     appends.batches.truncate(above);
                 }
                 let records = u32::try_from(batch.last_offset + 1 - base).unwrap_or(0);

@@ -148,10 +148,10 @@ impl Model {
                 format!("{name} lacks partitions of {topic} in its metadata"),
             );
             let new = || PartialTopic { since: now.clone(), listed_since: None, counts: VecSet::new() };
-            let known = topics.entry(topic).or_insert_with(new);
+            let entry = topics.entry(topic).or_insert_with(new);
             if count > 0 {
-                known.listed_since.get_or_insert(now);
-                known.counts.insert(count);
+                entry.listed_since.get_or_insert(now);
+                entry.counts.insert(count);
             }
         }
     }

@@ -450,10 +450,10 @@ impl LogModel {
             chain.prune_below(from);
         }
         self.committed.prune_below(from);
-        let known = self.committed.start();
-        self.acked.prune_below(known);
+        let start = self.committed.start();
+        self.acked.prune_below(start);
         for appends in self.appends_by_epoch.values_mut() {
-            appends.batches.drain(..appends.batches.partition_point(|batch| batch.base < known));
+            appends.batches.drain(..appends.batches.partition_point(|batch| batch.base < start));
         }
     }
 

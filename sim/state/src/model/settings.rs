@@ -94,12 +94,12 @@ pub(super) struct Settings {
 impl Settings {
     pub(super) fn new(plan: &Plan) -> Settings {
         let mut settings = Settings::default();
-        for (topic, own) in
+        for (topic, overrides) in
             initial_overrides(plan).into_iter().chain([(ANY_TOPIC.to_owned(), ConfigMap::new())])
         {
             // Unlike a topic that appears later, these never have the configs of `ANY_TOPIC`.
             settings.topics.insert(topic.clone(), TopicSettings::default());
-            settings.values.insert(ConfigResource::Topic(topic), own);
+            settings.values.insert(ConfigResource::Topic(topic), overrides);
         }
         settings.resolve_nodes(plan);
         settings
@@ -111,12 +111,15 @@ impl Settings {
             self.applied.entry(host).or_default();
             let file = self.upgraded.get(&host).unwrap_or(planned.config.typed());
             let shared = file.with_overrides(self.values.get(&ConfigResource::Brokers));
-            let own = shared.with_overrides(self.values.get(&ConfigResource::Broker(node_id)));
+            let node_config = shared.with_overrides(self.values.get(&ConfigResource::Broker(node_id)));
             if is_broker {
-                self.nodes.entry((host, Role::Broker)).or_default().set(own.clone(), self.changes.len());
+                self.nodes
+                    .entry((host, Role::Broker))
+                    .or_default()
+                    .set(node_config.clone(), self.changes.len());
             }
             if is_controller || plan.is_zookeeper_mode() {
-                self.nodes.entry((host, Role::Controller)).or_default().set(own, self.changes.len());
+                self.nodes.entry((host, Role::Controller)).or_default().set(node_config, self.changes.len());
             }
         }
         for topic in
@@ -128,9 +131,10 @@ impl Settings {
 
     fn resolve_topic(&mut self, name: &str) {
         let mut topic = self.topic(name).cloned().unwrap_or_default();
-        let own = &self.values[&ConfigResource::Topic(name.to_owned())];
+        let overrides = &self.values[&ConfigResource::Topic(name.to_owned())];
         for (node, history) in &self.nodes {
-            let Some(Ok(config)) = history.0.last().map(|(node, _)| TopicConfig::resolve(node, own)) else {
+            let Some(Ok(config)) = history.0.last().map(|(node, _)| TopicConfig::resolve(node, overrides))
+            else {
                 continue;
             };
             index_in(&mut topic.possible, &config);
@@ -150,10 +154,10 @@ impl Settings {
 }
 
 /// Returns the index of a config in a list, to which it is added if necessary.
-fn index_in(known: &mut Vec<TopicConfig>, config: &TopicConfig) -> usize {
-    known.iter().position(|other| other == config).unwrap_or_else(|| {
-        known.push(config.clone());
-        known.len() - 1
+fn index_in(configs: &mut Vec<TopicConfig>, config: &TopicConfig) -> usize {
+    configs.iter().position(|other| other == config).unwrap_or_else(|| {
+        configs.push(config.clone());
+        configs.len() - 1
     })
 }
 
@@ -176,11 +180,12 @@ impl Model {
         since: Instant,
     ) -> impl Iterator<Item = &'a TopicConfig> + use<'a> {
         let applied = self.settings.applied_by(host, since);
-        let own = self
+        let on_broker = self
             .settings
             .topic(topic)
             .and_then(|topic| Some((topic, topic.nodes.get(&(host, Role::Broker))?)));
-        own.into_iter()
+        on_broker
+            .into_iter()
             .flat_map(move |(topic, history)| history.after(applied).map(|index| &topic.past[*index]))
     }
 
@@ -207,9 +212,9 @@ impl Model {
     /// mode it has the default of the broker that it runs on.
     pub fn enables_unclean(&self, name: &str) -> bool {
         let Some(topic) = self.settings.topic(name) else { return false };
-        let own = self.settings.values.get(&ConfigResource::Topic(name.to_owned()));
+        let overrides = self.settings.values.get(&ConfigResource::Topic(name.to_owned()));
         if self.cluster.is_zookeeper_mode()
-            && own.is_none_or(|own| !own.contains_key("unclean.leader.election.enable"))
+            && overrides.is_none_or(|overrides| !overrides.contains_key("unclean.leader.election.enable"))
         {
             return topic.possible.iter().any(|config| config.unclean_leader_election);
         }

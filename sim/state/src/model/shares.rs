@@ -300,7 +300,7 @@ impl SharePartition {
             let mut common = acknowledgement
                 .offsets
                 .iter()
-                .map(|own| own.start.max(offsets.start)..own.end.min(offsets.end));
+                .map(|range| range.start.max(offsets.start)..range.end.min(offsets.end));
             Some((acknowledgement, common.find(|range| !range.is_empty())?))
         })
     }

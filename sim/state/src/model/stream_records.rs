@@ -347,7 +347,7 @@ impl Model {
                     }
                     if let Some(record) = records.written.get_mut(id) {
                         record.output.content.clone_from(content);
-                        if record.positions.iter().all(|(_, known)| known != offset) {
+                        if record.positions.iter().all(|(_, recorded)| recorded != offset) {
                             record.positions.push((log, *offset));
                         }
                     }

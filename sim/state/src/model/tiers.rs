@@ -76,16 +76,16 @@ impl RemoteTier {
     /// Applies a state, and returns whether it ends the time in which the segment could be read.
     fn record(&mut self, segment: &Arc<RemoteSegment>, state: SegmentState) -> bool {
         let has_objects =
-            self.segments.get(&segment.id).is_some_and(|known| known.is_stored && known.began.is_some());
+            self.segments.get(&segment.id).is_some_and(|remote| remote.is_stored && remote.began.is_some());
         if state == SegmentState::DeleteFinished && !has_objects || self.deleted.contains(&segment.id) {
             self.deleted.insert(segment.id);
             self.segments.remove(&segment.id);
             return false;
         }
-        let known = self.entry(segment);
-        let was_readable = known.state == SegmentState::CopyFinished;
-        known.state = known.state.max(state);
-        known.is_stored |= known.began.is_none() && known.state == SegmentState::CopyFinished;
+        let remote = self.entry(segment);
+        let was_readable = remote.state == SegmentState::CopyFinished;
+        remote.state = remote.state.max(state);
+        remote.is_stored |= remote.began.is_none() && remote.state == SegmentState::CopyFinished;
         was_readable && state == SegmentState::DeleteStarted
     }
 }
@@ -108,8 +108,8 @@ pub fn agreeing(segment: &RemoteSegment, chain: &HashChain) -> Range<Offset> {
 impl LogModel {
     /// Returns the parts of `offsets` above the log start offset whose records in `chain` no readable segment has.
     pub fn not_uploaded(&self, chain: &HashChain, offsets: Range<Offset>) -> Vec<Range<Offset>> {
-        let readable = self.remote.segments.values().filter(|known| known.is_readable());
-        let covered: RangeSet = readable.map(|known| agreeing(&known.segment, chain)).collect();
+        let readable = self.remote.segments.values().filter(|remote| remote.is_readable());
+        let covered: RangeSet = readable.map(|remote| agreeing(&remote.segment, chain)).collect();
         let first = offsets.start.max(self.start).max(chain.start());
         covered.iter_gaps(first, offsets.end).map(|(from, to)| from..to).collect()
     }

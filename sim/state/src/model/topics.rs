@@ -187,7 +187,7 @@ impl Topics {
             // A topic that is created with configs comes from a retry of the scenario's own CreateTopics.
             MetadataEvent::ConfigChanged { resource, .. } if self.is_creating => {
                 let topic = resource.topic()?;
-                self.auto_created.retain(|own, (created, _)| own != topic || *created != at);
+                self.auto_created.retain(|name, (created, _)| name != topic || *created != at);
                 None
             }
             MetadataEvent::TopicDeleted { topic, topic_id } => {

@@ -163,7 +163,8 @@ impl Model {
         for node in released.cloned().unwrap_or_default() {
             let (Some(host), log) = (self.host_of(node), &self.logs[index]) else { continue };
             let both = log.replica(host).zip(event.host.and_then(|leader| log.replica(leader)));
-            let has_all = both.is_some_and(|(own, leader)| own.chain.divergence_offset(&leader.chain) >= to);
+            let has_all =
+                both.is_some_and(|(replica, leader)| replica.chain.divergence_offset(&leader.chain) >= to);
             if !has_all && log.partition.as_ref().is_some_and(|state| state.isr.contains(&node)) {
                 let description =
                     format!("a reassignment releases broker {node}, and records are committed without it");

@@ -61,9 +61,10 @@ impl ClusterState {
         else {
             return;
         };
-        let own = self.applications.iter().find(|instance| instance.planned.host == host);
-        let Some(name) =
-            own.filter(|own| own.planned.group == own.planned.name).map(|own| own.planned.name.clone())
+        let application = self.applications.iter().find(|instance| instance.planned.host == host);
+        let Some(name) = application
+            .filter(|instance| instance.planned.group == instance.planned.name)
+            .map(|instance| instance.planned.name.clone())
         else {
             return;
         };

@@ -85,9 +85,9 @@ impl GroupStates {
                 offsets,
                 ..
             })) => {
-                let known =
+                let committed =
                     offsets.iter().filter_map(|(partition, offset)| Some((partition.clone(), (*offset)?)));
-                self.group(group).offsets.extend(known);
+                self.group(group).offsets.extend(committed);
             }
             EventData::Client(HistoryEvent::External(ExternalEvent::Joining { client, group, .. })) => {
                 self.group(group).external_clients.insert(client.clone());
@@ -103,13 +103,15 @@ impl GroupStates {
                 let state = self.group(group);
                 state.epoch = *generation;
                 state.target_size = None;
-                state.members =
-                    assignment.iter().map(|(id, own)| (id.clone(), (*generation, own.clone()))).collect();
+                state.members = assignment
+                    .iter()
+                    .map(|(id, partitions)| (id.clone(), (*generation, partitions.clone())))
+                    .collect();
             }
             Observation::GroupTarget { group, group_epoch, assignment } => {
                 let state = self.group(group);
                 state.epoch = *group_epoch;
-                state.target_size = Some(assignment.iter().map(|(_, own)| own.len()).sum());
+                state.target_size = Some(assignment.iter().map(|(_, partitions)| partitions.len()).sum());
             }
             Observation::GroupMembers { group, group_epoch, is_all, members } => {
                 let state = self.group(group);

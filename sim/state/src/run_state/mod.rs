@@ -216,9 +216,9 @@ impl ClusterState {
             .chain(global_reads(plan))
             .collect();
         let mut readers = Vec::new();
-        for own in &reads {
-            let of_it = expected.keys().filter(|partition| own.covers(partition));
-            readers.extend(of_it.map(|partition| (own.host, partition.clone())));
+        for read in &reads {
+            let of_it = expected.keys().filter(|partition| read.covers(partition));
+            readers.extend(of_it.map(|partition| (read.host, partition.clone())));
         }
         ClusterState {
             names: plan.hosts.iter().map(|host| host.name.clone()).collect(),
@@ -470,9 +470,10 @@ impl ClusterState {
 
     /// Returns whether the client still refers to a deleted topic of this name.
     fn has_stale_topic_id(&self, host: HostId, partition: &TopicPartition) -> bool {
-        let known = self.positions.topic_ids.get(&host).and_then(|topics| topics.get(&*partition.topic));
+        let client_topic_id =
+            self.positions.topic_ids.get(&host).and_then(|topics| topics.get(&*partition.topic));
         let newest = self.partitions.get(partition).map(|partition| partition.log.topic_id);
-        known.is_some_and(|id| Some(*id) != newest)
+        client_topic_id.is_some_and(|id| Some(*id) != newest)
     }
 
     /// Sets a member's assignment. The next owner of a revoked partition must read it to its end.
@@ -504,7 +505,7 @@ impl ClusterState {
 
     /// Returns whether the log's topic has been re-created with another id.
     fn is_replaced(&self, log: &LogId) -> bool {
-        self.partitions.get(&log.partition).is_some_and(|known| known.log.topic_id != log.topic_id)
+        self.partitions.get(&log.partition).is_some_and(|current| current.log.topic_id != log.topic_id)
     }
 
     /// Returns the results of the operator's tasks, in order.

@@ -175,13 +175,14 @@ impl ClusterState {
     /// Returns whether a client has unacknowledged or unprocessed records, or unread ones in a partition that it should read.
     /// A restarted group member counts as having its previous assignment until it gets a new one.
     pub fn has_waiting_records(&self, host: HostId) -> bool {
-        let own = self.readers.iter().filter(|(reader, _)| *reader == host).map(|(_, partition)| partition);
+        let read_partitions =
+            self.readers.iter().filter(|(reader, _)| *reader == host).map(|(_, partition)| partition);
         let is_unread = |partition: &TopicPartition| {
             self.last_stable_offset(partition, None)
                 .is_some_and(|end| self.reached_offset(host, partition) < end)
         };
         self.records.in_flight.get(&host).is_some_and(|records| *records > 0)
             || self.members.busy_workers.contains(&host)
-            || own.chain(self.members.assignments.get(&host).into_iter().flatten()).any(is_unread)
+            || read_partitions.chain(self.members.assignments.get(&host).into_iter().flatten()).any(is_unread)
     }
 }

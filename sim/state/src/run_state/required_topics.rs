@@ -41,7 +41,7 @@ impl RequiredTopics {
 /// Returns the topics that must be healthy at the end of a run: those of the plan, and the internal topics
 /// that its groups and transactions need.
 fn topics_of(plan: &Plan) -> VecSet<String> {
-    let own = plan.topics.iter().map(|topic| &topic.name).chain(&plan.multi_cluster.copies).cloned();
+    let declared = plan.topics.iter().map(|topic| &topic.name).chain(&plan.multi_cluster.copies).cloned();
     let has_transactions = plan.has_transactions();
     let caused = [
         (plan.has_group_members(), OFFSETS_TOPIC),
@@ -49,5 +49,7 @@ fn topics_of(plan: &Plan) -> VecSet<String> {
         (!plan.share_groups.is_empty(), SHARE_STATE_TOPIC),
         (plan.has_tiered_storage(), REMOTE_METADATA_TOPIC),
     ];
-    own.chain(caused.into_iter().filter(|(is_so, _)| *is_so).map(|(_, topic)| topic.to_owned())).collect()
+    declared
+        .chain(caused.into_iter().filter(|(is_so, _)| *is_so).map(|(_, topic)| topic.to_owned()))
+        .collect()
 }

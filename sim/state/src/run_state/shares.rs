@@ -29,7 +29,7 @@ impl ClusterState {
             None => self.share_groups.entry(event.group.to_string()).or_default(),
         };
         let starts = group.starts.get_or_insert_with(&event.log, VecMap::new);
-        self.progress_count += u64::from(starts.values().all(|known| *known < start));
+        self.progress_count += u64::from(starts.values().all(|previous| *previous < start));
         starts.insert(broker, start);
         StateChanges::CLIENTS
     }
@@ -68,7 +68,7 @@ impl ClusterState {
     /// other group, before the first fetch, and while a partition has no leader.
     pub fn share_lag(&self, id: &str) -> Option<u64> {
         let is_current =
-            |log: &LogId| self.partitions.get(&log.partition).is_some_and(|known| known.log == *log);
+            |log: &LogId| self.partitions.get(&log.partition).is_some_and(|current| current.log == *log);
         let loaded = self.share_groups.get(id)?.starts.iter().filter(|(log, _)| is_current(log));
         let lags = loaded.map(|(log, starts)| {
             Some((self.high_watermark(&log.partition, None)? - starts.values().max()?).max(0) as u64)
@@ -91,8 +91,8 @@ impl ClusterState {
     /// Returns whether the leader's start offset is at the end of the partition, or `None` if either is unknown.
     fn is_finished(&self, group: &ShareProgress, partition: &TopicPartition) -> Option<bool> {
         let end = self.high_watermark(partition, None)?;
-        let known = self.partitions.get(partition)?;
-        let leader = self.host_of(known.state.leader?)?;
-        Some(end == 0 || *group.starts.get(&known.log)?.get(&leader)? >= end)
+        let current = self.partitions.get(partition)?;
+        let leader = self.host_of(current.state.leader?)?;
+        Some(end == 0 || *group.starts.get(&current.log)?.get(&leader)? >= end)
     }
 }

@@ -30,7 +30,8 @@ pub(super) fn running_leader(state: &ClusterState, partition: &TopicPartition) -
 /// Returns whether a topic is read, and all its producers choose partitions by key.
 fn needs_key_order(plan: &Plan, topic: &str) -> bool {
     let has_consumer = plan.consumers.iter().any(|consumer| !consumer.is_verifier && consumer.topic == topic);
-    let has_group = plan.members.iter().any(|member| member.topics.iter().any(|own| own == topic));
+    let has_group =
+        plan.members.iter().any(|member| member.topics.iter().any(|subscribed| subscribed == topic));
     let mut producers = plan.producers.iter().filter(|producer| producer.topic == topic);
     (has_consumer || has_group) && producers.all(|producer| producer.config.typed().key_hash().is_some())
 }

@@ -90,9 +90,11 @@ impl Reads {
                 }
             }
             HistoryEvent::Processed { offsets: (_, end), .. } => {
-                progress.unfinished.retain(|(own, _)| !(offset..*end).contains(own))
+                progress.unfinished.retain(|(unfinished, _)| !(offset..*end).contains(unfinished))
             }
-            HistoryEvent::RecordProcessed { .. } => progress.unfinished.retain(|(own, _)| *own != offset),
+            HistoryEvent::RecordProcessed { .. } => {
+                progress.unfinished.retain(|(unfinished, _)| *unfinished != offset)
+            }
             _ => progress.position = offset,
         }
     }

@@ -185,15 +185,17 @@ fn settings(
     }
     variables.extend(yaml::flatten(&service["environment"]));
     variables.remove("KAFKA_CREATE_TOPICS");
-    let own = environment::broker_settings(description, &image, &variables);
+    let from_environment = environment::broker_settings(description, &image, &variables);
     let mut settings = ConfigMap::new();
     if let Some(path) = items(&service["volumes"]).iter().find_map(mounted_properties) {
         settings = side.find(&path).ok_or(FileError::Elsewhere("a mounted server.properties"))?;
-    } else if own.is_empty() || !["apache/", "confluentinc/cp-"].iter().any(|maker| image.contains(maker)) {
+    } else if from_environment.is_empty()
+        || !["apache/", "confluentinc/cp-"].iter().any(|maker| image.contains(maker))
+    {
         // Apache's and Confluent's images replace Kafka's sample file; the others edit it.
-        settings = description.assume_defaults("the image", &SINGLE_REPLICA, &own);
+        settings = description.assume_defaults("the image", &SINGLE_REPLICA, &from_environment);
     }
-    settings.extend(own);
+    settings.extend(from_environment);
     settings.extend(options(&command, "--override").flat_map(properties::parse));
     if !settings.contains_key("zookeeper.connect") && !settings.contains_key("process.roles") {
         description.note("a service without process.roles is assumed to be both broker and controller");

@@ -94,10 +94,13 @@ impl Chart {
 /// different roles, so an image of another maker needs a value that only Bitnami's chart has.
 fn may_be_bitnami(values: &Value) -> bool {
     let image = text(&values["image"]["repository"]);
-    let own = ["kraft", "sasl", "provisioning", "extraConfig", "overrideConfiguration", "controllerOnly"];
+    let bitnami_keys =
+        ["kraft", "sasl", "provisioning", "extraConfig", "overrideConfiguration", "controllerOnly"];
     image.is_empty()
         || image.contains("bitnami")
-        || [values, &values["controller"]].iter().any(|layer| own.iter().any(|key| !layer[key].is_null()))
+        || [values, &values["controller"]]
+            .iter()
+            .any(|layer| bitnami_keys.iter().any(|key| !layer[key].is_null()))
 }
 
 fn find_chart(document: &Value) -> Option<(Chart, &Value)> {

@@ -162,8 +162,9 @@ fn from_librdkafka(settings: &ConfigMap) -> Option<ConfigMap> {
 fn classify(file: &str, settings: &ConfigMap) -> Result<Section, FileError> {
     let called = Path::new(file).file_name().unwrap_or_default().to_string_lossy();
     let mut ranks = [Section::Broker, Section::Producer, Section::Consumer].map(|section| {
-        let known = settings.keys().filter(|name| LANGUAGE.configs.find(section, name).is_some()).count();
-        ((known, called.contains(section.name())), section)
+        let recognised =
+            settings.keys().filter(|name| LANGUAGE.configs.find(section, name).is_some()).count();
+        ((recognised, called.contains(section.name())), section)
     });
     sort(&mut ranks);
     match ranks {

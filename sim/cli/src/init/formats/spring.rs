@@ -100,7 +100,7 @@ pub fn read(
 pub fn read_service(description: &mut ClusterDescription, variables: &ConfigMap) -> Result<(), FileError> {
     let is_relevant = |key: &String| match key.split_once(".properties.") {
         Some((_, name)) => is_modelled(Section::Producer, name) || is_modelled(Section::Consumer, name),
-        None => RENAMED.iter().any(|(known, _)| key.ends_with(known)),
+        None => RENAMED.iter().any(|(spring_name, _)| key.ends_with(spring_name)),
     };
     if !overrides(variables).keys().any(is_relevant) {
         return Ok(());
@@ -144,8 +144,8 @@ fn require_bound(all: &ConfigMap) -> Result<(), FileError> {
 /// Returns one spelling for all that Spring's relaxed binding accepts. Kafka's names are not relaxed.
 fn canonical(key: &str) -> String {
     let key = key.replace(".[", ".").replace('[', ".").replace(']', "");
-    let (own, kafka) = key.split_at(key.find(".properties.").unwrap_or(key.len()));
-    own.replace(['-', '_'], "").to_ascii_lowercase() + kafka
+    let (spring_part, kafka) = key.split_at(key.find(".properties.").unwrap_or(key.len()));
+    spring_part.replace(['-', '_'], "").to_ascii_lowercase() + kafka
 }
 
 /// Substitutes `${name:default}` with a variable or another property.
@@ -241,7 +241,7 @@ fn client_settings(
     let client = section.name();
     let other = other_client(section);
     let mut settings = under("properties.");
-    let own = under(&format!("{client}.properties."));
+    let client_properties = under(&format!("{client}.properties."));
     settings.retain(|name, _| !is_only_for(other, name));
     for (key, value) in under(&format!("{client}.")) {
         let path = format!("{client}.{key}");
@@ -251,14 +251,14 @@ fn client_settings(
             .iter()
             .map(|config| config.name)
             .find(|name| letters(name) == letters(&key) && is_modelled(section, name));
-        match (RENAMED.iter().find(|(known, _)| *known == path), misplaced) {
+        match (RENAMED.iter().find(|(spring_name, _)| *spring_name == path), misplaced) {
             (Some((_, name)), _) => _ = settings.insert((*name).to_owned(), kafka_value(name, &value)),
             (None, Some(name)) => description.note(format!("{name} directly under spring.kafka.{client} has NO EFFECT: Spring passes it on only from `properties`")),
             (None, None) => continue,
         }
         kafka.remove(&path);
     }
-    settings.extend(own);
+    settings.extend(client_properties);
     for key in settings.keys().filter(|key| key.contains(['-', '_'])) {
         let name = key.replace(['-', '_'], ".");
         if is_modelled(section, &name) {

@@ -20,7 +20,7 @@ const SAMPLES: u32 = 4;
 pub fn is_script(name: &str) -> bool {
     Path::new(name)
         .extension()
-        .is_some_and(|end| ["sql", "ksql"].iter().any(|known| end.eq_ignore_ascii_case(known)))
+        .is_some_and(|end| ["sql", "ksql"].iter().any(|extension| end.eq_ignore_ascii_case(extension)))
 }
 
 /// Adds the script as an application that has the name of its file.

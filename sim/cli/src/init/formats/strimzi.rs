@@ -39,13 +39,13 @@ pub fn is_strimzi(document: &Value) -> bool {
 
 /// Adds the nodes and topics of one cluster.
 pub fn read(description: &mut ClusterDescription, documents: &[Value]) -> Result<(), FileError> {
-    let (own, others): (Vec<_>, Vec<_>) =
+    let (imported, others): (Vec<_>, Vec<_>) =
         documents.iter().flat_map(resources).partition(|resource| is_imported(resource));
     for kind in others.iter().filter_map(|other| other["kind"].as_str()) {
         description.skip("other resources", kind);
     }
     let of_kind =
-        |kind: &str| own.iter().copied().filter(|resource| resource["kind"] == kind).collect::<Vec<_>>();
+        |kind: &str| imported.iter().copied().filter(|resource| resource["kind"] == kind).collect::<Vec<_>>();
     let clusters = of_kind("Kafka");
     let pools = of_kind("KafkaNodePool");
     let is_foreign = |kafka: &Value, other: &Value| {
@@ -57,7 +57,7 @@ pub fn read(description: &mut ClusterDescription, documents: &[Value]) -> Result
     match clusters[..] {
         [] if pools.is_empty() => {}
         [] => return Err(FileError::Elsewhere("the Kafka resource")),
-        [kafka] if !own.iter().any(|other| is_foreign(kafka, other)) => {
+        [kafka] if !imported.iter().any(|other| is_foreign(kafka, other)) => {
             nodes(description, &kafka["spec"], &pools)?
         }
         _ => return Err(FileError::SeveralClusters),

@@ -95,11 +95,11 @@ impl Shrinker {
                 break;
             }
         }
-        let own = self.best.plan().seed;
+        let current_seed = self.best.plan().seed;
         let draft = self.best.draft.clone();
         self.seeds = OTHER_SEEDS
             .map(Seed)
-            .filter(|seed| *seed != own && self.reproduces_on(&draft, *seed, watcher))
+            .filter(|seed| *seed != current_seed && self.reproduces_on(&draft, *seed, watcher))
             .collect();
         self.is_done = !self.is_stopped;
     }

@@ -183,7 +183,7 @@ pub(super) fn points_before(names: &[&str], firing: &Firing, outcome: &RunOutcom
         if let (EventData::Node(data), Some(host), true) = (&event.data, event.host, event.event > begin)
             && let Some(point) = point_of(names, host, data, &outcome.plan, &view)
         {
-            let last = points.iter().rfind(|(_, known)| Point { nth: 1, ..known.clone() } == point);
+            let last = points.iter().rfind(|(_, reached)| Point { nth: 1, ..reached.clone() } == point);
             points.push((event.at.0, Point { nth: last.map_or(1, |(_, last)| last.nth + 1), ..point }));
         }
     }

@@ -85,8 +85,11 @@ fn each_rule_is_evaluated_or_has_a_reason() {
         ("RecordedProduction", NotEvaluated, "env=\"prod\""),
         ("Ambiguous", NotEvaluated, "many-to-many"),
     ] {
-        let own = alert(name);
-        assert!(own.state == state && own.reason.as_deref().unwrap_or("").contains(reason), "{own:?}");
+        let evaluated = alert(name);
+        assert!(
+            evaluated.state == state && evaluated.reason.as_deref().unwrap_or("").contains(reason),
+            "{evaluated:?}"
+        );
     }
     // Without a staleness marker, the series of the stopped broker would outlive the outage.
     let first = results.harms[0].first_alert.as_ref().unwrap();

@@ -43,8 +43,8 @@ fn a_result_worse_than_the_expected_certificate_exits_with_1() {
     let shown = kafkasim(dir.path(), &["run", &certificate.results[0].files[0]]);
     assert!(shown.out.starts_with(&format!("HARM  topic t: {lost} record")), "{lost}: {shown:?}");
 
-    let own = format!("kafkasim-out/certify/{}/certificate.json", certificate.scenario);
-    assert_eq!(certify("of all", &["--expect", &own]).code, Some(64), "it would be overwritten");
+    let path = format!("kafkasim-out/certify/{}/certificate.json", certificate.scenario);
+    assert_eq!(certify("of all", &["--expect", &path]).code, Some(64), "it would be overwritten");
     let again = |only, certificate: &Certificate| {
         std::fs::write(dir.path().join("expected.json"), reports::json::to_canonical_json(certificate))
             .unwrap();
@@ -72,7 +72,7 @@ fn twice_tries_every_pair_and_a_time_limit_marks_lines_incomplete() {
 }
 
 /// Certifies a scenario with these faults, and returns the exit code and the lines for those faults.
-fn own(faults: &str) -> (Option<i32>, Vec<FaultTypeResult>) {
+fn certify_faults(faults: &str) -> (Option<i32>, Vec<FaultTypeResult>) {
     let dir = directory(&[("own.toml", &format!("fault = [{faults}]\n{OWN}\n{QUICK}"))]);
     let ended = kafkasim(
         dir.path(),
@@ -87,14 +87,16 @@ fn own(faults: &str) -> (Option<i32>, Vec<FaultTypeResult>) {
 
 #[test]
 fn a_fault_of_the_scenario_keeps_its_duration() {
-    let (_, lines) = own(r#"{ at = "1s", partition = { isolate = "clients" }, for = "6s" }"#);
+    let (_, lines) = certify_faults(r#"{ at = "1s", partition = { isolate = "clients" }, for = "6s" }"#);
     assert!(lines.iter().all(|line| line.anomalies.contains_key(&Anomaly::Failed)), "{lines:?}");
 }
 
 #[test]
 fn a_dependent_fault_runs_only_in_the_unmodified_scenario() {
-    let (code, lines) = own(r#"{ at = "1s", pause = { target = "broker(0)", as = "one" }, for = "1ms" },
-        { at = "2s", crash = { target = "$one", mode = "wipe" }, for = "1s" }"#);
+    let (code, lines) = certify_faults(
+        r#"{ at = "1s", pause = { target = "broker(0)", as = "one" }, for = "1ms" },
+        { at = "2s", crash = { target = "$one", mode = "wipe" }, for = "1s" }"#,
+    );
     let [wipe, written] = &lines[..] else { panic!("{lines:?}") };
     assert_eq!(
         (code, wipe.runs, wipe.incomplete_reason.as_deref()),

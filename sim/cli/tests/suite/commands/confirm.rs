@@ -18,8 +18,8 @@ fn recorded() -> PathBuf {
 fn compare(file: &Path, runs: usize) -> Confirmation {
     let real: RealRun = serde_json::from_str(&std::fs::read_to_string(file).unwrap()).unwrap();
     let (name, rest) = real.scenario.split_at(real.scenario.find(['@', ':']).unwrap());
-    let own = file.with_file_name(format!("{}.toml", name.trim_start_matches("soak/")));
-    let scenario = format!("{}{rest}", if own.exists() { own.to_str().unwrap() } else { name });
+    let beside = file.with_file_name(format!("{}.toml", name.trim_start_matches("soak/")));
+    let scenario = format!("{}{rest}", if beside.exists() { beside.to_str().unwrap() } else { name });
     let file = file.to_str().unwrap();
     let runs = runs.to_string();
     let ended = execute(

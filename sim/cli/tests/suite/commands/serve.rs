@@ -28,9 +28,9 @@ fn a_client_produces_and_fetches_over_tcp_and_the_checks_pass() {
     };
     assert!(offered.api_keys.len() > 20, "{offered:?}");
     let orders = name("orders");
-    let known = topic(&mut stream, &orders);
-    let host = known.brokers[0].host.as_str();
-    let port = known.brokers[0].port;
+    let metadata = topic(&mut stream, &orders);
+    let host = metadata.brokers[0].host.as_str();
+    let port = metadata.brokers[0].port;
     assert_eq!((host, port), ("127.0.0.1", i32::from(served.ports[0])), "the advertised address");
 
     write(&mut stream, &orders, b"hello");

@@ -55,9 +55,10 @@ impl Situation {
     fn values(&self, metric: Metric, label: &str, second: i64) -> Vec<f64> {
         let name = Naming::default().name(metric);
         let t_us = (FAULT_AT + second) as u64 * 1_000_000;
-        let own = self.0.series.iter().filter(|series| series.name == name);
-        let own = own.filter(|series| label.is_empty() || series.labels.values().any(|value| value == label));
-        own.filter_map(|series| series.value_at(t_us)).collect()
+        let same_name = self.0.series.iter().filter(|series| series.name == name);
+        let matching =
+            same_name.filter(|series| label.is_empty() || series.labels.values().any(|value| value == label));
+        matching.filter_map(|series| series.value_at(t_us)).collect()
     }
 
     /// Returns the sum over brokers or partitions, or the value of one controller; `None` if no series exists.

@@ -312,7 +312,7 @@ fn nothing_is_proven_without_faults() {
     let mut plans = Vec::new();
     for file in rotated(files("")) {
         let parsed = scenario(&file, &Overrides::default());
-        let variants = parsed.scenario.variants.iter().map(|known| variant(&file, &known.name));
+        let variants = parsed.scenario.variants.iter().map(|declared| variant(&file, &declared.name));
         let all: Vec<Parsed> = variants.chain([parsed.clone()]).collect();
         plans.extend(all.iter().flat_map(|parsed| planned_runs(parsed, [1])));
     }

@@ -84,13 +84,13 @@ fn shrinks_well(parsed: &Parsed, outcome: &RunOutcome) -> String {
     let text = small.file();
     let file = parse(&small.file());
     assert!(small.is_done && small.size() <= small.original, "{text}");
-    let own = run(&file, file.scenario.seed.unwrap());
-    assert_eq!((own.conclusion.exit_code, own.events), (1, small.size().events), "{text}");
+    let rerun = run(&file, file.scenario.seed.unwrap());
+    assert_eq!((rerun.conclusion.exit_code, rerun.events), (1, small.size().events), "{text}");
     let named = file.scenario.about.split_once("seeds that show it:").map_or("", |(_, seeds)| seeds);
     for seed in named.split([' ', ',', '.']).filter_map(|seed| seed.parse().ok()).chain(file.scenario.seed) {
         assert!(symptom.find_in(&run(&file, seed)).is_some(), "seed {seed} of {text}");
     }
-    assert_eq!(shrunk(&file, &own, u64::MAX).file(), text);
+    assert_eq!(shrunk(&file, &rerun, u64::MAX).file(), text);
     text
 }
 

@@ -80,14 +80,14 @@ impl GroupCall {
 
     /// Creates a call that commits the log start offsets of new partitions, which need not be looked up.
     pub fn committing(group: &str, offsets: &[(TopicPartition, Offset)]) -> GroupCall {
-        let known = |(partition, offset): &(TopicPartition, Offset)| PartitionReset {
+        let reset_of = |(partition, offset): &(TopicPartition, Offset)| PartitionReset {
             partition: partition.clone(),
             committed: None,
             listed: [(EARLIEST, *offset)].into_iter().collect(),
         };
         let action = GroupAction::Reset { partitions: None, to: ResetTo::Earliest };
         GroupCall {
-            partitions: Some(offsets.iter().map(known).collect()),
+            partitions: Some(offsets.iter().map(reset_of).collect()),
             ..GroupCall::new(group, action, Instant::ZERO)
         }
     }

@@ -380,14 +380,14 @@ fn reassignment_outcome(
     in_sync: &[(i32, i32)],
 ) -> StepOutcome {
     let wanted = ids(replicas);
-    let known = |index: &i32| {
-        let mut known = response.topics.iter().flat_map(|topic| &topic.partitions);
-        known.find(|known| known.partition_index == *index)
+    let find_partition = |index: &i32| {
+        let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+        partitions.find(|partition| partition.partition_index == *index)
     };
     let have_joined = in_sync.iter().all(|(index, broker)| {
-        known(index).is_some_and(|partition| partition.isr_nodes.contains(&BrokerId(*broker)))
+        find_partition(index).is_some_and(|partition| partition.isr_nodes.contains(&BrokerId(*broker)))
     });
-    match partitions.iter().map(known).collect::<Option<Vec<_>>>() {
+    match partitions.iter().map(find_partition).collect::<Option<Vec<_>>>() {
         Some(all) if have_joined && all.iter().all(|partition| partition.replica_nodes == wanted) => {
             StepOutcome::Done
         }

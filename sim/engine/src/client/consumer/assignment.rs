@@ -92,7 +92,7 @@ impl Consumer {
     /// Returns, for every partition with a position, the next offset and the leader epoch of the preceding
     /// record.
     pub fn positions(&self) -> Vec<(TopicPartition, Offset, LeaderEpoch)> {
-        let known = self.positions.iter().filter(|(_, position)| position.is_known());
-        known.map(|(number, p)| (self.topic_partition(*number), p.offset, p.offset_epoch)).collect()
+        let positioned = self.positions.iter().filter(|(_, position)| position.is_known());
+        positioned.map(|(number, p)| (self.topic_partition(*number), p.offset, p.offset_epoch)).collect()
     }
 }

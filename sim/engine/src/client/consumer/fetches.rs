@@ -92,7 +92,7 @@ impl Consumer {
 
     /// Sends every fetch that can be sent.
     pub(super) fn send_fetches(&mut self, now: Instant, out: &mut Outputs) {
-        let is_free = |(node, known): (&NodeId, &NodeFetchState)| (!known.is_fetching).then_some(*node);
+        let is_free = |(node, state): (&NodeId, &NodeFetchState)| (!state.is_fetching).then_some(*node);
         for node in self.fetch_states.iter().filter_map(is_free).collect::<Vec<_>>() {
             self.update_session(node);
             let Some(fetch_state) = self.fetch_states.get_mut(&node) else { continue };

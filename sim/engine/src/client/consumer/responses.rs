@@ -248,8 +248,8 @@ impl Consumer {
             for data in &topic.partitions {
                 let leader = data.current_leader.leader_id;
                 let epoch = data.current_leader.leader_epoch;
-                let endpoint = response.node_endpoints.iter().find(|known| known.node_id == leader);
-                let endpoint = endpoint.map(|known| (known.host.as_str(), known.port));
+                let endpoint = response.node_endpoints.iter().find(|endpoint| endpoint.node_id == leader);
+                let endpoint = endpoint.map(|endpoint| (endpoint.host.as_str(), endpoint.port));
                 let Some(hint) = LeaderHint::from_response(leader.0, epoch, endpoint) else { continue };
                 let partition = self.topic_partition(data.partition_index);
                 if self.cluster.apply_leader_hint(&partition, topic.topic_id, &hint) {
@@ -321,7 +321,8 @@ impl Consumer {
         end: Offset,
         out: &mut Outputs,
     ) {
-        if let Some(position) = self.positions.get_mut(&asked.partition).filter(|own| !own.fetched.is_empty())
+        if let Some(position) =
+            self.positions.get_mut(&asked.partition).filter(|position| !position.fetched.is_empty())
         {
             // Only prefetched records may have been truncated. The next fetch tells.
             return position.fetched.clear();

@@ -689,7 +689,7 @@ impl GroupConsumer {
     /// Returns when the consumer next needs `Input::TimerDue`.
     pub fn next_deadline(&self) -> Option<Instant> {
         let is_member = self.membership.stage == Stage::Stable;
-        let own = [
+        let deadlines = [
             (is_member && self.config.enable_auto_commit).then_some(self.commit_at),
             if is_member { self.poll_deadline() } else { None },
             self.membership.next_deadline(),
@@ -697,10 +697,10 @@ impl GroupConsumer {
             self.commit_deadline,
             self.final_commit_deadline,
         ];
-        let own = own.into_iter().flatten().filter(|at| *at > self.now).min();
+        let deadline = deadlines.into_iter().flatten().filter(|at| *at > self.now).min();
         let readers = self.readers.next_deadline();
         earliest(
-            earliest(own, readers),
+            earliest(deadline, readers),
             self.coordinator.next_deadline(self.membership.response_timeout(), self.now),
         )
     }

@@ -170,8 +170,8 @@ impl Membership {
             remote.in_flight = Some(remote.local_epoch);
             self.heartbeat_at = self.timing.next(Periodic::MemberHeartbeat, remote.interval, now);
             // Source: `rd_kafka_ConsumerGroupHeartbeatRequest`.
-            let own = if remote.interval.is_zero() { self.config.session_timeout } else { remote.interval };
-            let timeout = self.librdkafka_timeout(own);
+            let wait = if remote.interval.is_zero() { self.config.session_timeout } else { remote.interval };
+            let timeout = self.librdkafka_timeout(wait);
             coordinator.send(
                 request,
                 RequestTag::GroupHeartbeat { attempt: self.attempt },

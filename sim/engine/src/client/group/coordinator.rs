@@ -264,8 +264,8 @@ impl Coordinator {
     /// Returns when `Input::TimerDue` is next needed; `response_timeout` is as for [`Coordinator::pump`].
     pub fn next_deadline(&self, response_timeout: Option<Duration>, now: Instant) -> Option<Instant> {
         let silence = response_timeout.map(|response_timeout| self.last_response_at + response_timeout);
-        let own = earliest(Some(self.retry_at).filter(|at| *at > now), silence.filter(|at| *at > now));
-        earliest(own, self.cluster.next_deadline())
+        let deadline = earliest(Some(self.retry_at).filter(|at| *at > now), silence.filter(|at| *at > now));
+        earliest(deadline, self.cluster.next_deadline())
     }
 
     /// Lists the time of the coordinator's last response, and the connection of the heartbeats.

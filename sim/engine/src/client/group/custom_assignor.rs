@@ -60,10 +60,10 @@ impl Membership {
         let members = response.members.iter().map(|member| {
             let decoded: ConsumerProtocolSubscription =
                 decode_versioned(member.metadata.clone()).unwrap_or_default();
-            let known = subscriber(Assignor::CooperativeSticky, member);
+            let subscription = subscriber(Assignor::CooperativeSticky, member);
             MemberPayload {
-                member: known.id,
-                partitions: known.claim.partitions,
+                member: subscription.id,
+                partitions: subscription.claim.partitions,
                 user_data: decoded.user_data.unwrap_or_default(),
             }
         });

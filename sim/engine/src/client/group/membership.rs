@@ -285,8 +285,8 @@ impl Membership {
 
     /// Returns how long librdkafka waits for the response to a request that has this timeout of its own;
     /// `None` in Java. Source: `rd_kafka_buf_calc_timeout`.
-    pub(super) fn librdkafka_timeout(&self, own: Duration) -> Option<Duration> {
-        self.config.socket_timeout.map(|limit| limit.min(own))
+    pub(super) fn librdkafka_timeout(&self, timeout: Duration) -> Option<Duration> {
+        self.config.socket_timeout.map(|limit| limit.min(timeout))
     }
 
     /// Records that the last assignment was applied. `has_revoked` means that partitions were revoked, which

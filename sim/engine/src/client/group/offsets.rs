@@ -54,7 +54,7 @@ impl Offsets {
         let in_flight = self.in_flight.as_ref().and_then(|positions| positions.get(partition));
         in_flight
             .or(self.committed.get(partition))
-            .is_none_or(|known| known.0 != *offset || (0..*epoch).contains(&known.1))
+            .is_none_or(|sent| sent.0 != *offset || (0..*epoch).contains(&sent.1))
     }
 
     /// Returns the group's committed offset, as far as this member knows.

@@ -29,11 +29,11 @@ impl<'a> Claims<'a> {
         for (index, member) in members.iter().enumerate() {
             let claim = &member.claim;
             for partition in &claim.partitions {
-                let known = latest.entry(partition).or_insert((claim.generation, Some(index)));
-                if known.0 < claim.generation {
-                    *known = (claim.generation, Some(index));
-                } else if known.0 == claim.generation && known.1 != Some(index) {
-                    known.1 = None;
+                let newest = latest.entry(partition).or_insert((claim.generation, Some(index)));
+                if newest.0 < claim.generation {
+                    *newest = (claim.generation, Some(index));
+                } else if newest.0 == claim.generation && newest.1 != Some(index) {
+                    newest.1 = None;
                 }
             }
         }

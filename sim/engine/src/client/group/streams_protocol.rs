@@ -104,14 +104,14 @@ impl StreamsMembership {
         let of_tasks = target.iter().flat_map(|assignment| &assignment.active).map(|(id, number)| {
             let parts = self.topology.subtopologies.iter().filter(|part| part.id == *id);
             let sources = parts.flat_map(|part| part.sources());
-            let known = |topic: &Arc<str>| {
+            let partition_of = |topic: &Arc<str>| {
                 if counts.get(topic)? > number {
                     Some(TopicPartition::new(topic.clone(), *number))
                 } else {
                     None
                 }
             };
-            sources.map(known).collect::<Option<Vec<_>>>()
+            sources.map(partition_of).collect::<Option<Vec<_>>>()
         });
         Some(of_tasks.collect::<Option<Vec<_>>>().map(|all| all.into_iter().flatten().collect()))
     }

@@ -105,9 +105,9 @@ fn partitions(numbers: &[i32]) -> VecSet<TopicPartition> {
 fn synced<C: Client>(cluster: &mut FakeCluster<C>, assigned: Option<&[i32]>) {
     let received = next(cluster, |request| matches!(request, Request::SyncGroup(_)));
     let Request::SyncGroup(request) = &received.request else { panic!("{:?}", received.request) };
-    let own = request.assignments.iter().find(|assigned| assigned.member_id.as_str() == "m");
-    let own = own.expect("the leader assigns to itself").assignment.clone();
-    let assigned = assigned.map_or(own, |assigned| assignment(&partitions(assigned)));
+    let of_leader = request.assignments.iter().find(|assigned| assigned.member_id.as_str() == "m");
+    let leader_assignment = of_leader.expect("the leader assigns to itself").assignment.clone();
+    let assigned = assigned.map_or(leader_assignment, |assigned| assignment(&partitions(assigned)));
     cluster.respond(&received, SyncGroupResponse::default().with_assignment(assigned));
 }
 

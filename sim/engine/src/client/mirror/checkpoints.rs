@@ -194,12 +194,12 @@ async fn sync_groups(context: Context, groups: Vec<String>, stores: Shared<Store
             .max(context.now());
         context.sleep_until(due).await;
         for group in &groups {
-            let Ok(own) = offsets_if_empty(&mut target, group).await else { continue };
+            let Ok(target_offsets) = offsets_if_empty(&mut target, group).await else { continue };
             let mut offsets = Vec::new();
             let checkpoints = stores.with(|stores| stores.checkpoints.get(group).cloned());
             for (key, OffsetPair { downstream, .. }) in checkpoints.unwrap_or_default() {
                 let copy = TopicPartition::new(context.remote_topic(&key.0), key.1);
-                let current = own.get(&copy).copied();
+                let current = target_offsets.get(&copy).copied();
                 if current < Some(downstream) {
                     offsets.push((copy, downstream));
                     let group = group.as_str().into();

@@ -122,7 +122,7 @@ impl Machine for MirrorNode {
             if !is_alive || self.tasks.get_mut(&id).and_then(Task::poll).is_some() {
                 self.tasks.remove(&id);
                 shared.with(|scheduler| {
-                    scheduler.woken.extend(scheduler.threads.remove(&id).map(|own| own.parent))
+                    scheduler.woken.extend(scheduler.threads.remove(&id).map(|thread| thread.parent))
                 });
             }
         }
@@ -139,7 +139,7 @@ impl Machine for MirrorNode {
         self.main
             .0
             .scheduler
-            .with(|scheduler| scheduler.threads.values().filter_map(|own| own.deadline).min())
+            .with(|scheduler| scheduler.threads.values().filter_map(|thread| thread.deadline).min())
     }
 }
 
@@ -149,7 +149,7 @@ pub(super) struct Thread(Context);
 impl Thread {
     /// Ends the thread's [`Context::until_stopped`].
     pub fn stop(&self) {
-        self.0.state(|own| own.is_stopping = true);
+        self.0.state(|thread| thread.is_stopping = true);
         self.0.wake();
     }
 
@@ -225,7 +225,7 @@ impl Context {
     }
 
     fn is_stopping(&self) -> bool {
-        self.state(|own| own.is_stopping) == Some(true)
+        self.state(|thread| thread.is_stopping) == Some(true)
     }
 
     /// Ends this thread's [`Context::wait`].
@@ -234,7 +234,7 @@ impl Context {
     }
 
     fn wake_at(&self, deadline: Option<Instant>) {
-        self.state(|own| own.deadline = earliest(own.deadline, deadline));
+        self.state(|thread| thread.deadline = earliest(thread.deadline, deadline));
     }
 
     /// Waits until one of the thread's clients has input, the thread is woken, or `deadline` has come.
@@ -366,7 +366,8 @@ impl<C> Client<C> {
         mut step: impl FnMut(&mut C, Instant, Input, &mut Outputs),
     ) -> bool {
         let mut has_input = false;
-        while let Some(input) = self.context.scheduler.with(|own| own.inboxes.get_mut(&self.id)?.pop_front())
+        while let Some(input) =
+            self.context.scheduler.with(|scheduler| scheduler.inboxes.get_mut(&self.id)?.pop_front())
         {
             self.call(|client, now, out| step(client, now, input, out));
             has_input = true;

@@ -154,7 +154,7 @@ impl<'a> SourceTask<'a> {
             stored.insert(partition, offset);
         }
         let has_writer = !config.is_exactly_once || context.defects.has(Defect::PositionOutsideTransaction);
-        let mut own = SourceTask {
+        let mut source_task = SourceTask {
             context,
             partitions: Vec::new(),
             by_source: VecMap::new(),
@@ -174,11 +174,11 @@ impl<'a> SourceTask<'a> {
             .map(|partition| (partition.clone(), stored.get(&key_of(partition)).copied()))
             .collect();
         for topic in partitions.chunk_by(|left, right| left.0.topic == right.0.topic) {
-            own.add_topic(topic);
+            source_task.add_topic(topic);
         }
         partitions.retain(|(partition, _)| !config.is_heartbeats_topic(&partition.topic));
         context.report(MirrorEvent::TaskStarted { task: task as u32, partitions });
-        Ok(own)
+        Ok(source_task)
     }
 
     /// Adds the partitions of one topic, each with its stored offset.
@@ -289,9 +289,9 @@ impl<'a> SourceTask<'a> {
                 if record.offset != upstream {
                     continue;
                 }
-                let own = &mut self.partitions[*index];
-                let id = Value(own.first_id + own.submitted.len() as u64);
-                own.submitted.push_back(Submitted { upstream, value, is_acknowledged: false });
+                let source = &mut self.partitions[*index];
+                let id = Value(source.first_id + source.submitted.len() as u64);
+                source.submitted.push_back(Submitted { upstream, value, is_acknowledged: false });
                 let timestamp_ms = record.timestamp;
                 let headers = Some(&record.headers[..]);
                 let record = NewRecord { id, timestamp_ms, key: record.key, value: record.value, headers };
@@ -350,13 +350,13 @@ impl<'a> SourceTask<'a> {
     /// Waits for input or `deadline`, and does what Kafka's background threads do.
     async fn wait(&mut self, deadline: Option<Instant>) -> TaskResult {
         let positions = self.positions.as_ref().and_then(TopicWriter::next_deadline);
-        let own = [
+        let deadlines = [
             self.producer.inner.next_deadline(),
             self.syncs.writer.next_deadline(),
             positions,
             Some(self.flush_at),
         ];
-        self.context.wait(own.into_iter().fold(deadline, earliest)).await;
+        self.context.wait(deadlines.into_iter().fold(deadline, earliest)).await;
         self.handle_producers();
         self.error.clone().map_or(Ok(()), Err)
     }
@@ -387,10 +387,10 @@ impl<'a> SourceTask<'a> {
             }
             HistoryEvent::Retried { partition, records: (first, last), error } => {
                 let Some(&index) = self.by_copy.get(&partition) else { return };
-                let own = &mut self.partitions[index];
-                let upstream = (own.record(first).upstream, own.record(last).upstream);
-                let event = MirrorEvent::Retried { partition: own.source.clone(), upstream, error };
-                self.context.report_about(&own.source.topic, event);
+                let source = &mut self.partitions[index];
+                let upstream = (source.record(first).upstream, source.record(last).upstream);
+                let event = MirrorEvent::Retried { partition: source.source.clone(), upstream, error };
+                self.context.report_about(&source.source.topic, event);
             }
             HistoryEvent::Failed { partition, error, setting, values, .. } => {
                 let text =
@@ -402,10 +402,10 @@ impl<'a> SourceTask<'a> {
                 else {
                     return;
                 };
-                let own = &mut self.partitions[index];
-                let upstream = (own.record(*ends.0).upstream, own.record(*ends.1).upstream);
-                let event = MirrorEvent::BatchFailed { partition: own.source.clone(), upstream, error };
-                self.context.report_about(&own.source.topic, event);
+                let source = &mut self.partitions[index];
+                let upstream = (source.record(*ends.0).upstream, source.record(*ends.1).upstream);
+                let event = MirrorEvent::BatchFailed { partition: source.source.clone(), upstream, error };
+                self.context.report_about(&source.source.topic, event);
             }
             HistoryEvent::TransactionEnded { is_committed: Some(true) } => self.on_committed(),
             HistoryEvent::TransactionEnded { .. } => {
@@ -419,27 +419,27 @@ impl<'a> SourceTask<'a> {
 
     /// Handles an acknowledged batch. Without a base offset (`acks=0`) it gives no offset syncs.
     fn on_acknowledged(&mut self, index: usize, base_offset: Option<Offset>, ids: &[Value]) {
-        let own = &mut self.partitions[index];
+        let source = &mut self.partitions[index];
         let is_exactly_once = self.context.config.is_exactly_once;
         let mut copied = Vec::with_capacity(ids.len());
         for (id, place) in ids.iter().zip(0..) {
-            let record = own.record(*id);
+            let record = source.record(*id);
             record.is_acknowledged = true;
             let Submitted { upstream, value, .. } = *record;
             copied.extend(base_offset.map(|base| CopiedRecord { upstream, downstream: base + place, value }));
         }
-        while let Some(first) = own.submitted.front().filter(|first| first.is_acknowledged) {
+        while let Some(first) = source.submitted.front().filter(|first| first.is_acknowledged) {
             if !is_exactly_once {
-                own.unstored = Some(first.upstream);
+                source.unstored = Some(first.upstream);
             }
-            own.submitted.pop_front();
-            own.first_id += 1;
+            source.submitted.pop_front();
+            source.first_id += 1;
         }
         let records: Vec<_> = copied.iter().copied().filter(|record| record.value != Value::NONE).collect();
         if !records.is_empty() {
             self.context.report_about(
-                &own.source.topic,
-                MirrorEvent::Copied { partition: own.source.clone(), records },
+                &source.source.topic,
+                MirrorEvent::Copied { partition: source.source.clone(), records },
             );
         }
         for CopiedRecord { upstream, downstream, .. } in copied {
@@ -476,14 +476,14 @@ impl<'a> SourceTask<'a> {
             self.context.next_run(Periodic::MirrorOffsetFlush, self.context.config.offset_flush_interval);
         self.syncs.flush();
         let Some(writer) = &mut self.positions else { return };
-        for own in &mut self.partitions {
+        for source in &mut self.partitions {
             let unacknowledged = if self.context.defects.has(Defect::PositionBeforeAcknowledgement) {
-                own.submitted.back()
+                source.submitted.back()
             } else {
                 None
             };
-            if let Some(offset) = unacknowledged.map(|last| last.upstream).or(own.unstored.take()) {
-                writer.write(key_of(&own.source), offset);
+            if let Some(offset) = unacknowledged.map(|last| last.upstream).or(source.unstored.take()) {
+                writer.write(key_of(&source.source), offset);
             }
         }
     }
@@ -494,14 +494,14 @@ impl<'a> SourceTask<'a> {
         self.consumers.clear();
         self.producer.inner.close();
         self.producer.call(Producer::abort);
-        self.wait_while(|own| {
-            !own.producer.inner.is_idle()
-                || matches!(own.producer.inner.transaction(), Some(Aborting | Committing))
+        self.wait_while(|task| {
+            !task.producer.inner.is_idle()
+                || matches!(task.producer.inner.transaction(), Some(Aborting | Committing))
         })
         .await;
         self.flush();
-        self.wait_while(|own| {
-            own.syncs.writer.pending() + own.positions.as_ref().map_or(0, TopicWriter::pending) > 0
+        self.wait_while(|task| {
+            task.syncs.writer.pending() + task.positions.as_ref().map_or(0, TopicWriter::pending) > 0
         })
         .await;
     }

@@ -45,15 +45,15 @@ impl SyncWriter {
 
     /// Handles a record that was acknowledged, or in exactly-once mode committed.
     pub fn on_copied(&mut self, index: usize, copied: OffsetPair) {
-        let own = &mut self.partitions[index];
-        let is_due = own.last_copied.replace(copied).is_none_or(|last| {
-            copied.downstream - own.last_due > self.context.config.offset_lag_max
+        let state = &mut self.partitions[index];
+        let is_due = state.last_copied.replace(copied).is_none_or(|last| {
+            copied.downstream - state.last_due > self.context.config.offset_lag_max
                 || copied.upstream != last.upstream + 1
                 || copied.downstream < last.downstream
         });
-        own.delayed = (!is_due).then_some(copied);
+        state.delayed = (!is_due).then_some(copied);
         if is_due {
-            own.last_due = copied.downstream;
+            state.last_due = copied.downstream;
             self.make_due(index, copied);
         }
         self.send_due();

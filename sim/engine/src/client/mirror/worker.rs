@@ -50,12 +50,12 @@ impl WorkerHandle {
 
     /// Waits until the coordinator has confirmed that the node's assignment is still the current one.
     pub async fn confirm_assignment(&self, context: &Context) {
-        let own = self.confirmations.with(|(requested, _)| {
+        let request = self.confirmations.with(|(requested, _)| {
             *requested += 1;
             *requested
         });
         self.main.wake();
-        while self.confirmations.with(|(_, confirmed)| *confirmed < own) {
+        while self.confirmations.with(|(_, confirmed)| *confirmed < request) {
             context.sleep(BACKOFF).await;
         }
     }

@@ -46,12 +46,12 @@ impl<'a> NewRecord<'a> {
         const IDENTITY_HEADER: usize = 12;
         // Each length is a varint with a sign bit.
         let field = |bytes: &[u8]| bytes.len() + (bytes.len() * 2).max(1).ilog2() as usize / 7 + 1;
-        let own = self
+        let header_sizes = self
             .headers
             .into_iter()
             .flatten()
             .map(|(key, value)| field(key) + field(value.unwrap_or_default()));
-        let headers = if self.has_id_header() { IDENTITY_HEADER } else { own.sum() };
+        let headers = if self.has_id_header() { IDENTITY_HEADER } else { header_sizes.sum() };
         OVERHEAD + self.key.map_or(0, <[u8]>::len) + self.value.map_or(0, <[u8]>::len) + headers
     }
 

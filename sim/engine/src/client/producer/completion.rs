@@ -99,8 +99,8 @@ impl Producer {
             for entry in &topic.partition_responses {
                 let leader = entry.current_leader.leader_id;
                 let epoch = entry.current_leader.leader_epoch;
-                let endpoint = response.node_endpoints.iter().find(|known| known.node_id == leader);
-                let endpoint = endpoint.map(|known| (known.host.as_str(), known.port));
+                let endpoint = response.node_endpoints.iter().find(|endpoint| endpoint.node_id == leader);
+                let endpoint = endpoint.map(|endpoint| (endpoint.host.as_str(), endpoint.port));
                 if let Some(hint) = LeaderHint::from_response(leader.0, epoch, endpoint) {
                     let partition = TopicPartition::new(name.clone(), entry.index);
                     self.cluster.apply_leader_hint(&partition, topic_id, &hint);
@@ -127,9 +127,9 @@ impl Producer {
                 if let Some(batch) = self.accumulator.get_mut(id) {
                     batch.is_uncertain |= !is_rejected_before_append(error);
                     if error == ErrorCode::OutOfOrderSequenceNumber
-                        && let Some(own) = batch.identity
+                        && let Some(sent_as) = batch.identity
                     {
-                        let identity = (own.producer_id, own.producer_epoch, own.base_sequence);
+                        let identity = (sent_as.producer_id, sent_as.producer_epoch, sent_as.base_sequence);
                         let partition = batch.partition.clone();
                         let first = batch.values[0];
                         out.history.push(HistoryEvent::OutOfSequence {
@@ -148,8 +148,8 @@ impl Producer {
     /// Returns whether the batch's topic is known to have been re-created since the batch was sent.
     fn is_topic_recreated(&self, sent: &InFlightBatch) -> bool {
         let Some(batch) = self.accumulator.get(sent.batch) else { return false };
-        let known = self.cluster.metadata().last_id(&batch.partition.topic);
-        known.is_some_and(|known| known != sent.topic_id)
+        let last_id = self.cluster.metadata().last_id(&batch.partition.topic);
+        last_id.is_some_and(|last_id| last_id != sent.topic_id)
     }
 
     fn on_request_failed(&mut self, id: BatchId, reason: RequestFailure, now: Instant, out: &mut Outputs) {
@@ -258,9 +258,9 @@ impl Producer {
 
     fn reenqueue(&mut self, id: BatchId, now: Instant) {
         let Some(batch) = self.accumulator.get(id) else { return };
-        let known = self.cluster.metadata().leader(&batch.partition);
+        let cached_leader = self.cluster.metadata().leader(&batch.partition);
         // Retry without backoff if a newer leader is known (KIP-951).
-        let has_new_leader = known.is_some_and(|(_, epoch)| epoch > batch.leader_epoch)
+        let has_new_leader = cached_leader.is_some_and(|(_, epoch)| epoch > batch.leader_epoch)
             && !self.library.behaviour().connection_uses_retry;
         let pause = self.retry.after(batch.attempts, &mut self.rng);
         let retry_at = if has_new_leader { now } else { now + pause };

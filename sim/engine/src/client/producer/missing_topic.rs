@@ -41,8 +41,8 @@ impl Producer {
     pub(super) fn fail_deleted_partitions(&mut self, now: Instant, out: &mut Outputs) {
         let metadata = self.cluster.metadata();
         let Some((topic, fail_at)) = &mut self.missing_topic.deletable else { return };
-        let known = metadata.topic(topic);
-        if known.is_none() {
+        let cached = metadata.topic(topic);
+        if cached.is_none() {
             if metadata.broker_count() == 0 || now < *fail_at {
                 return;
             }
@@ -50,7 +50,7 @@ impl Producer {
         }
         let is_deleted = |partition: &TopicPartition| {
             partition.topic == *topic
-                && known.is_none_or(|known| !known.partitions.contains_key(&partition.partition))
+                && cached.is_none_or(|cached| !cached.partitions.contains_key(&partition.partition))
         };
         for id in self.accumulator.queued_for(is_deleted) {
             self.fail_batch_with(id, ErrorCode::UnknownTopicOrPartition, None, false, out);

@@ -40,7 +40,7 @@ impl Partitioner {
         Partitioner {
             batch_size: config.batch_size as usize,
             hash: config.key_hash(),
-            hashes_keyless: config.partitioner.is_some_and(|own| !own.spreads_keyless),
+            hashes_keyless: config.partitioner.is_some_and(|partitioner| !partitioner.spreads_keyless),
             sticky_time: config.partitioner.map(|_| config.sticky_linger),
             keeps_sign_bit: false,
             sticky: VecMap::new(),
@@ -123,8 +123,8 @@ mod tests {
     use crate::client::metadata::PartitionMetadata;
 
     fn topic(partitions: i32) -> TopicMetadata {
-        let known = PartitionMetadata { leader: Some(NodeId(1)), leader_epoch: 0 };
-        TopicMetadata { topic_id: TopicId::nil(), partitions: (0..partitions).map(|p| (p, known)).collect() }
+        let led = PartitionMetadata { leader: Some(NodeId(1)), leader_epoch: 0 };
+        TopicMetadata { topic_id: TopicId::nil(), partitions: (0..partitions).map(|p| (p, led)).collect() }
     }
 
     #[test]

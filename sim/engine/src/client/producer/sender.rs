@@ -254,11 +254,11 @@ impl Producer {
             return Err(SendError::NoTransaction);
         }
         self.cluster.add_topic(topic);
-        let known = match self.library {
+        let metadata = match self.library {
             ClientLibrary::Java => self.cluster.metadata().topic(topic),
             _ => self.cluster.metadata().last_seen(topic).or(self.missing_topic.assumed.as_ref()),
         };
-        let known = known.ok_or(SendError::NoMetadata)?;
+        let cached = metadata.ok_or(SendError::NoMetadata)?;
         let is_keyed = key.is_some() && self.config.key_hash().is_some();
         let is_adaptive = self.config.is_adaptive && self.library.is_java();
         let queued = |number| {
@@ -269,7 +269,9 @@ impl Producer {
             }
         };
         let number = number
-            .or_else(|| self.partitioner.choose(topic, known, key, now.saturating_sub(self.held_for), queued))
+            .or_else(|| {
+                self.partitioner.choose(topic, cached, key, now.saturating_sub(self.held_for), queued)
+            })
             .ok_or(SendError::NoMetadata)?;
         let partition = TopicPartition::new(topic.clone(), number);
         let is_full = self.accumulator.append(&partition, record, now).ok_or(SendError::BufferFull)?;
@@ -515,7 +517,8 @@ impl Producer {
         let mut sent = Vec::new();
         let mut topics: VecMap<Arc<str>, TopicProduceData> = VecMap::new();
         let transactional_id = self.transactions.as_ref().map(TransactionManager::id);
-        let has_names = self.transactions.as_ref().is_some_and(|own| !own.is_added_by_leaders());
+        let has_names =
+            self.transactions.as_ref().is_some_and(|transactions| !transactions.is_added_by_leaders());
         let mut size = 0;
         for partition in partitions {
             let Some(topic_id) = self.cluster.metadata().topic(&partition.topic).map(|topic| topic.topic_id)
@@ -606,7 +609,8 @@ impl Producer {
             (Some(sequences), Some(batch)) => sequences.may_send(batch),
             _ => true,
         };
-        let is_in_transaction = self.transactions.as_ref().is_none_or(|own| own.may_send(partition));
+        let is_in_transaction =
+            self.transactions.as_ref().is_none_or(|transactions| transactions.may_send(partition));
         !is_muted && is_in_order && is_in_transaction
     }
 
@@ -616,10 +620,14 @@ impl Producer {
         let is_id_needed = self.sequences.as_ref().is_some_and(|sequences| sequences.producer().is_none());
         let id_at = self.id_request.not_before;
         let id = (is_id_needed && !self.id_request.is_in_flight && id_at > self.now).then_some(id_at);
-        let transaction_retry = self.transactions.as_ref().and_then(|own| own.next_deadline(self.now));
-        let call = self.transactions.as_ref().and_then(|own| own.call_deadline(self.config.max_block));
-        let own = earliest(earliest(expiry, id), self.accumulator.next_ready(self.now));
-        let own = earliest(own, earliest(transaction_retry, call));
-        earliest(own, self.cluster.next_deadline())
+        let transaction_retry =
+            self.transactions.as_ref().and_then(|transactions| transactions.next_deadline(self.now));
+        let call = self
+            .transactions
+            .as_ref()
+            .and_then(|transactions| transactions.call_deadline(self.config.max_block));
+        let deadline = earliest(earliest(expiry, id), self.accumulator.next_ready(self.now));
+        let next = earliest(deadline, earliest(transaction_retry, call));
+        earliest(next, self.cluster.next_deadline())
     }
 }

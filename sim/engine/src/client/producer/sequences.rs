@@ -59,12 +59,12 @@ impl Sequences {
     /// (`shouldStopDrainBatchesForPartition`).
     pub(super) fn may_send(&self, batch: &ProducerBatch) -> bool {
         let Some(producer) = self.producer else { return false };
-        let Some(own) = self.partitions.get(&batch.partition) else { return true };
+        let Some(state) = self.partitions.get(&batch.partition) else { return true };
         if batch.identity.is_some() {
             // A retry: only the first unfinished one, so that the broker sees sequences in order.
-            return own.unfinished.first() == Some(&batch.id);
+            return state.unfinished.first() == Some(&batch.id);
         }
-        let waits_for_old_epoch = own.producer != producer && !own.unfinished.is_empty();
+        let waits_for_old_epoch = state.producer != producer && !state.unfinished.is_empty();
         !waits_for_old_epoch && !self.unresolved.contains_key(&batch.partition)
     }
 
@@ -76,19 +76,19 @@ impl Sequences {
         }
         let fresh =
             || PartitionSequences { producer, next: 0, last_acked: NOTHING_ACKED, unfinished: Vec::new() };
-        let own = self.partitions.entry(batch.partition.clone()).or_insert_with(fresh);
-        if own.producer != producer && own.unfinished.is_empty() {
-            *own = fresh();
+        let state = self.partitions.entry(batch.partition.clone()).or_insert_with(fresh);
+        if state.producer != producer && state.unfinished.is_empty() {
+            *state = fresh();
         }
         batch.identity =
-            Some(Identity { producer_id: producer.0, producer_epoch: producer.1, base_sequence: own.next });
-        own.next = advance(own.next, batch.values.len());
-        own.unfinished.push(batch.id);
+            Some(Identity { producer_id: producer.0, producer_epoch: producer.1, base_sequence: state.next });
+        state.next = advance(state.next, batch.values.len());
+        state.unfinished.push(batch.id);
     }
 
     fn forget(&mut self, batch: &ProducerBatch) {
-        if let Some(own) = self.partitions.get_mut(&batch.partition) {
-            own.unfinished.retain(|id| *id != batch.id);
+        if let Some(state) = self.partitions.get_mut(&batch.partition) {
+            state.unfinished.retain(|id| *id != batch.id);
         }
     }
 
@@ -96,29 +96,30 @@ impl Sequences {
     /// the partition may be in flight.
     pub(super) fn take_back(&mut self, batch: &mut ProducerBatch) {
         self.forget(batch);
-        if let (Some(own), Some(identity)) =
+        if let (Some(state), Some(identity)) =
             (self.partitions.get_mut(&batch.partition), batch.identity.take())
         {
-            own.next = identity.base_sequence;
+            state.next = identity.base_sequence;
         }
     }
 
     /// Replaces a split batch by its parts in the sequence order.
     pub(super) fn on_split(&mut self, partition: &TopicPartition, whole: BatchId, parts: &[BatchId]) {
-        let Some(own) = self.partitions.get_mut(partition) else { return };
-        if let Some(at) = own.unfinished.iter().position(|id| *id == whole) {
-            own.unfinished.splice(at..=at, parts.iter().copied());
+        let Some(state) = self.partitions.get_mut(partition) else { return };
+        if let Some(at) = state.unfinished.iter().position(|id| *id == whole) {
+            state.unfinished.splice(at..=at, parts.iter().copied());
         }
     }
 
     /// Records that a batch was acknowledged.
     pub(super) fn on_acked(&mut self, batch: &ProducerBatch) {
         self.forget(batch);
-        let (Some(own), Some(identity)) = (self.partitions.get_mut(&batch.partition), batch.identity) else {
+        let (Some(state), Some(identity)) = (self.partitions.get_mut(&batch.partition), batch.identity)
+        else {
             return;
         };
         let last = advance(identity.base_sequence, batch.values.len() - 1);
-        own.last_acked = own.last_acked.max(last);
+        state.last_acked = state.last_acked.max(last);
     }
 
     /// Records that a batch failed with `error`. `is_sequence_lost`: its sequence was certainly not used and
@@ -131,9 +132,9 @@ impl Sequences {
         match error {
             ErrorCode::OutOfOrderSequenceNumber => self.request_reset(&batch.partition),
             ErrorCode::UnknownProducerId => {
-                if let Some(own) = self.partitions.get_mut(&batch.partition) {
-                    own.next = 0;
-                    own.last_acked = NOTHING_ACKED;
+                if let Some(state) = self.partitions.get_mut(&batch.partition) {
+                    state.next = 0;
+                    state.last_acked = NOTHING_ACKED;
                 }
             }
             _ => {
@@ -149,17 +150,18 @@ impl Sequences {
     pub(super) fn on_expired_in_retry(&mut self, batch: &ProducerBatch) {
         if let Some(identity) = batch.identity {
             let after = advance(identity.base_sequence, batch.values.len());
-            let known = self.unresolved.entry(batch.partition.clone()).or_insert(after);
-            *known = (*known).max(after);
+            let entry = self.unresolved.entry(batch.partition.clone()).or_insert(after);
+            *entry = (*entry).max(after);
         }
     }
 
     /// Returns whether a batch directly follows the last acknowledged one, with no failure in between.
     pub(super) fn is_next(&self, batch: &ProducerBatch) -> bool {
-        let own = self.partitions.get(&batch.partition).zip(batch.identity);
+        let tracked = self.partitions.get(&batch.partition).zip(batch.identity);
         !batch.is_sequence_reset
             && !self.unresolved.contains_key(&batch.partition)
-            && own.is_some_and(|(own, sent)| i64::from(sent.base_sequence) - i64::from(own.last_acked) == 1)
+            && tracked
+                .is_some_and(|(state, sent)| i64::from(sent.base_sequence) - i64::from(state.last_acked) == 1)
     }
 
     /// Returns whether a rejected batch can be retried, and requests an epoch bump if the error shows a
@@ -211,7 +213,9 @@ impl Sequences {
         let settled: Vec<TopicPartition> = self
             .unresolved
             .keys()
-            .filter(|partition| self.partitions.get(partition).is_none_or(|own| own.unfinished.is_empty()))
+            .filter(|partition| {
+                self.partitions.get(partition).is_none_or(|state| state.unfinished.is_empty())
+            })
             .cloned()
             .collect();
         for partition in settled {
@@ -219,7 +223,7 @@ impl Sequences {
             let has_no_gap = self
                 .partitions
                 .get(&partition)
-                .is_none_or(|own| i64::from(own.next) - i64::from(own.last_acked) == 1);
+                .is_none_or(|state| i64::from(state.next) - i64::from(state.last_acked) == 1);
             if !has_no_gap {
                 self.request_reset(&partition);
             }
@@ -243,9 +247,9 @@ impl Sequences {
         self.producer = Some(producer);
         for partition in std::mem::take(&mut self.to_reset) {
             self.unresolved.remove(&partition);
-            let Some(own) = self.partitions.get_mut(&partition) else { continue };
+            let Some(state) = self.partitions.get_mut(&partition) else { continue };
             let mut next = 0;
-            for id in &own.unfinished {
+            for id in &state.unfinished {
                 let Some(batch) = batches.get_mut(*id) else { continue };
                 batch.identity = Some(Identity {
                     producer_id: producer.0,
@@ -255,15 +259,15 @@ impl Sequences {
                 batch.is_sequence_reset = true;
                 next = advance(next, batch.values.len());
             }
-            own.producer = producer;
-            own.next = next;
-            own.last_acked = NOTHING_ACKED;
+            state.producer = producer;
+            state.next = next;
+            state.last_acked = NOTHING_ACKED;
         }
     }
 
     /// Returns whether no partition has used the current producer id and epoch yet.
     fn is_fresh(&self) -> bool {
-        self.partitions.values().all(|own| Some(own.producer) != self.producer)
+        self.partitions.values().all(|state| Some(state.producer) != self.producer)
     }
 }
 

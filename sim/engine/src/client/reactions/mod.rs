@@ -124,7 +124,7 @@ mod tests {
     fn every_cell_has_a_known_error_and_documented_words() {
         let errors: Vec<String> = error_codes().map(error_name).collect();
         for (key @ [.., request, error], words) in CELLS.iter() {
-            assert!(*request == "unreachable" || errors.iter().any(|known| known == error), "{key:?}");
+            assert!(*request == "unreachable" || errors.iter().any(|listed| listed == error), "{key:?}");
             let is_documented = |word| include_str!("README.md").contains(&format!("\n| `{word}` |"));
             assert!(words.split('+').all(is_documented), "{key:?}: {words}");
         }

@@ -139,7 +139,7 @@ impl Fetcher {
         self.polled_from.clear();
         while count < self.config.consumer.max_poll_records as usize
             && let Some((node, batch)) = self.buffer.pop_front_if(|(node, batch)| {
-                self.polled_from.get(&batch.log).is_none_or(|known| known == node)
+                self.polled_from.get(&batch.log).is_none_or(|polled_node| polled_node == node)
             })
         {
             count += batch.records.len();
@@ -283,10 +283,10 @@ impl Fetcher {
         session.is_in_flight = true;
         session.epoch = share_session_epoch.checked_add(1).unwrap_or(1);
         let request: Request = if fetches {
-            let known = std::mem::replace(&mut session.partitions, led.iter().cloned().collect());
-            let added: Vec<_> = led.iter().filter(|log| !known.contains(*log)).cloned().collect();
+            let previous = std::mem::replace(&mut session.partitions, led.iter().cloned().collect());
+            let added: Vec<_> = led.iter().filter(|log| !previous.contains(*log)).cloned().collect();
             // The broker adds the partitions of acknowledgements to the session.
-            let gone = known.iter().chain(acknowledgements.keys()).filter(|log| !led.contains(log));
+            let gone = previous.iter().chain(acknowledgements.keys()).filter(|log| !led.contains(log));
             let forgotten_topics = by_topic(gone.map(|log| (log.topic_id, log.partition.partition)));
             let topics = entries(&added, &acknowledgements);
             self.turn.1 |= acquires && !is_renewal;
@@ -362,9 +362,10 @@ impl Fetcher {
         let mut is_clean = true;
         for (topic, fetched) in each_partition(&response.responses) {
             self.on_result(node, topic, fetched.partition, fetched.acknowledge_error_code, sent, now, out);
-            let mut known =
+            let mut in_session =
                 self.sessions.get(&node).into_iter().flat_map(|session| session.partitions.iter());
-            let Some(log) = known.find(|log| is_partition(log, topic, fetched.partition)).cloned() else {
+            let Some(log) = in_session.find(|log| is_partition(log, topic, fetched.partition)).cloned()
+            else {
                 continue;
             };
             if ErrorCode::try_from_code(fetched.error_code).is_some() {

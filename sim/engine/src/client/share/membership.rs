@@ -169,7 +169,7 @@ impl Membership {
     /// Makes the last assignment the current one, as far as the metadata has its topics.
     pub fn apply_assignment(&mut self, out: &mut Outputs) {
         let Some(target) = self.target.take() else { return };
-        let known: Vec<_> = target
+        let resolved: Vec<_> = target
             .iter()
             .filter_map(|&(topic_id, number)| {
                 Some(LogId {
@@ -178,19 +178,19 @@ impl Membership {
                 })
             })
             .collect();
-        if known.len() < target.len() {
+        if resolved.len() < target.len() {
             self.coordinator.request_update();
             self.target = Some(target);
         }
-        if known != self.assignment || self.target.is_none() && known.is_empty() {
+        if resolved != self.assignment || self.target.is_none() && resolved.is_empty() {
             record(
                 ShareMemberEvent::Assigned {
                     member: self.id.clone(),
-                    partitions: known.iter().map(|log| log.partition.clone()).collect(),
+                    partitions: resolved.iter().map(|log| log.partition.clone()).collect(),
                 },
                 out,
             );
-            self.assignment = known;
+            self.assignment = resolved;
         }
     }
 

@@ -163,7 +163,7 @@ fn assign(
         .map(|threads| {
             let mut sums = TaskOffsetSums::new();
             for (task, sum) in threads.iter().flat_map(|thread| &thread.progress) {
-                sums.entry(*task).and_modify(|known| *known = *sum.max(known)).or_insert(*sum);
+                sums.entry(*task).and_modify(|largest| *largest = *sum.max(largest)).or_insert(*sum);
             }
             sums
         })

@@ -28,11 +28,13 @@ pub(crate) fn decode_polled(polled: Vec<Polled>, events: &[HistoryEvent]) -> Vec
         let all =
             readable_batches(polled.batches).skip_while(|batch| batch.header.next_offset() <= polled.first);
         for batch in all.take_while(|batch| batch.header.base_offset < polled.next) {
-            let own = batch
+            let polled_records = batch
                 .records()
                 .map_while(Result::ok)
                 .filter(|record| offsets.next_if_eq(&record.offset).is_some());
-            records.extend(own.map(|record| ((record.offset + 1, batch.header.leader_epoch), raw(&record))));
+            records.extend(
+                polled_records.map(|record| ((record.offset + 1, batch.header.leader_epoch), raw(&record))),
+            );
         }
         (polled.partition, records)
     };

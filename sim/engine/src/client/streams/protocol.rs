@@ -18,13 +18,13 @@ pub(super) fn topology(application: &Application) -> Topology {
 
 fn subtopology(application: &Application, n: usize, part: &SubTopology) -> Subtopology {
     let topics = &application.topology.topics;
-    let (own, given): (Vec<TopicId>, Vec<TopicId>) =
+    let (repartitioned, given): (Vec<TopicId>, Vec<TopicId>) =
         part.sources.iter().partition(|id| topics[**id].codec == Codec::Repartition);
     // Internal topics were created with the scenario's topics, so their partition counts are explicit and the
     // sinks need not be listed.
     let internal = |id: &TopicId| TopicInfo {
         name: topics[*id].name.clone(),
-        partitions: if own.contains(id) { application.partitions[*id] as i32 } else { 0 },
+        partitions: if repartitioned.contains(id) { application.partitions[*id] as i32 } else { 0 },
         replication_factor: application.config.replication_factor.max(0) as i16,
         topic_configs: plan::topic_configs(&topics[*id])
             .into_iter()
@@ -34,14 +34,14 @@ fn subtopology(application: &Application, n: usize, part: &SubTopology) -> Subto
     let all = |ids: &[TopicId]| (0..ids.len() as i16).collect();
     let joined = CopartitionGroup {
         source_topics: all(&given),
-        repartition_source_topics: all(&own),
+        repartition_source_topics: all(&repartitioned),
         ..Default::default()
     };
     Subtopology {
         id: n.to_string().into(),
         source_topics: given.iter().map(|id| topics[*id].name.clone()).collect(),
         state_changelog_topics: part.stores.iter().map(internal).collect(),
-        repartition_source_topics: own.iter().map(internal).collect(),
+        repartition_source_topics: repartitioned.iter().map(internal).collect(),
         // Only a join has several sources.
         copartition_groups: vec![joined],
         ..Subtopology::default()

@@ -125,7 +125,7 @@ impl PullClient {
     }
 
     fn instance_of(&self, connection: ConnectionId) -> Option<HostId> {
-        self.connections.iter().find(|(_, own)| **own == connection).map(|(instance, _)| *instance)
+        self.connections.iter().find(|(_, open)| **open == connection).map(|(instance, _)| *instance)
     }
 
     fn on_response(&mut self, instance: HostId, response: Response) {

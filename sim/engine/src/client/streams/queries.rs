@@ -87,7 +87,7 @@ pub(super) fn respond<'a>(
                 buffered: local.buffered().collect(),
                 is_uncommitted: local
                     .uncommitted_keys(store)
-                    .any(|own| key.as_ref().is_none_or(|key| key == own)),
+                    .any(|uncommitted| key.as_ref().is_none_or(|key| key == uncommitted)),
             };
             response.stores.push((partition, role, served.offset));
             out.thread_history.push((host, HistoryEvent::Stream(StreamEvent::PullServed(served.into()))));

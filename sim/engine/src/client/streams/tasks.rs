@@ -103,8 +103,8 @@ impl TaskManager {
     pub fn progress(&self, directory: &StateDirectory) -> Vec<(TaskId, i64)> {
         let sum =
             |task: &LocalTask| if task.role == Role::Running { RUNNING } else { task.state.offset_sum() };
-        let own = self.all.values().filter(|task| task.has_lock).map(|task| (task.id, sum(task)));
-        directory.offset_sums().chain(own).collect::<VecMap<_, _>>().into_iter().collect()
+        let locked = self.all.values().filter(|task| task.has_lock).map(|task| (task.id, sum(task)));
+        directory.offset_sums().chain(locked).collect::<VecMap<_, _>>().into_iter().collect()
     }
 
     /// Returns an active or standby task.

@@ -495,7 +495,7 @@ impl StreamThread {
 
     pub fn next_deadline(&self) -> Option<Instant> {
         let commit = self.tasks.uncommitted().next().map(|_| self.commit_at);
-        let own = [
+        let deadlines = [
             commit,
             self.probe_at,
             self.tasks.restore_at,
@@ -505,13 +505,13 @@ impl StreamThread {
             self.blocked_until(),
             self.pending_assignment.as_ref().map(|pending| pending.until),
         ];
-        let own = own.into_iter().flatten().filter(|at| *at > self.now).min();
+        let deadline = deadlines.into_iter().flatten().filter(|at| *at > self.now).min();
         let clients = [
             self.consumer.next_deadline(),
             self.collector.producer.next_deadline(),
             self.tasks.changelogs.next_deadline(),
             self.purger.as_ref().and_then(Purger::next_deadline),
         ];
-        clients.into_iter().fold(own, earliest)
+        clients.into_iter().fold(deadline, earliest)
     }
 }

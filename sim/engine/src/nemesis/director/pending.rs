@@ -57,7 +57,8 @@ impl Director {
     /// Returns when the last producer with this `transactional.id` stopped, unless one still runs.
     fn abandoned_at(&self, id: &str, view: &ClusterView) -> Option<Instant> {
         let mut latest = None;
-        for (client, ..) in self.plan.abort_times().filter(|(_, own, _)| *own == id) {
+        for (client, ..) in self.plan.abort_times().filter(|(_, transactional_id, _)| *transactional_id == id)
+        {
             if view.cluster.state(client).is_running() {
                 return None;
             }

@@ -104,9 +104,12 @@ impl Director {
         if !is_refused {
             return None;
         }
-        let own = assignors(host)?;
+        let supported = assignors(host)?;
         let old = rolling.unfinished().filter(|old| view.is_ready(*old) && view.is_in_service(*old)).find(
-            |old| assignors(*old).is_some_and(|others| !others.iter().any(|assignor| own.contains(assignor))),
+            |old| {
+                assignors(*old)
+                    .is_some_and(|others| !others.iter().any(|assignor| supported.contains(assignor)))
+            },
         )?;
         Some(StuckOperation {
             description: format!(

@@ -47,10 +47,10 @@ fn distance(replica_statuses: &[ReplicaStatus]) -> Option<u32> {
     let guards =
         |replica: &ReplicaStatus| u32::from(replica.has_all && replica.may_lead && replica.is_in_service);
     let all: u32 = replica_statuses.iter().map(guards).sum();
-    let own = |replica: &ReplicaStatus| {
+    let steps_for = |replica: &ReplicaStatus| {
         u32::from(replica.has_all) + u32::from(!replica.may_lead) + u32::from(!replica.is_in_service)
     };
-    replica_statuses.iter().map(|replica| own(replica) + all - guards(replica)).min()
+    replica_statuses.iter().map(|replica| steps_for(replica) + all - guards(replica)).min()
 }
 
 #[cfg(test)]

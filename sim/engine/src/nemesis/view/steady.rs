@@ -31,9 +31,9 @@ impl ClusterView {
         };
         self.readers.iter().all(|(reader, partition)| has_read(reader, partition))
             && self.groups.iter().all(|group| {
-                let mut own =
+                let mut subscribed =
                     ends.keys().filter(|partition| group.subscribers.contains_key(&*partition.topic));
-                own.all(|partition| group.members.iter().any(|member| has_read(member, partition)))
+                subscribed.all(|partition| group.members.iter().any(|member| has_read(member, partition)))
             })
     }
 }

@@ -57,7 +57,7 @@ impl BackendFiles {
     }
 
     pub(super) fn opened(&mut self, file: FileId, path: &str) -> Result<(), DiskError> {
-        let is_known = self.paths.insert(file, path.to_owned()).is_some_and(|known| known == path);
+        let is_known = self.paths.insert(file, path.to_owned()).is_some_and(|previous| previous == path);
         if is_known { Ok(()) } else { self.backend.append(path, &[]) }
     }
 
@@ -89,20 +89,20 @@ impl BackendFiles {
     }
 
     pub(super) fn remove(&mut self, path: &str) -> Result<(), DiskError> {
-        self.paths.retain(|_, known| known != path);
+        self.paths.retain(|_, open_path| open_path != path);
         self.backend.remove(path)
     }
 
     pub(super) fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.paths.retain(|_, known| known != to);
-        for known in self.paths.values_mut().filter(|known| *known == from) {
-            *known = to.to_owned();
+        self.paths.retain(|_, open_path| open_path != to);
+        for open_path in self.paths.values_mut().filter(|current| *current == from) {
+            *open_path = to.to_owned();
         }
         self.backend.rename(from, to)
     }
 
     pub(super) fn replace(&mut self, path: &str, bytes: Bytes) -> Result<(), DiskError> {
-        self.paths.retain(|_, known| known != path);
+        self.paths.retain(|_, open_path| open_path != path);
         self.backend.replace(path, bytes)
     }
 

@@ -70,8 +70,8 @@ pub(super) fn damage(
     match mode {
         DiskMode::Torn => bytes[at..].fill(0),
         DiskMode::Misdirected => {
-            for (own, alien) in bytes.iter_mut().zip(&other.batch.bytes) {
-                *own = *alien;
+            for (byte, alien) in bytes.iter_mut().zip(&other.batch.bytes) {
+                *byte = *alien;
             }
         }
         _ => bytes[at] ^= 1 << rng.gen_range(0..8),
@@ -101,7 +101,7 @@ fn batch_locations(disk: &MemoryDisk, log: &LogId, log_dir: LogDir) -> Vec<Batch
             position += place.batch.bytes.len();
             by_offset
                 .entry(place.batch.header.base_offset)
-                .and_modify(|known| *known = None)
+                .and_modify(|unique| *unique = None)
                 .or_insert(Some(place));
         }
     }

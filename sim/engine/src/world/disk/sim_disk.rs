@@ -163,10 +163,10 @@ impl SimDisk {
     }
 
     fn logs_in(&self, dir: LogDir) -> Vec<LogId> {
-        let own = find_logs(self)
+        let in_dir = find_logs(self)
             .into_iter()
             .filter(|(log, location)| location.log_dir == dir && !log.is_metadata());
-        own.map(|(log, _)| log).collect()
+        in_dir.map(|(log, _)| log).collect()
     }
 
     fn used(&self, dir: Option<LogDir>) -> u64 {
@@ -185,7 +185,7 @@ impl SimDisk {
     }
 
     fn has_impairment(&self, dir: LogDir, impairment: DiskImpairment) -> bool {
-        self.impairments_of(dir).any(|(_, own)| own == impairment)
+        self.impairments_of(dir).any(|(_, active)| active == impairment)
     }
 
     /// Returns a file's log directory. The lookup is slow, so it is done only if a fault is limited to one

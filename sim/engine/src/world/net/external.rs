@@ -35,8 +35,8 @@ impl SimNet {
 
     /// Takes the `client.id` of a connection from its first request, and moves it to that client's host.
     pub(crate) fn identify_external(&mut self, id: ConnectionId, request: &[u8]) {
-        let Some((_, known @ None)) = self.external.connections.get_mut(&id) else { return };
-        let client = known.insert(client_id(request).unwrap_or_default().to_vec());
+        let Some((_, stored_id @ None)) = self.external.connections.get_mut(&id) else { return };
+        let client = stored_id.insert(client_id(request).unwrap_or_default().to_vec());
         if let Some(&host) = self.external.hosts.get(&*client) {
             self.move_external(id, host);
         }
@@ -46,8 +46,8 @@ impl SimNet {
     pub(crate) fn route_client(&mut self, client_id: &str, host: u32) {
         self.external.hosts.insert(client_id.into(), host);
         let all = self.external.connections.iter();
-        let own = all.filter(|(_, (_, known))| known.as_deref() == Some(client_id.as_bytes()));
-        for id in own.map(|(id, _)| *id).collect::<Vec<_>>() {
+        let of_client = all.filter(|(_, (_, stored_id))| stored_id.as_deref() == Some(client_id.as_bytes()));
+        for id in of_client.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.move_external(id, host);
         }
     }

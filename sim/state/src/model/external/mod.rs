@@ -263,7 +263,7 @@ impl Model {
         for (id, active) in self.fault_periods() {
             if active.start <= period.end
                 && period.start <= active.end
-                && !ids.iter().any(|known| known == id)
+                && !ids.iter().any(|listed| listed == id)
             {
                 ids.push(id.to_owned());
             }

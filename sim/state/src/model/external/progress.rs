@@ -105,7 +105,7 @@ impl CommandStall {
 impl CommandProgress {
     pub(super) fn on_append(&mut self, log: usize, base: Offset, at: Instant) {
         let appends = self.appends.entry(log).or_default();
-        appends.truncate(appends.partition_point(|(known, _)| *known < base));
+        appends.truncate(appends.partition_point(|(appended, _)| *appended < base));
         appends.push((base, at));
     }
 
@@ -179,7 +179,7 @@ impl CommandProgress {
 
     /// Returns the time from the append of an input record to the first commit of a later offset.
     pub fn processing_period(&self, record @ (log, offset): InputRecord, model: &Model) -> Range<Instant> {
-        let histories = self.groups.iter().filter(|((own, _), _)| *own == log);
+        let histories = self.groups.iter().filter(|((group_log, _), _)| *group_log == log);
         let commits =
             histories.filter_map(|(_, history)| history.commits.iter().find(|commit| commit.to > offset));
         let end = commits.map(|commit| commit.at).min().unwrap_or(model.now());

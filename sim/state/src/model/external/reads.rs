@@ -99,8 +99,8 @@ impl GroupProgress {
             }
             // One entry for each epoch, instead of one for each response.
             let continued =
-                self.epochs.entries().find(|(known, of)| known.end == offsets.start && *of == epoch);
-            let from = continued.map_or(offsets.start, |(known, _)| known.start);
+                self.epochs.entries().find(|(range, of)| range.end == offsets.start && *of == epoch);
+            let from = continued.map_or(offsets.start, |(range, _)| range.start);
             self.epochs.set(from..offsets.end, Some(*epoch));
         }
     }
@@ -129,9 +129,9 @@ pub struct ExternalReads {
 impl ExternalReads {
     /// Returns the groups for which a client reads a log.
     pub(super) fn groups_reading(&self, client: &Arc<str>, log: usize) -> impl Iterator<Item = &Arc<str>> {
-        let own =
+        let of_client =
             self.groups.iter().filter(move |((of, _), group)| *of == log && group.readers.contains(client));
-        own.map(|((_, id), _)| id)
+        of_client.map(|((_, id), _)| id)
     }
 
     pub(super) fn observe(&mut self, event: &TraceEvent, data: &ExternalEvent, model: &Model) {

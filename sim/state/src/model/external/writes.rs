@@ -233,12 +233,12 @@ impl ExternalWrites {
                 }
             }
             ExternalEvent::Disconnected { connection } => {
-                let own = self
+                let on_connection = self
                     .in_flight
                     .values_mut()
                     .flatten()
                     .filter(|write| write.batch.connection == *connection);
-                for write in own {
+                for write in on_connection {
                     write.closed_at = Some(event.at);
                 }
             }
@@ -248,23 +248,23 @@ impl ExternalWrites {
 
     /// Returns whether an append of a record has lasted. Complete only at the end of the run.
     pub fn is_written(&self, producer: &ExternalProducer, number: i64) -> bool {
-        self.producers.get(&producer.number).is_some_and(|known| known.in_log.contains(number))
+        self.producers.get(&producer.number).is_some_and(|state| state.in_log.contains(number))
     }
 
     fn mark_unprotected(&mut self, batch: &SentBatch) {
-        let known = self.producers.entry(batch.producer.number).or_default();
-        known.unprotected.extend(batch.records.iter().cloned());
+        let state = self.producers.entry(batch.producer.number).or_default();
+        state.unprotected.extend(batch.records.iter().cloned());
     }
 
     /// Corrects the sender of an append that was taken for that of another producer's batch with the same bytes.
     fn claim_append(&mut self, batch: &Arc<SentBatch>, base: Offset, model: &Model) -> Option<()> {
         let partition = &batch.producer.partition;
-        let own =
+        let write =
             self.in_flight.get_mut(partition)?.iter_mut().find(|write| Arc::ptr_eq(&write.batch, batch))?;
         let appends = self.appends.get_mut(&model.log_of(partition)?)?;
         let other = &mut appends.iter_mut().rfind(|append| append.placed.base == base)?.placed.batch;
         if other.crc == batch.crc && other.producer.number != batch.producer.number {
-            std::mem::swap(other, &mut own.batch);
+            std::mem::swap(other, &mut write.batch);
         }
         Some(())
     }
@@ -326,9 +326,9 @@ impl ExternalWrites {
         }
         // The others may yet be found at higher offsets, if they were retried.
         let is_kept = |ack: &Placed| {
-            let known = self.producers.get(&ack.batch.producer.number);
-            known.is_some_and(|known| {
-                ack.batch.records.iter().all(|run| known.in_log.gaps(run.start, run.end).is_empty())
+            let state = self.producers.get(&ack.batch.producer.number);
+            state.is_some_and(|state| {
+                ack.batch.records.iter().all(|run| state.in_log.gaps(run.start, run.end).is_empty())
             })
         };
         let kept = self
@@ -392,7 +392,7 @@ impl ExternalWrites {
     fn add_moved_duplicates(&mut self, model: &Model) {
         let mut origins = VecSet::new();
         for (record, origin @ (producer, number)) in std::mem::take(&mut self.moved) {
-            let has_origin = self.producers.get(&producer).is_some_and(|known| known.in_log.contains(number));
+            let has_origin = self.producers.get(&producer).is_some_and(|state| state.in_log.contains(number));
             if !origins.insert(origin) || has_origin {
                 record.add_to(&mut self.duplicated, model);
             }
@@ -450,12 +450,12 @@ impl ExternalWrites {
     /// Adds the records of an acknowledged batch that are not in the log, and were not reported before.
     fn add_missing(&mut self, log: usize, ack: &Placed, model: &Model) {
         let number = ack.batch.producer.number;
-        let known = &mut self.producers.entry(number).or_default().in_log;
+        let in_log = &mut self.producers.entry(number).or_default().in_log;
         let former_leader = self.discarded.get(&(number, ack.base)).copied();
         self.expected += ack.batch.record_count();
         let missing = ack.parts(log, |run| {
-            let missing = known.gaps(run.start, run.end);
-            known.insert_range(run.start, run.end);
+            let missing = in_log.gaps(run.start, run.end);
+            in_log.insert_range(run.start, run.end);
             missing
         });
         for part in missing {

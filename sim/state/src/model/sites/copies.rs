@@ -83,9 +83,9 @@ impl CopiedPartition {
         for (index, record) in self.records.iter().enumerate() {
             let Some(key) = key_of(index, record) else { continue };
             match ranges.last_mut() {
-                Some((last, own))
+                Some((last, last_key))
                     if last.end == index
-                        && *own == key
+                        && *last_key == key
                         && self.records[index - 1].offset + 1 == record.offset =>
                 {
                     last.end += 1
@@ -145,8 +145,9 @@ impl SiteModel {
             return lost;
         }
         let survivors = self.survivors();
-        let own = self.copied.iter().filter(|copied| copied.cluster == cluster && copied.flow.is_none());
-        for record in own.flat_map(|copied| &copied.records) {
+        let originals =
+            self.copied.iter().filter(|copied| copied.cluster == cluster && copied.flow.is_none());
+        for record in originals.flat_map(|copied| &copied.records) {
             if record.is_durable && !survivors.contains(&record.value()) {
                 lost.insert(record.id as i64);
             }

@@ -196,11 +196,11 @@ impl Flow {
                         event,
                         format!("{} starts to copy {partition} {from}", self.name),
                     );
-                    let own = self.partition(partition);
+                    let mirrored = self.partition(partition);
                     let host = event.host;
                     let task = *task;
-                    let stored = own.start_position(*stored, event.host);
-                    own.passes.push(Pass {
+                    let stored = mirrored.start_position(*stored, event.host);
+                    mirrored.passes.push(Pass {
                         host,
                         task,
                         began,

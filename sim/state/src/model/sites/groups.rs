@@ -236,8 +236,9 @@ impl SiteModel {
         at: Instant,
     ) -> MissingOffset {
         let config = flow.config();
-        let first = flow.partitions.get(partition).and_then(|own| own.checkpoints.get(group)?.first());
-        let first_sync = flow.partitions.get(partition).and_then(|own| own.syncs.first());
+        let first =
+            flow.partitions.get(partition).and_then(|mirrored| mirrored.checkpoints.get(group)?.first());
+        let first_sync = flow.partitions.get(partition).and_then(|mirrored| mirrored.syncs.first());
         if self.is_streams_group(flow, group) {
             return MissingOffset::StreamsGroup;
         }

@@ -99,7 +99,7 @@ impl LogHistory {
             }
             EventData::Node(Observation::Appended { role: AppendRole::Leader(epoch), batch, .. }) => {
                 if let Some((_, offsets)) =
-                    self.leaders.iter_mut().filter(|((own, _), _)| *own == epoch).last()
+                    self.leaders.iter_mut().filter(|((leader_epoch, _), _)| *leader_epoch == epoch).last()
                 {
                     offsets.end = batch.last_offset + 1;
                 }

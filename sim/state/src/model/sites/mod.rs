@@ -157,14 +157,17 @@ impl SiteModel {
             groups: MovableGroup::all(plan, &configs[0]),
             ..SiteModel::default()
         };
-        for (own, config) in plans.iter().zip(configs) {
+        for (cluster_plan, config) in plans.iter().zip(configs) {
             model.models.push(Model::new(CheckerConfig { recent_records: None, ..config }));
-            let can_move = |host| !plan.is_foreign(host) || own.multi_cluster.moved_clients.contains(&host);
-            for (group, host, _) in own.all_members().filter(|(_, host, _)| can_move(*host)) {
+            let can_move =
+                |host| !plan.is_foreign(host) || cluster_plan.multi_cluster.moved_clients.contains(&host);
+            for (group, host, _) in cluster_plan.all_members().filter(|(_, host, _)| can_move(*host)) {
                 model.members.insert(host, group.as_str().into());
             }
-            for producer in
-                own.producers.iter().filter(|producer| producer.records.is_none() && can_move(producer.host))
+            for producer in cluster_plan
+                .producers
+                .iter()
+                .filter(|producer| producer.records.is_none() && can_move(producer.host))
             {
                 model.producers.insert(producer.host, MovableProducer::default());
             }
@@ -183,8 +186,8 @@ impl SiteModel {
         let mut fixed = VecSet::new();
         for cluster in self.lost.keys() {
             let plan = &self.plans[*cluster];
-            let own = plan.all_members().filter(|(_, host, _)| !self.members.contains_key(host));
-            fixed.extend(own.map(|(group, ..)| (cluster, group)));
+            let staying = plan.all_members().filter(|(_, host, _)| !self.members.contains_key(host));
+            fixed.extend(staying.map(|(group, ..)| (cluster, group)));
             fixed.extend(plan.applications.iter().map(|application| (cluster, &application.group)));
             let consumers = plan.consumers.iter().filter(|consumer| !consumer.is_verifier);
             fixed.extend(consumers.map(|consumer| (cluster, &plan.hosts[consumer.host.0 as usize].name)));
@@ -205,8 +208,8 @@ impl SiteModel {
         }
         let at = self.lost.entry(cluster).or_insert(fault).at;
         self.interrupt_flows(at);
-        for (&(own, producer), state) in &self.transactions {
-            if (own, *state) == (cluster, TransactionState::PrepareCommit) {
+        for (&(coordinator_cluster, producer), state) in &self.transactions {
+            if (coordinator_cluster, *state) == (cluster, TransactionState::PrepareCommit) {
                 for (_, log) in self.histories.iter_mut().filter(|(key, _)| key.cluster == cluster) {
                     log.committing.push(producer);
                 }
@@ -221,8 +224,8 @@ impl SiteModel {
         let state = copy.and_then(|log| log.partition.as_ref());
         StateAtLoss {
             has_task: match flow.partitions.get(partition) {
-                Some(own) => {
-                    own.passes.iter().any(|pass| pass.is_running() && pass.host.iter().any(is_active))
+                Some(mirrored) => {
+                    mirrored.passes.iter().any(|pass| pass.is_running() && pass.host.iter().any(is_active))
                 }
                 None => flow.planned.nodes.iter().any(is_active),
             },
@@ -338,10 +341,16 @@ impl SiteModel {
                 brokers.push(plan.first_broker_config().with_overrides([config]));
             }
         }
-        let history = self.configs.get(&(cluster, topic.to_owned())).into_iter().flat_map(|own| &own.history);
+        let history = self
+            .configs
+            .get(&(cluster, topic.to_owned()))
+            .into_iter()
+            .flat_map(|topic_configs| &topic_configs.history);
         let overrides = history.map(|(_, values)| values).chain([&none]);
         overrides
-            .flat_map(|own| brokers.iter().filter_map(|broker| TopicConfig::resolve(broker, own).ok()))
+            .flat_map(|overrides| {
+                brokers.iter().filter_map(|broker| TopicConfig::resolve(broker, overrides).ok())
+            })
             .collect()
     }
 

@@ -186,10 +186,12 @@ impl SiteModel {
         match data {
             MirrorEvent::Read { partition, records } => {
                 let Some(log) = self.log_of(self.flows[index].planned.from, partition) else { return };
-                let own = self.flows[index].partition(partition);
-                let Some(pass) = own.passes.iter().rposition(|pass| pass.host == event.host) else { return };
+                let mirrored = self.flows[index].partition(partition);
+                let Some(pass) = mirrored.passes.iter().rposition(|pass| pass.host == event.host) else {
+                    return;
+                };
                 let at = event.at;
-                own.reads.extend(records.iter().map(|&(offset, value)| Read {
+                mirrored.reads.extend(records.iter().map(|&(offset, value)| Read {
                     offset,
                     value,
                     log,
@@ -201,11 +203,13 @@ impl SiteModel {
                 let Some(log) = self.target_log(&self.flows[index], partition) else { return };
                 let at = event.at;
                 let is_transactional = self.flows[index].config().is_exactly_once;
-                let own = self.flows[index].partition(partition);
-                let started =
-                    own.passes.iter().rposition(|pass| pass.host == event.host && pass.reset_to.is_none());
+                let mirrored = self.flows[index].partition(partition);
+                let started = mirrored
+                    .passes
+                    .iter()
+                    .rposition(|pass| pass.host == event.host && pass.reset_to.is_none());
                 let Some(pass) = started else { return };
-                own.copies.extend(records.iter().map(|&record| AckedCopy { record, log, pass, at }));
+                mirrored.copies.extend(records.iter().map(|&record| AckedCopy { record, log, pass, at }));
                 if self.flows_of(log.cluster, &self.log(log).id.partition).next().is_some() {
                     let acks = records.iter().map(|record| Ack {
                         offset: record.downstream,
@@ -283,7 +287,11 @@ impl SiteModel {
             let commits =
                 self.commits_of(cluster, group, partition).iter().filter(|commit| commit.log == log.key);
             let mut offsets = commits.rev().filter_map(|commit| commit.offset);
-            if has_lost_offsets { offsets.any(|own| own == offset) } else { offsets.next() == Some(offset) }
+            if has_lost_offsets {
+                offsets.any(|stored| stored == offset)
+            } else {
+                offsets.next() == Some(offset)
+            }
         })
     }
 
@@ -301,9 +309,10 @@ impl SiteModel {
             let first = self.log(log).start.max(*offset);
             let is_translated =
                 self.models[cluster].translated_commit(&(id.clone(), partition.clone()), *offset).is_some();
-            let known = self.groups.get_mut(id)?.first_positions.entry(log).or_insert((first, event.at));
-            if is_translated && known.0 < first {
-                *known = (first, event.at);
+            let first_position =
+                self.groups.get_mut(id)?.first_positions.entry(log).or_insert((first, event.at));
+            if is_translated && first_position.0 < first {
+                *first_position = (first, event.at);
             }
         }
         match data {

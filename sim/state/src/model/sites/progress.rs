@@ -34,16 +34,18 @@ impl SiteModel {
         } else {
             if self.is_lost(log.key.cluster) {
                 history
-                    .and_then(|own| own.reads.last().filter(|read| own.passes[read.pass].is_running()))
+                    .and_then(|mirrored| {
+                        mirrored.reads.last().filter(|read| mirrored.passes[read.pass].is_running())
+                    })
                     .map(|read| read.value)
             } else if !log.history.sent_without_acks.is_empty()
                 && !log.is_deleted
                 && log.start < unacknowledged_end
                 && newest.is_none_or(|ack| ack.offset < unacknowledged_end)
             {
-                match history.and_then(|own| own.reads.last()) {
+                match history.and_then(|mirrored| mirrored.reads.last()) {
                     Some(read) if read.offset + 1 >= unacknowledged_end => Some(read.value),
-                    _ => return history.is_some_and(|own| own.failure().is_some()),
+                    _ => return history.is_some_and(|mirrored| mirrored.failure().is_some()),
                 }
             } else {
                 newest.map(|ack| ack.value)
@@ -72,7 +74,7 @@ impl SiteModel {
                 return true;
             }
             let offset = self.offset_at(from, group, partition, Instant::NEVER);
-            let copies = flow.partitions.get(partition).into_iter().flat_map(|own| &own.copies);
+            let copies = flow.partitions.get(partition).into_iter().flat_map(|mirrored| &mirrored.copies);
             let last_read = copies.map(|copy| copy.record).rfind(|copy| Some(copy.upstream) < offset);
             let translated =
                 flow.copy_of(partition).and_then(|copy| self.offset_at(to, group, &copy, Instant::NEVER));

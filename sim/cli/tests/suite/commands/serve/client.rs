@@ -108,10 +108,10 @@ impl Served {
     pub fn leader(&self, name: &TopicName) -> TcpStream {
         let mut any = self.connect();
         for _ in attempts() {
-            let known = topic(&mut any, name);
-            let partition = &known.topics[0].partitions[0];
+            let metadata = topic(&mut any, name);
+            let partition = &metadata.topics[0].partitions[0];
             // After a restart, metadata has the brokers' old addresses until they register again.
-            let is_there = |port: &u16| known.brokers.iter().any(|broker| broker.port == i32::from(*port));
+            let is_there = |port: &u16| metadata.brokers.iter().any(|broker| broker.port == i32::from(*port));
             if self.ports.iter().all(is_there) && partition.isr_nodes.len() == self.ports.len() {
                 let mut leader = connect(self.ports[partition.leader_id.0 as usize]);
                 // The leader may learn of the topic later than other brokers, and retention may have

@@ -26,10 +26,10 @@ fn every_broker_knows_the_declared_topics_when_the_servers_are_printed() {
         let served = Served::with(&["quickstart", "--set", coordination]);
         for port in &served.ports {
             let all = MetadataRequest::default().with_topics(None);
-            let Response::Metadata(known) = send_request(&mut connect(*port), all, 12) else { panic!() };
+            let Response::Metadata(metadata) = send_request(&mut connect(*port), all, 12) else { panic!() };
             let isr: Vec<usize> =
-                known.topics.iter().map(|topic| topic.partitions[0].isr_nodes.len()).collect();
-            assert_eq!((known.brokers.len(), isr), (3, vec![3]), "{coordination}");
+                metadata.topics.iter().map(|topic| topic.partitions[0].isr_nodes.len()).collect();
+            assert_eq!((metadata.brokers.len(), isr), (3, vec![3]), "{coordination}");
         }
     }
 }
@@ -150,8 +150,9 @@ fn the_server_ends_with_a_report_when_its_standard_input_is_closed() {
 fn a_forwarded_port_is_advertised() {
     let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let served = Served::start(&["--port", &port.to_string(), "--advertise-port", "29092"]);
-    let Response::Metadata(known) = send_request(&mut connect(port), MetadataRequest::default(), 12) else {
+    let Response::Metadata(metadata) = send_request(&mut connect(port), MetadataRequest::default(), 12)
+    else {
         panic!()
     };
-    assert_eq!((served.ports[0], known.brokers[0].port), (29_092, 29_092));
+    assert_eq!((served.ports[0], metadata.brokers[0].port), (29_092, 29_092));
 }

@@ -57,8 +57,8 @@ fn each_start_bumps_the_leader_epoch_and_ctrl_c_is_a_clean_shutdown() {
     let more = [&more[..], &SHORT_SESSIONS].concat();
     let orders = name("orders");
     let epoch = |served: &Served| {
-        let known = topic(&mut served.leader(&orders), &orders);
-        known.topics[0].partitions[0].leader_epoch
+        let metadata = topic(&mut served.leader(&orders), &orders);
+        metadata.topics[0].partitions[0].leader_epoch
     };
     let is_clean = || directory.path().join("broker-0/.kafka_cleanshutdown").exists();
 

@@ -51,8 +51,8 @@ fn a_connection_above_max_connections_waits_for_a_free_slot() {
     });
     for _ in 0..1_000 {
         let every = MetadataRequest::default().with_topics(None);
-        let Response::Metadata(known) = send_request(&mut first, every, 12) else { panic!("no metadata") };
-        assert!(known.topics.is_empty(), "the second connection was accepted");
+        let Response::Metadata(metadata) = send_request(&mut first, every, 12) else { panic!("no metadata") };
+        assert!(metadata.topics.is_empty(), "the second connection was accepted");
     }
     drop(first);
     waiting.join().expect("the second connection is served");

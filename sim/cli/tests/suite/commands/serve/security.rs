@@ -68,8 +68,8 @@ fn a_trusted_certificate_names_the_principal_and_others_are_refused() {
     let dir = tempfile::tempdir().unwrap();
     let trusted = authority("trusted");
     let other = authority("other");
-    let (own, key) = certificate("broker", &trusted);
-    let keystore = write_lines(dir.path(), "broker.pem", &[&key.serialize_pem(), &own.pem()]);
+    let (broker_certificate, key) = certificate("broker", &trusted);
+    let keystore = write_lines(dir.path(), "broker.pem", &[&key.serialize_pem(), &broker_certificate.pem()]);
     let truststore = write_lines(dir.path(), "ca.pem", &[&trusted.pem()]);
     let denied = Some(Err(ErrorCode::ClusterAuthorizationFailed.code()));
     for (mode, without_certificate) in [("required", None), ("requested", denied)] {
@@ -87,9 +87,9 @@ fn a_trusted_certificate_names_the_principal_and_others_are_refused() {
             let config = ClientConfig::builder().with_root_certificates(roots);
             let config = match identity {
                 None => config.with_no_client_auth(),
-                Some((own, key)) => {
+                Some((client_certificate, key)) => {
                     let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
-                    config.with_client_auth_cert(vec![own.der().clone()], key).unwrap()
+                    config.with_client_auth_cert(vec![client_certificate.der().clone()], key).unwrap()
                 }
             };
             let connection =
@@ -223,8 +223,8 @@ fn init_and_drive_reach_a_secured_cluster_and_write_no_secret() {
     let home = tempfile::tempdir().unwrap();
     let trusted = authority("trusted");
     let dir = home.path();
-    let (own, key) = certificate("broker", &trusted);
-    let keystore = write_lines(dir, "broker.pem", &[&key.serialize_pem(), &own.pem()]);
+    let (broker_certificate, key) = certificate("broker", &trusted);
+    let keystore = write_lines(dir, "broker.pem", &[&key.serialize_pem(), &broker_certificate.pem()]);
     let truststore = write_lines(dir, "ca.pem", &[&trusted.pem()]);
     write_lines(dir, "other.pem", &[&authority("other").pem()]);
     std::fs::write(dir.join("client.p12"), pkcs12(certificate("carol", &trusted), "swordfish")).unwrap();

@@ -102,8 +102,8 @@ impl Sites {
     fn new(flow_configs: &str, topic_configs: &str, configs_of_a: &str) -> Sites {
         let config = MirrorConfig::from_config_map(&map(&format!("{FLOW} {flow_configs}"))).unwrap();
         let mut programs: Vec<Box<dyn Program>> = Vec::new();
-        for (id, own) in [(1, configs_of_a), (2, "")] {
-            let config = BrokerConfig::from_map(&map(&format!("{BROKERS} {own}"))).unwrap();
+        for (id, cluster_configs) in [(1, configs_of_a), (2, "")] {
+            let config = BrokerConfig::from_map(&map(&format!("{BROKERS} {cluster_configs}"))).unwrap();
             programs.push(Box::new(NodeProgram { id, voters: id..=id, config }));
         }
         for (name, source) in [("mm-0", A), ("mm-1", A), ("back-0", B), ("client", A)] {

@@ -46,7 +46,7 @@ impl Producer {
     pub fn fatal_error(&self) -> ClientError {
         self.transactions
             .as_ref()
-            .and_then(|own| own.fenced_by)
+            .and_then(|transactions| transactions.fenced_by)
             .map_or(ClientError::Timeout, ClientError::Code)
     }
 
@@ -57,9 +57,9 @@ impl Producer {
 
     /// Returns whether a timeout led to [`TransactionStage::Fenced`].
     pub fn has_timed_out(&self) -> bool {
-        self.transactions
-            .as_ref()
-            .is_some_and(|own| own.stage == TransactionStage::Fenced && own.fenced_by.is_none())
+        self.transactions.as_ref().is_some_and(|transactions| {
+            transactions.stage == TransactionStage::Fenced && transactions.fenced_by.is_none()
+        })
     }
 
     /// Begins a transaction (`beginTransaction`), if it is [`TransactionStage::Ready`].
@@ -98,7 +98,7 @@ impl Producer {
 
     /// Returns whether the group's coordinator has yet to accept the offsets of [`Producer::send_offsets`].
     pub fn is_sending_offsets(&self) -> bool {
-        self.transactions.as_ref().is_some_and(|own| own.offsets.is_some())
+        self.transactions.as_ref().is_some_and(|transactions| transactions.offsets.is_some())
     }
 
     /// Commits the open transaction once all its records are sent (`commitTransaction`).
@@ -125,7 +125,9 @@ impl Producer {
     /// Aborts the transaction that is open or has failed (`abortTransaction`).
     pub fn abort(&mut self, now: Instant, out: &mut Outputs) {
         let stages = [TransactionStage::Open, TransactionStage::Failed];
-        if let Some(transactions) = self.transactions.as_mut().filter(|own| stages.contains(&own.stage)) {
+        if let Some(transactions) =
+            self.transactions.as_mut().filter(|transactions| stages.contains(&transactions.stage))
+        {
             transactions.begin_abort();
         }
         self.pump(now, out);
@@ -144,7 +146,9 @@ impl Producer {
     }
 
     fn transition(&mut self, from: TransactionStage, to: TransactionStage) {
-        if let Some(transactions) = self.transactions.as_mut().filter(|own| own.stage == from) {
+        if let Some(transactions) =
+            self.transactions.as_mut().filter(|transactions| transactions.stage == from)
+        {
             transactions.stage = to;
         }
     }

@@ -46,8 +46,8 @@ impl Producer {
             _ => transactions.coordinator(step).filter(|node| self.cluster.ready(*node, now, out)),
         };
         let Some(node) = node else {
-            let known = transactions.coordinator(step);
-            if known.is_some_and(|node| self.cluster.is_unavailable(node, now)) {
+            let coordinator = transactions.coordinator(step);
+            if coordinator.is_some_and(|node| self.cluster.is_unavailable(node, now)) {
                 // The coordinator may have moved.
                 transactions.forget_coordinator(step);
                 transactions.back_off(self.retry, now, &mut self.rng);
@@ -82,22 +82,24 @@ impl TransactionManager {
     }
 
     fn request(&mut self, step: Step, (id, epoch): Identity, timeout_ms: i32) -> Request {
-        let own = self.id();
+        let transactional_id = self.id();
         let id = ProducerId(id);
         match (step, &mut self.offsets) {
             (Step::FindGroupCoordinator, Some(offsets)) => find(&offsets.coordinator.key, GROUP),
             (Step::AddOffsets, Some(offsets)) => {
                 offsets.is_group_requested = true;
                 AddOffsetsToTxnRequest::default()
-                    .with_transactional_id(own)
+                    .with_transactional_id(transactional_id)
                     .with_producer_id(id)
                     .with_producer_epoch(epoch)
                     .with_group_id(GroupId(text(&offsets.member.group)))
                     .into()
             }
-            (Step::CommitOffsets, Some(offsets)) => commit_request(own, id, epoch, offsets).into(),
+            (Step::CommitOffsets, Some(offsets)) => {
+                commit_request(transactional_id, id, epoch, offsets).into()
+            }
             (Step::InitProducerId, _) => InitProducerIdRequest::default()
-                .with_transactional_id(Some(own))
+                .with_transactional_id(Some(transactional_id))
                 .with_transaction_timeout_ms(timeout_ms)
                 .with_producer_id(id)
                 .with_producer_epoch(epoch)
@@ -115,7 +117,7 @@ impl TransactionManager {
                         .with_partitions(partitions)
                 });
                 AddPartitionsToTxnRequest::default()
-                    .with_v3_and_below_transactional_id(own)
+                    .with_v3_and_below_transactional_id(transactional_id)
                     .with_v3_and_below_producer_id(id)
                     .with_v3_and_below_producer_epoch(epoch)
                     .with_v3_and_below_topics(topics.collect())
@@ -124,7 +126,7 @@ impl TransactionManager {
             (Step::End { is_committed }, _) => {
                 self.is_commit_sent |= is_committed;
                 EndTxnRequest::default()
-                    .with_transactional_id(own)
+                    .with_transactional_id(transactional_id)
                     .with_producer_id(id)
                     .with_producer_epoch(epoch)
                     .with_committed(is_committed)
@@ -150,7 +152,7 @@ fn find(key: &str, key_type: i8) -> Request {
 
 /// Builds TxnOffsetCommit with the member's identity, so that the coordinator can fence a zombie (KIP-447).
 fn commit_request(
-    own: TransactionalId,
+    transactional_id: TransactionalId,
     id: ProducerId,
     epoch: ProducerEpoch,
     offsets: &PendingOffsets,
@@ -168,7 +170,7 @@ fn commit_request(
     });
     let member = &offsets.member;
     TxnOffsetCommitRequest::default()
-        .with_transactional_id(own)
+        .with_transactional_id(transactional_id)
         .with_group_id(GroupId(text(&member.group)))
         .with_producer_id(id)
         .with_producer_epoch(epoch)

@@ -26,7 +26,8 @@ impl Producer {
         let failure = result.as_ref().ok().and_then(|response| {
             first_error(response).map(|error| (error, self.reaction(response.api_key(), error)))
         });
-        let Some(transactions) = self.transactions.as_mut().filter(|own| own.incarnation == tag.incarnation)
+        let Some(transactions) =
+            self.transactions.as_mut().filter(|transactions| transactions.incarnation == tag.incarnation)
         else {
             return;
         };
