@@ -210,12 +210,14 @@ impl State {
         let host_id =
             self.connections.iter().find(|(_, connection)| **connection == client_end).map(|(id, _)| *id);
         *connection = host_id.unwrap_or(ConnectionId::outgoing(self.next_connection));
+        if host_id.is_none() && !matches!(effect, Effect::Connect { .. }) {
+            return;
+        }
         match effect {
             Effect::Connect { connection, .. } => {
                 self.next_connection += 1;
                 self.connections.insert(connection, client_end);
             }
-            _ if host_id.is_none() => return,
             Effect::Close { connection } => _ = self.connections.remove(&connection),
             _ => {}
         }

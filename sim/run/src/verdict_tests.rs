@@ -328,8 +328,8 @@ fn an_unfired_fault_hides_no_violation_and_makes_an_absent_one_inconclusive() {
 fn a_panic_is_a_violation_and_an_unasserted_one_an_internal_error() {
     let panic = |message: &'static str| {
         move |seen: &mut Seen| {
-            let (message, asserted) = (message.to_owned(), message.starts_with("broker invariant"));
-            seen.panics = vec![Panic { message, asserted, ..Panic::default() }];
+            let asserted = message.starts_with("broker invariant");
+            seen.panics = vec![Panic { message: message.to_owned(), asserted, ..Panic::default() }];
         }
     };
     assert_verdict(panic("broker invariant broken: x"), Verdict::Violation, Outcome::Unexpected, 1);

@@ -100,8 +100,8 @@ impl PullTracker {
             (EventData::World(WorldEvent::Stopped { kind }), Some((_, spec))) if *kind != StopKind::End => {
                 self.on_tasks_lost(host, spec)
             }
-            (EventData::Client(data), Some(stream)) => {
-                self.on_thread_event(host, event.at, data, stream, model)
+            (EventData::Client(data), Some((name, spec))) => {
+                self.on_thread_event(host, event.at, data, name, spec, model)
             }
             (EventData::Client(HistoryEvent::Stream(data)), None) => {
                 self.on_client_event(host, event.at, data, model)
@@ -115,7 +115,8 @@ impl PullTracker {
         host: HostId,
         at: Instant,
         data: &HistoryEvent,
-        (name, spec): (&String, &StreamSpec),
+        name: &String,
+        spec: &StreamSpec,
         model: &Model,
     ) {
         let thread = self.threads.entry(host).or_default();

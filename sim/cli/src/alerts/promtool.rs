@@ -137,10 +137,11 @@ impl Test<'_> {
                 schedule.length_s,
             ));
         }
+        let group_names: Value = self.groups.iter().map(|group| group["name"].clone()).collect();
         json!({
             "rule_files": ["rules.yml"],
             "evaluation_interval": format!("{}s", schedule.evaluation_s),
-            "group_eval_order": Value::from_iter(self.groups.iter().map(|group| group["name"].clone())),
+            "group_eval_order": group_names,
             "tests": [{
                 "interval": format!("{}s", schedule.step_s()),
                 "input_series": input,

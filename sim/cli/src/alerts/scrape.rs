@@ -57,7 +57,9 @@ impl Schedule {
         let mut step = self.scrape_s;
         let mut rest = self.offset_s;
         while rest > 0 {
-            (step, rest) = (rest, step % rest);
+            let remainder = step % rest;
+            step = rest;
+            rest = remainder;
         }
         step
     }

@@ -228,18 +228,20 @@ impl Search {
         let mut recorded = Ok(());
         let is_late = || time_us.is_some_and(|limit| before_us + clock.wall_us() >= limit);
         let is_over = || is_done.get() || is_late() || interrupted.load(Ordering::Relaxed);
-        let mut reported = (before_us, self.states.len());
+        let mut reported_us = before_us;
+        let mut reported_states = self.states.len();
         pool.receive(is_over, |leaves: Result<Vec<Leaf>, String>| {
             let leaves = leaves.map_err(|error| Failure::new(Exit::Internal, error));
             recorded = leaves.and_then(|leaves| self.record(&leaves, search_space, first, out, screen));
             is_done.set(recorded.is_err() || self.found.runs >= runs);
             self.spent_us = before_us + clock.wall_us();
-            if reported.0 == before_us
-                || self.spent_us - before_us >= next_line_us(reported.0.saturating_sub(before_us))
+            if reported_us == before_us
+                || self.spent_us - before_us >= next_line_us(reported_us.saturating_sub(before_us))
                 || is_done.get()
             {
-                eprintln!("kafkasim: {}", self.progress(reported));
-                reported = (self.spent_us, self.states.len());
+                eprintln!("kafkasim: {}", self.progress(reported_us, reported_states));
+                reported_us = self.spent_us;
+                reported_states = self.states.len();
             }
         })
         .map_err(Failure::explore)?;
@@ -252,8 +254,8 @@ impl Search {
         Ok(if is_interrupted { self.found.exit().and(Exit::Interrupted) } else { self.found.exit() })
     }
 
-    /// Returns a progress line. The argument is the time and the number of states at the previous line.
-    fn progress(&self, (then_us, states_then): (u64, usize)) -> String {
+    /// Returns a progress line. The arguments are the time and the number of states at the previous line.
+    fn progress(&self, then_us: u64, states_then: usize) -> String {
         let runs = self.found.runs;
         let states = self.states.len();
         let failures = self.found.failures();

@@ -181,7 +181,7 @@ fn assignment(
     if let Some(rules) = rules {
         options += &format!("{} {}", alerts::arguments(rules), rules.digest);
     }
-    Ok(ShardAssignment::new(&scenarios, (&build()?, &options), args.shard, times))
+    Ok(ShardAssignment::new(&scenarios, &build()?, &options, args.shard, times))
 }
 
 /// Returns the results that can be reused, and the runs that remain.

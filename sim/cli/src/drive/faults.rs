@@ -68,7 +68,8 @@ impl<'a> FaultScheduler<'a> {
         let action = match undone {
             Some(at) => self.active.remove(at).0,
             None => (0..self.states.len()).find_map(|fault| {
-                if !self.is_due(fault, resolver, phase?) {
+                let (name, since) = phase?;
+                if !self.is_due(fault, resolver, name, since) {
                     return None;
                 }
                 self.resolve_targets(fault, resolver)
@@ -148,9 +149,9 @@ impl<'a> FaultScheduler<'a> {
         )
     }
 
-    fn is_due(&mut self, number: usize, resolver: &Resolver<'_>, phase: (&str, u64)) -> bool {
+    fn is_due(&mut self, number: usize, resolver: &Resolver<'_>, phase: &str, since: u64) -> bool {
         let fault = &self.plan.faults[number];
-        let Some(origin) = self.trigger_origin(fault, phase) else { return false };
+        let Some(origin) = self.trigger_origin(fault, phase, since) else { return false };
         if self.states[number].is_over {
             return false;
         }
@@ -187,7 +188,7 @@ impl<'a> FaultScheduler<'a> {
     }
 
     /// Returns the time to which the fault's trigger is relative, or `None` while the fault may not fire.
-    fn trigger_origin(&self, fault: &PlannedFault, (phase, since): (&str, u64)) -> Option<u64> {
+    fn trigger_origin(&self, fault: &PlannedFault, phase: &str, since: u64) -> Option<u64> {
         match (&fault.scope, &fault.trigger) {
             (FaultScope::Phase(scope), _) if scope != phase => None,
             (_, PlannedTrigger::After { fault, .. }) => {

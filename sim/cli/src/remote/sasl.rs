@@ -37,10 +37,10 @@ impl Login {
             return Err(ClientConfigError::new(MECHANISM, "expected PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"));
         }
         let mut options = configs.remove(JAAS).and_then(|text| jaas_options(&text)).unwrap_or_default();
+        if options.get("tokenauth").is_some_and(|value| value != "false") {
+            return Err(ClientConfigError::new(JAAS, "delegation tokens are not supported; use a password"));
+        }
         match (options.remove("username"), options.remove("password")) {
-            _ if options.get("tokenauth").is_some_and(|value| value != "false") => {
-                Err(ClientConfigError::new(JAAS, "delegation tokens are not supported; use a password"))
-            }
             (Some(user), Some(password)) => Ok(Login { scram, user, password }),
             _ => Err(ClientConfigError::new(
                 JAAS,

@@ -37,7 +37,8 @@ impl ShardAssignment {
     /// `options` is a text form of all other options that affect a result.
     pub fn new(
         scenarios: &[(Arc<ScenarioSource>, RangeInclusive<u64>)],
-        (build, options): (&str, &str),
+        build: &str,
+        options: &str,
         part: Option<Shard>,
         times: &Times,
     ) -> ShardAssignment {

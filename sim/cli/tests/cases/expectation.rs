@@ -16,7 +16,7 @@ pub fn observed(report: &Report) -> Value {
     let mut fields = json!(report);
     fields["summary"] = json!({
         "verdict": render::verdict_line(report).0,
-        "text": Vec::from_iter(text.split_whitespace()).join(" "),
+        "text": text.split_whitespace().collect::<Vec<_>>().join(" "),
     });
     fields
 }

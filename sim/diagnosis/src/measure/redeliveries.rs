@@ -174,20 +174,18 @@ impl Partition {
         }
         let is_hung = model.exceeds_poll_interval(host, spec);
         let hung = || spec.processing.slow_polls.iter().find(|slow| is_hung && slow.host == host);
-        let reason = match (moved, model.slow_poll(spec).or_else(hung)) {
-            (PositionReason::Sought, _) => "the application retried them",
-            (PositionReason::TruncationDetected, _) => return None,
-            (PositionReason::Reset, _) if !self.has_no_offset => {
+        let reason = match moved {
+            PositionReason::Sought => "the application retried them",
+            PositionReason::TruncationDetected => return None,
+            PositionReason::Reset if !self.has_no_offset => {
                 "its position was out of range, so auto.offset.reset applied"
             }
-            _ if !model.is_running(host) || model.client(host).started != started => {
-                "a member stopped, and the group resumed at its committed offsets"
-            }
-            (_, Some(slow)) => {
-                return Some((Some(WaitReason::SlowPoll), slow.setting.reason.clone()));
-            }
             _ => {
-                if is_transactional(host, model) {
+                if !model.is_running(host) || model.client(host).started != started {
+                    "a member stopped, and the group resumed at its committed offsets"
+                } else if let Some(slow) = model.slow_poll(spec).or_else(hung) {
+                    return Some((Some(WaitReason::SlowPoll), slow.setting.reason.clone()));
+                } else if is_transactional(host, model) {
                     "a transaction did not commit, so its input was read again"
                 } else if is_after_expiry {
                     let text = "a running member's session expired before it could commit";

@@ -273,10 +273,11 @@ fn compressed_topic(model: &Model) -> Option<Notice> {
 
 fn offline_directory(
     host: HostId,
-    (path, error, since): (String, String, Instant),
+    directory: (String, String, Instant),
     until: Instant,
     model: &Model,
 ) -> Notice {
+    let (path, error, since) = directory;
     let time = seconds(micros(until - since));
     let description = format!("log directory {path} of {} was offline for {time}", model.name(host));
     let detail = format!(

@@ -76,7 +76,7 @@ impl DeletedRecords {
         }
         for (index, log) in model.logs() {
             if spec.topics.iter().any(|topic| **topic == *log.id.partition.topic) {
-                self.miss((LedgerReader::Group(group.into()), index), Need::FirstStart, 0..log.start);
+                self.miss(LedgerReader::Group(group.into()), index, Need::FirstStart, 0..log.start);
             }
         }
     }
@@ -87,7 +87,8 @@ impl DeletedRecords {
         };
         match event {
             HistoryEvent::Stream(StreamEvent::RestoreSkipped { changelog, log_start }) => {
-                self.miss(key(changelog)?, Need::Restore(changelog.topic.clone()), 0..*log_start);
+                let (reader, log) = key(changelog)?;
+                self.miss(reader, log, Need::Restore(changelog.topic.clone()), 0..*log_start);
             }
             HistoryEvent::Polled { partition, records, .. } if !self.replays.is_empty() => {
                 self.replays.get_mut(&key(partition)?)?.start = records.last()?.0 + 1;
@@ -95,14 +96,16 @@ impl DeletedRecords {
             HistoryEvent::Positioned { partition, reason: PositionReason::Reset, .. } => {
                 let key = key(partition)?;
                 let left = self.replays.get(&key)?.clone();
-                let log_start = model.log(key.1).start;
-                self.miss(key, Need::Replay, left.start..left.end.min(log_start));
+                let (reader, log) = key;
+                let log_start = model.log(log).start;
+                self.miss(reader, log, Need::Replay, left.start..left.end.min(log_start));
             }
             HistoryEvent::Positioned { partition, offset, reason } => {
                 let key = key(partition)?;
                 let is_first = self.positioned.insert(key.clone());
                 if !is_first && *reason == PositionReason::Start && starts_at_beginning(host, model) {
-                    self.miss(key, Need::Restart, 0..*offset);
+                    let (reader, log) = key;
+                    self.miss(reader, log, Need::Restart, 0..*offset);
                 }
             }
             _ => {}
@@ -110,7 +113,7 @@ impl DeletedRecords {
         Some(())
     }
 
-    fn miss(&mut self, (reader, log): (LedgerReader, usize), need: Need, offsets: Range<Offset>) {
+    fn miss(&mut self, reader: LedgerReader, log: usize, need: Need, offsets: Range<Offset>) {
         if !offsets.is_empty() {
             let logs = self.missed.entry((reader, need)).or_default();
             logs.entry(log).or_default().insert_range(offsets.start, offsets.end);
@@ -144,7 +147,7 @@ impl DeletedRecords {
                 }
             };
             let reader = LedgerReader::Group(moved.request.group.clone());
-            self.miss((reader, moved.log), Need::Replay, wanted.max(0)..log_start.min(previous));
+            self.miss(reader, moved.log, Need::Replay, wanted.max(0)..log_start.min(previous));
         }
     }
 }

@@ -257,7 +257,7 @@ impl Reader {
             && wait.kind() == Some(WaitReason::Processing);
         if stall.length() < MIN_STALL
             || is_within_poll
-            || !self.stalls.note((stall.kind, is_resolved), stall.log, &wait, stall.to)
+            || !self.stalls.note(stall.kind, is_resolved, stall.log, &wait, stall.to)
         {
             return;
         }
@@ -278,7 +278,6 @@ impl Reader {
         unanswered: &Unanswered,
         model: &Model,
     ) -> Option<Reason> {
-        let period = (wait.since, stall.to);
         let mut times = Times::new();
         for (reason, time) in &wait.times {
             let mut reason = reason.clone();
@@ -295,11 +294,11 @@ impl Reader {
         let owner = self.running_owner(&self.partitions[&stall.log], model);
         let mut hosts = self.planned.hosts.iter().filter(|host| owner.is_none_or(|owner| owner == **host));
         if let Some(reason) =
-            hosts.find_map(|host| unanswered.reason(*host, period, rest / 2, ignored, model))
+            hosts.find_map(|host| unanswered.reason(*host, wait.since, stall.to, rest / 2, ignored, model))
         {
             times.insert(reason, rest);
         }
-        summarize(&times, period, model)
+        summarize(&times, wait.since, stall.to, model)
     }
 
     /// Attributes the time since the last sample to the reason that delays each partition, and measures

@@ -53,7 +53,7 @@ pub(super) type Times = VecMap<Reason, Duration>;
 
 /// Returns the reason that held longest during a period, with the text of all that had a large share of it. If the reasons
 /// account for less than a quarter of the period, it returns the fault that was active.
-pub(super) fn summarize(times: &Times, (from, to): (Instant, Instant), model: &Model) -> Option<Reason> {
+pub(super) fn summarize(times: &Times, from: Instant, to: Instant, model: &Model) -> Option<Reason> {
     let length = to - from;
     let explained: Duration = times.values().sum();
     if explained * 4 < length {

@@ -41,25 +41,25 @@ pub(super) struct Stalls {
     long_waits: Vec<Period>,
 }
 
-fn class((kind, is_resolved): (StallKind, bool), wait: &Wait) -> Class {
+fn class(kind: StallKind, is_resolved: bool, wait: &Wait) -> Class {
     (kind, is_resolved, kind == StallKind::Processing && wait.kind() == Some(WaitReason::Unassigned))
 }
 
 impl Stalls {
     /// Notes a wait that ends at `to`, and returns whether it is the longest of its class.
-    pub fn note(&mut self, key: (StallKind, bool), log: usize, wait: &Wait, to: Instant) -> bool {
-        if key.0 == StallKind::Processing && to - wait.since >= GRACE {
+    pub fn note(&mut self, kind: StallKind, is_resolved: bool, log: usize, wait: &Wait, to: Instant) -> bool {
+        if kind == StallKind::Processing && to - wait.since >= GRACE {
             self.long_waits.push(Period::of(log, wait, to));
         }
         self.longest
-            .get(&class(key, wait))
+            .get(&class(kind, is_resolved, wait))
             .is_none_or(|(longest, _)| longest.duration_us() < micros(to - wait.since))
     }
 
     /// Keeps a stall as the longest of its class.
     pub fn keep(&mut self, stall: Stall, log: usize, wait: &Wait) {
         let period = Period::of(log, wait, Instant(stall.to_us));
-        let class = class((stall.kind, stall.is_resolved), wait);
+        let class = class(stall.kind, stall.is_resolved, wait);
         self.longest.insert(class, (stall, period));
     }
 

@@ -25,7 +25,8 @@ impl Unanswered {
     pub(super) fn reason(
         &self,
         host: HostId,
-        (from, to): (Instant, Instant),
+        from: Instant,
+        to: Instant,
         min: Duration,
         ignored: &[ApiKey],
         model: &Model,

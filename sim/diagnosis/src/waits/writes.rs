@@ -45,7 +45,9 @@ impl WriteReasons<'_> {
     /// Returns why a partition accepted no write during an outage.
     fn reason(&self, partition: &TopicPartition, window: &Window) -> Option<Reason> {
         let model = self.model;
-        let period @ (from, to) = (Instant(window.from_us), Instant(window.to_us));
+        let from = Instant(window.from_us);
+        let to = Instant(window.to_us);
+        let period = (from, to);
         let is_affected = |producer: &&ProducerSpec| {
             producer.topic == *partition.topic
                 && window.producer.as_ref().is_none_or(|name| *name == model.name(producer.host))
@@ -67,16 +69,17 @@ impl WriteReasons<'_> {
         if let Some(reason) = producers.iter().find_map(|producer| self.of_producer(producer, period, rest)) {
             times.insert(reason, rest);
         }
-        summarize(&times, period, model)
+        summarize(&times, from, to, model)
     }
 
     /// Returns what a producer waited for during `rest`, the part of an outage that the partition does not account for.
     fn of_producer(
         &self,
         producer: &ProducerSpec,
-        period @ (from, to): (Instant, Instant),
+        period: (Instant, Instant),
         rest: Duration,
     ) -> Option<Reason> {
+        let (from, to) = period;
         let model = self.model;
         if let Some(list) = self.outages.bootstrap_waits.longer_than(rest / 2, producer.host, period) {
             return Some(WriteWait::from(list).into());

@@ -134,7 +134,7 @@ impl<C: Client> FakeCluster<C> {
             received: VecDeque::new(),
             history: Vec::new(),
             exit: None,
-            leaders: [(0, (1, 1))].into_iter().collect(),
+            leaders: VecMap::from([(0, (1, 1))]),
             replicas: Vec::new(),
             down: VecSet::new(),
             is_topic_known: true,

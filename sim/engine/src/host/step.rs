@@ -103,6 +103,9 @@ fn apply_outputs(sim: &mut Sim, host: u32) -> Option<StopKind> {
         {
             observer.effect(at, HostId(host), &effect);
         }
+        if stop.is_some() && !matches!(effect, Effect::Observe(_)) {
+            continue;
+        }
         let (net, mut ctx) = sim.core.net();
         match effect {
             Effect::Observe(observation) => {
@@ -110,7 +113,7 @@ fn apply_outputs(sim: &mut Sim, host: u32) -> Option<StopKind> {
                     observer.event(at, Some(HostId(host)), EventData::Node(observation));
                 }
             }
-            _ if stop.is_some() => {}
+
             Effect::Send { connection, frame } => net.send(&mut ctx, host, connection, frame),
             Effect::Connect { connection, to } => {
                 let refused = net.connect(&mut ctx, host, connection, &to);

@@ -666,7 +666,7 @@ mod tests {
         let mut cluster = boot(&load(&[("enable.idempotence", "false")], 100));
         cluster.advance_ms(900);
         let unknown: Leaders =
-            [(broker::ids::TopicPartition::new(topic(), 0), broker::ids::NodeId(9))].into_iter().collect();
+            [(broker::ids::TopicPartition::new(topic(), 0), broker::ids::NodeId(9))].into();
         let period = Instant(1_900_000)..Instant(2_250_000);
         assert!(!cluster.client.0.hold_records(period.clone(), &unknown));
         assert!(cluster.client.0.hold_records(period, &Leaders::new()));

@@ -72,8 +72,11 @@ impl Transactions {
         if settings.commit_delay_us.is_none() {
             producer.limit_calls();
         }
-        let is_resuming =
-            checkpoint.get().inspect(|identity| producer.resume_commit(*identity, out)).is_some();
+        let open_transaction = checkpoint.get();
+        if let Some((id, epoch)) = open_transaction {
+            producer.resume_commit(id, epoch, out);
+        }
+        let is_resuming = open_transaction.is_some();
         Transactions {
             settings,
             checkpoint,

@@ -173,9 +173,11 @@ impl ClusterNodes {
             Observation::LoadStarted { load, .. } => _ = self.loads.insert((host, load.clone())),
             Observation::LoadEnded { load, .. } => _ = self.loads.remove(&(host, load.clone())),
             Observation::ZooKeeper(event) => self.ensemble.observe(host, event),
-            _ if let Some(broker) = self.noticed_broker(host, event) => {
-                let incarnation = Some(self.incarnation(host));
-                self.zookeeper.change(broker, |state| state.incarnation = incarnation);
+            Observation::ZkMode(ZkModeEvent::ControlRequest { .. }) => {
+                if let Some(broker) = self.noticed_broker(host, event) {
+                    let incarnation = Some(self.incarnation(host));
+                    self.zookeeper.change(broker, |state| state.incarnation = incarnation);
+                }
             }
             Observation::BrokerState { state: "running" } => self.hosts[host.0 as usize].has_started = true,
             Observation::BrokerState { state: SHUTTING_DOWN } => {

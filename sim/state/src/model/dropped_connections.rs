@@ -56,7 +56,8 @@ impl Model {
     }
 
     /// Returns for how much of a period a client was using at least one dropped connection.
-    pub fn time_on_dropped_connections(&self, client: HostId, (from, to): (Instant, Instant)) -> Duration {
+    pub fn time_on_dropped_connections(&self, client: HostId, period: (Instant, Instant)) -> Duration {
+        let (from, to) = period;
         let mut counted_to = from;
         let mut time = Duration::ZERO;
         for dropped in self.dropped_connections.iter().filter(|dropped| dropped.client == client) {

@@ -285,7 +285,8 @@ impl Model {
         self.settings.next_check = None;
         for (_, host) in self.cluster.nodes() {
             let pending = &self.settings.changes[self.settings.applied_by(host, self.now)..];
-            let count = pending.iter().take_while(|change| self.must_have_applied(host, **change)).count();
+            let count =
+                pending.iter().take_while(|(end, at)| self.must_have_applied(host, *end, *at)).count();
             if count < pending.len() {
                 self.settings.next_check = Some(self.now + LOAD_TIME);
             }
@@ -301,7 +302,7 @@ impl Model {
         }
     }
 
-    fn must_have_applied(&self, host: HostId, (end, at): (Offset, Instant)) -> bool {
+    fn must_have_applied(&self, host: HostId, end: Offset, at: Instant) -> bool {
         let is_reported = !self.config.is_zookeeper_mode() && self.config.tiered_storage.is_none();
         if is_reported && self.hosts[host.0 as usize].applied_metadata >= end {
             return true;

@@ -98,7 +98,8 @@ impl Model {
     }
 
     /// Returns the producer that has last initialised a producer id up to this epoch.
-    pub fn epoch_owner(&self, (id, epoch): (ProducerId, ProducerEpoch)) -> Option<HostId> {
+    pub fn epoch_owner(&self, producer: (ProducerId, ProducerEpoch)) -> Option<HostId> {
+        let (id, epoch) = producer;
         let granted = self.transaction_owners.granted.get(&id)?;
         granted.iter().rfind(|(first, ..)| *first <= epoch).map(|(.., owner)| *owner)
     }

@@ -26,9 +26,13 @@ impl MigrationLogs {
     }
 
     pub fn observe(&mut self, host: HostId, data: &EventData) -> StateChanges {
+        if let EventData::Node(Observation::ZkMode(ZkModeEvent::TopicIdRefused { .. })) = data {
+            return StateChanges::METADATA;
+        }
+        if self.controllers.is_empty() {
+            return StateChanges::NONE;
+        }
         match data {
-            EventData::Node(Observation::ZkMode(ZkModeEvent::TopicIdRefused { .. })) => {}
-            _ if self.controllers.is_empty() => return StateChanges::NONE,
             EventData::World(WorldEvent::Stopped { kind }) if *kind != StopKind::End => {
                 self.drivers.remove(&host);
             }

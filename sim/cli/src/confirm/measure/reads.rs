@@ -85,8 +85,8 @@ impl Reads {
         });
         match event {
             HistoryEvent::Polled { records, .. } => {
-                for record in records {
-                    progress.deliver(at, *record, consumer, writes, totals);
+                for &(offset, value) in records {
+                    progress.deliver(at, offset, value, consumer, writes, totals);
                 }
             }
             HistoryEvent::Processed { offsets: (_, end), .. } => {
@@ -131,7 +131,8 @@ impl Progress {
     fn deliver(
         &mut self,
         at: Instant,
-        (offset, value): (Offset, Value),
+        offset: Offset,
+        value: Value,
         consumer: &Consumer,
         writes: &Writes,
         totals: &mut Totals,

@@ -113,10 +113,14 @@ pub fn read_service(description: &mut ClusterDescription, variables: &ConfigMap)
 fn overrides(variables: &ConfigMap) -> ConfigMap {
     let property = |(name, value): (&String, &String)| {
         let name = name.strip_prefix("SPRING_KAFKA_")?.to_ascii_lowercase();
-        let key = match name.split_once('_')? {
-            ("bootstrap" | "streams", _) => return None,
-            _ if name.contains("properties_") => name.replace('_', "."),
-            (section, rest) => format!("{section}.{}", letters(rest)),
+        let (section, rest) = name.split_once('_')?;
+        if matches!(section, "bootstrap" | "streams") {
+            return None;
+        }
+        let key = if name.contains("properties_") {
+            name.replace('_', ".")
+        } else {
+            format!("{section}.{}", letters(rest))
         };
         Some((format!("spring.kafka.{key}"), value.clone()))
     };

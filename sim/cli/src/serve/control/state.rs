@@ -21,10 +21,10 @@ pub(super) fn of(session: &mut Session, servers: &str) -> Value {
     json!({
         "bootstrap_servers": servers,
         "active_controller": view.active_controller().map(|node| node.0),
-        "brokers": Map::from_iter(brokers),
-        "partitions": Map::from_iter(partitions),
-        "groups": Map::from_iter(groups),
-        "open_transactions": Vec::from_iter(view.open_transactions()),
+        "brokers": brokers.collect::<Map<_, _>>(),
+        "partitions": partitions.collect::<Map<_, _>>(),
+        "groups": groups.collect::<Map<_, _>>(),
+        "open_transactions": view.open_transactions().collect::<Vec<_>>(),
         "faults": faults,
     })
 }
@@ -55,8 +55,8 @@ fn group(id: &str, state: &GroupState, view: &ClusterView) -> Value {
     json!({
         "coordinator": view.coordinator(id).map(|node| node.0),
         "epoch": state.epoch,
-        "assignment": Map::from_iter(members),
-        "partitions": Map::from_iter(partitions),
+        "assignment": members.collect::<Map<_, _>>(),
+        "partitions": partitions.collect::<Map<_, _>>(),
         "lag": view.group_lag(id),
     })
 }

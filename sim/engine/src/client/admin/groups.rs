@@ -83,7 +83,7 @@ impl GroupCall {
         let reset_of = |(partition, offset): &(TopicPartition, Offset)| PartitionReset {
             partition: partition.clone(),
             committed: None,
-            listed: [(EARLIEST, *offset)].into_iter().collect(),
+            listed: VecMap::from([(EARLIEST, *offset)]),
         };
         let action = GroupAction::Reset { partitions: None, to: ResetTo::Earliest };
         GroupCall {

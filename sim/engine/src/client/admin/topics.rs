@@ -346,7 +346,7 @@ mod tests {
             name: topic(),
             partitions: 1,
             replication_factor: 1,
-            assignments: [(0, vec![NodeId(2), NodeId(1)])].into_iter().collect(),
+            assignments: VecMap::from([(0, vec![NodeId(2), NodeId(1)])]),
             configs: BTreeMap::from([("min.insync.replicas".to_string(), "2".to_string())]),
         };
         let admin = Admin::new(AdminConfig::default(), "admin", &bootstrap(), 3, vec![wanted], 3);

@@ -65,7 +65,7 @@ impl Consumer {
 
     /// Moves a partition's position, if it has one, to this offset and the leader epoch of the preceding
     /// record (`seek`).
-    pub fn seek(&mut self, number: i32, (offset, epoch): (Offset, LeaderEpoch), out: &mut Outputs) {
+    pub fn seek(&mut self, number: i32, offset: Offset, epoch: LeaderEpoch, out: &mut Outputs) {
         let Some(position) = self.positions.get_mut(&number).filter(|position| position.is_known()) else {
             return;
         };

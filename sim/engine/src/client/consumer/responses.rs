@@ -193,7 +193,7 @@ impl Consumer {
                             self.reset_when_delivered(requested.partition);
                         }
                     }
-                    _ if redirected.contains(&requested.partition) => self.cluster.request_update(),
+                    Some(_) if redirected.contains(&requested.partition) => self.cluster.request_update(),
                     Some(error) => self.on_error(requested.partition, ApiKey::Fetch, error, now, out),
                 }
             }

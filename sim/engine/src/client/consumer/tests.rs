@@ -525,7 +525,7 @@ fn a_seek_rereads_records_and_discards_the_fetch_in_flight() {
     deliver(&mut cluster, &received, records(0, 4, 1), 8);
     let late = cluster.next();
     cluster.act(|consumer, now, out| {
-        consumer.seek(0, (2, 1), out);
+        consumer.seek(0, 2, 1, out);
         consumer.pump(now, out);
     });
     deliver(&mut cluster, &late, records(4, 8, 1), 8);

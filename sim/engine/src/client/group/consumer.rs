@@ -464,7 +464,8 @@ impl GroupConsumer {
     /// Moves a partition's position, if the member still owns it (`seek`).
     pub fn seek(&mut self, partition: &TopicPartition, position: (Offset, LeaderEpoch), out: &mut Outputs) {
         if let Some(reader) = self.readers.get_mut(&partition.topic) {
-            reader.seek(partition.partition, position, out);
+            let (offset, epoch) = position;
+            reader.seek(partition.partition, offset, epoch, out);
         }
     }
 

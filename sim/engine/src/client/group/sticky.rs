@@ -122,7 +122,7 @@ mod tests {
             let id: Arc<str> = ["a", "b", "c", "d"][n].into();
             let partitions = claimed.iter().map(|n| TopicPartition::new("t", *n)).collect();
             let claim = MemberAssignment { generation: *generation, partitions };
-            Subscriber { order: id.clone(), id, topics: ["t".into()].into_iter().collect(), claim }
+            Subscriber { order: id.clone(), id, topics: ["t".into()].into(), claim }
         };
         claims.iter().enumerate().map(member).collect()
     }
@@ -138,10 +138,7 @@ mod tests {
 
     fn assignments(claims: &[(i32, &[i32])], count: i32) -> Vec<Vec<i32>> {
         let members = members(claims);
-        numbers(&assign(
-            &Claims::of(&members, false),
-            &[("t".into(), count)].into_iter().collect::<VecMap<_, _>>(),
-        ))
+        numbers(&assign(&Claims::of(&members, false), &VecMap::from([("t".into(), count)])))
     }
 
     #[test]
@@ -173,7 +170,7 @@ mod tests {
         ] {
             let members = members(claims);
             let claims = Claims::of(&members, false);
-            let mut assignments = assign(&claims, &[("t".into(), 4)].into_iter().collect::<VecMap<_, _>>());
+            let mut assignments = assign(&claims, &VecMap::from([("t".into(), 4)]));
             claims.withhold(&mut assignments);
             assert_eq!(numbers(&assignments), wanted);
         }
@@ -183,7 +180,7 @@ mod tests {
     fn g09_accepting_stale_claims_assigns_a_partition_twice() {
         let members = members(&[(4, &[0, 1]), (5, &[0, 1])]);
         let claims = Claims::of(&members, true);
-        let mut assignments = assign(&claims, &[("t".into(), 2)].into_iter().collect::<VecMap<_, _>>());
+        let mut assignments = assign(&claims, &VecMap::from([("t".into(), 2)]));
         claims.withhold(&mut assignments);
         assert_eq!(numbers(&assignments), [vec![0, 1], vec![0, 1]]);
     }

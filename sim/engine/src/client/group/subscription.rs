@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn assignments_are_encoded_as_in_kafka() {
-        let assigned_partitions: VecSet<_> = [TopicPartition::new("t", 3)].into_iter().collect();
+        let assigned_partitions = VecSet::from([TopicPartition::new("t", 3)]);
         let wanted =
             [&[0, 0][..], &[0, 0, 0, 1], &[0, 1, b't'], &[0, 0, 0, 1], &[0, 0, 0, 3], &[255; 4]].concat();
         assert_eq!(&assignment(&assigned_partitions)[..], wanted);

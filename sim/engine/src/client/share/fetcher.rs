@@ -369,7 +369,8 @@ impl Fetcher {
                 continue;
             };
             if ErrorCode::try_from_code(fetched.error_code).is_some() {
-                is_clean &= self.follow_leader(&log, fetched.current_leader, &response.node_endpoints);
+                let (leader, epoch) = fetched.current_leader;
+                is_clean &= self.follow_leader(&log, leader, epoch, &response.node_endpoints);
                 continue;
             }
             let (batches, gaps) = read(fetched);
@@ -445,7 +446,7 @@ impl Fetcher {
         if error != ErrorCode::InvalidRecordState {
             self.cluster.request_update();
         }
-        fail([(log, offsets)].into_iter().collect(), error, out);
+        fail(VecMap::from([(log, offsets)]), error, out);
         true
     }
 
@@ -454,7 +455,8 @@ impl Fetcher {
     fn follow_leader(
         &mut self,
         log: &LogId,
-        (leader, epoch): (i32, LeaderEpoch),
+        leader: i32,
+        epoch: LeaderEpoch,
         nodes: &[NodeEndpoint],
     ) -> bool {
         let endpoint =

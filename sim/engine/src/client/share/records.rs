@@ -81,7 +81,7 @@ mod tests {
 
     #[test]
     fn a_batch_ends_at_another_type_or_a_missing_offset() {
-        let batches = encode(&[(1, 1), (2, 1), (3, 2), (5, 2)].into_iter().collect());
+        let batches = encode(&VecMap::from([(1, 1), (2, 1), (3, 2), (5, 2)]));
         let ranges =
             batches.iter().map(|batch| (batch.first_offset, batch.last_offset, batch.acknowledge_types[0]));
         assert_eq!(ranges.into_iter().collect::<Vec<_>>(), [(1, 2, 1), (3, 3, 2), (5, 5, 2)]);

@@ -252,8 +252,11 @@ impl StreamThread {
                     Some(error)
                         if error != ErrorCode::UnknownTopicOrPartition
                             && error != ErrorCode::UnknownTopicId => {}
-                    _ if self.consumer.is_lost() => {}
-                    _ => self.complete_commit(),
+                    _ => {
+                        if !self.consumer.is_lost() {
+                            self.complete_commit();
+                        }
+                    }
                 }
                 self.stage = Stage::Working;
                 self.schedule_commit(self.now);

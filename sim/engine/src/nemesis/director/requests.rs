@@ -36,18 +36,22 @@ impl Director {
         let is_in_progress = self.operator.pending.contains(&index)
             || self.rolling.iter().any(|rolling| rolling.fault == index)
             || self.migration.is_pending(index);
-        match (&watch.refusal, watch.missed) {
-            (Some(refusal), _) => FaultStatus::Failed(refusal.clone()),
-            _ if is_in_progress => FaultStatus::Pending,
-            _ if watch.fired > 0 => FaultStatus::Done,
-            (None, Some(_)) if matches!(self.plan.faults[index].action, FaultAction::Expire(_)) => {
+        if let Some(refusal) = &watch.refusal {
+            return FaultStatus::Failed(refusal.clone());
+        }
+        if is_in_progress {
+            return FaultStatus::Pending;
+        }
+        if watch.fired > 0 {
+            return FaultStatus::Done;
+        }
+        match watch.missed {
+            Some(_) if matches!(self.plan.faults[index].action, FaultAction::Expire(_)) => {
                 FaultStatus::Failed("no running coordinator has such a member or open transaction".to_owned())
             }
-            (None, Some(UnfiredReason::NoTarget)) => {
-                FaultStatus::Failed("no host matches its target".to_owned())
-            }
-            (None, Some(_)) => FaultStatus::Failed("it changed nothing".to_owned()),
-            (None, None) => FaultStatus::Pending,
+            Some(UnfiredReason::NoTarget) => FaultStatus::Failed("no host matches its target".to_owned()),
+            Some(_) => FaultStatus::Failed("it changed nothing".to_owned()),
+            None => FaultStatus::Pending,
         }
     }
 

@@ -28,7 +28,7 @@ impl SimNet {
         {
             let flow = &self.connections[slot as usize].flows[from];
             let bytes = flow.fifo[flow.in_flight].bytes();
-            match self.links.transmit_bytes(ctx.now, (source, target, class), bytes) {
+            match self.links.transmit_bytes(ctx.now, source, target, class, bytes) {
                 Some(latency) => self.schedule_arrival(ctx, slot, from, latency),
                 None => return self.retry_later(ctx, slot, from),
             }

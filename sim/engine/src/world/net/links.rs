@@ -147,7 +147,9 @@ impl Links {
     pub(crate) fn transmit_bytes(
         &mut self,
         now: u64,
-        (from, to, class): (u32, u32, TrafficClass),
+        from: u32,
+        to: u32,
+        class: TrafficClass,
         bytes: u64,
     ) -> Option<u64> {
         let latency = self.transmit(from, to, class)?;
@@ -344,16 +346,16 @@ mod tests {
         };
         let id = links.degrade(narrow(8_000));
         links.degrade(narrow(8_000_000));
-        let way = (0, 1, TrafficClass::Client);
-        assert_eq!(links.transmit_bytes(0, way, 100), Some(100_100), "a byte takes a millisecond");
-        assert_eq!(links.transmit_bytes(50_000, way, 100), Some(150_100), "after the one before");
+        let class = TrafficClass::Client;
+        assert_eq!(links.transmit_bytes(0, 0, 1, class, 100), Some(100_100), "a byte takes a millisecond");
+        assert_eq!(links.transmit_bytes(50_000, 0, 1, class, 100), Some(150_100), "after the one before");
         assert_eq!(
-            links.transmit_bytes(0, (1, 0, TrafficClass::Client), 100),
+            links.transmit_bytes(0, 1, 0, class, 100),
             Some(100),
             "the other direction has no bandwidth limit"
         );
         links.heal(id);
-        assert_eq!(links.transmit_bytes(1_000_000, way, 100), Some(200));
+        assert_eq!(links.transmit_bytes(1_000_000, 0, 1, class, 100), Some(200));
     }
 
     #[test]

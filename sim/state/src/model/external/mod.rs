@@ -197,7 +197,7 @@ impl Model {
             (
                 EventData::Node(Observation::Appended { role: AppendRole::Leader(_), batch, .. }),
                 Some(log),
-            ) => self.external.writes.on_append(event, (log, &self.logs[log]), batch),
+            ) => self.external.writes.on_append(event, log, &self.logs[log], batch),
             _ => {}
         }
         if self.config.has_external_clients {

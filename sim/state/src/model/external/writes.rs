@@ -282,7 +282,8 @@ impl ExternalWrites {
     pub(super) fn on_append(
         &mut self,
         event: &TraceEvent,
-        (index, log): (usize, &LogModel),
+        index: usize,
+        log: &LogModel,
         batch: &BatchSummary,
     ) {
         let restamped = self.restamped.take().filter(|(_, crc)| *crc == batch.crc);

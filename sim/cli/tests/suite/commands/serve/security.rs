@@ -208,7 +208,7 @@ fn a_scenario_can_set_a_security_config_only_to_its_default() {
 }
 
 /// Returns a PKCS12 key store.
-fn pkcs12((certificate, key): (rcgen::Certificate, KeyPair), password: &str) -> Vec<u8> {
+fn pkcs12(certificate: &rcgen::Certificate, key: &KeyPair, password: &str) -> Vec<u8> {
     use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyChain};
     let key = PrivateKey::from_der(&key.serialize_der()).unwrap();
     let chain = PrivateKeyChain::new(vec![1], key, [Certificate::from_der(certificate.der()).unwrap()]);
@@ -227,7 +227,8 @@ fn init_and_drive_reach_a_secured_cluster_and_write_no_secret() {
     let keystore = write_lines(dir, "broker.pem", &[&key.serialize_pem(), &broker_certificate.pem()]);
     let truststore = write_lines(dir, "ca.pem", &[&trusted.pem()]);
     write_lines(dir, "other.pem", &[&authority("other").pem()]);
-    std::fs::write(dir.join("client.p12"), pkcs12(certificate("carol", &trusted), "swordfish")).unwrap();
+    let (carol, carol_key) = certificate("carol", &trusted);
+    std::fs::write(dir.join("client.p12"), pkcs12(&carol, &carol_key, "swordfish")).unwrap();
     let server = format!(
         "listener.security.protocol.map=CLIENT:SASL_SSL\nsasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512\n\
          ssl.keystore.type=PEM\nssl.keystore.location={keystore}\n\

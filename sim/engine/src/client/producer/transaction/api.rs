@@ -114,7 +114,7 @@ impl Producer {
 
     /// Commits the transaction that an earlier process left open under this identity. It skips
     /// InitProducerId, which would abort it. Call it before the first step. Source: Flink's `KafkaCommitter`.
-    pub fn resume_commit(&mut self, (id, epoch): (ProducerId, ProducerEpoch), out: &mut Outputs) {
+    pub fn resume_commit(&mut self, id: ProducerId, epoch: ProducerEpoch, out: &mut Outputs) {
         let Some(transactions) = &mut self.transactions else { return };
         transactions.stage = TransactionStage::Committing;
         transactions.is_begun = true;
