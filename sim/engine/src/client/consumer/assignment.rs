@@ -29,8 +29,8 @@ impl Consumer {
         self.positions.insert(number, position);
         self.assigned.get_or_insert_default().push(number);
         self.changed.insert(number);
-        // Force a metadata pass: the position does not know its leader yet.
-        self.version = 0;
+        // The position does not know its leader yet.
+        self.applied_metadata = None;
     }
 
     /// Removes a partition from the assignment.
@@ -78,7 +78,7 @@ impl Consumer {
         });
         self.changed.insert(number);
         // The leader may have changed since.
-        self.version = 0;
+        self.applied_metadata = None;
     }
 
     /// Pauses or resumes fetching and delivery of a partition (`pause`, `resume`).

@@ -1,6 +1,7 @@
 //! The consumer's main state machine, which decides what to request from which broker.
 
 use std::collections::VecDeque;
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use broker::IdleTimers;
@@ -82,8 +83,9 @@ pub struct Consumer {
     /// The highest lag after a poll since the metrics were last sampled.
     pub fetch_lag: crate::world::FetchLag,
     topic_id: Option<TopicId>,
-    /// The version of the metadata that was last applied.
-    pub(super) version: u64,
+    /// The version of the metadata that all positions reflect. `None` makes the next step apply the metadata, if there
+    /// is any.
+    pub(super) applied_metadata: Option<NonZeroU64>,
     now: Instant,
 }
 
@@ -123,7 +125,7 @@ impl Consumer {
             defects: DefectSet::none(),
             assigned: partitions,
             topic_id: None,
-            version: 0,
+            applied_metadata: None,
             now: Instant::ZERO,
         }
     }
@@ -255,13 +257,18 @@ impl Consumer {
         TopicPartition::new(self.topic.clone(), number)
     }
 
+    /// Returns the version of the client's metadata, or `None` before its first update.
+    fn metadata_version(&self) -> Option<NonZeroU64> {
+        NonZeroU64::new(self.cluster.metadata().version())
+    }
+
     /// If metadata has changed, assigns newly known partitions and checks for leader changes.
     fn apply_metadata(&mut self) {
-        let version = self.cluster.metadata().version();
-        if version == self.version {
+        let version = self.metadata_version();
+        if version == self.applied_metadata {
             return;
         }
-        self.version = version;
+        self.applied_metadata = version;
         let Some(topic) = self.cluster.metadata().topic(&self.topic) else { return };
         if self.topic_id.replace(topic.topic_id).is_some_and(|before| before != topic.topic_id) {
             // As in the Java consumer, positions are kept whether or not they are in range in the re-created
@@ -386,7 +393,8 @@ impl Consumer {
     /// Returns whether a step or a poll does nothing until a response arrives or the next deadline is reached.
     pub fn is_waiting(&self) -> bool {
         let metadata = self.cluster.metadata();
-        let has_applied_metadata = self.version == metadata.version() && !metadata.needs_update();
+        let has_applied_metadata =
+            self.applied_metadata == self.metadata_version() && !metadata.needs_update();
         let has_result = !self.fetched.is_empty() || self.exception.is_some() || self.lacks_offset();
         has_applied_metadata
             && !has_result
