@@ -184,10 +184,11 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group.feature = group.feature.or(config.protocol.feature());
         group.has_classic_members |= config.protocol == GroupProtocol::Classic;
         let assignor = config.remote_assignor.as_ref().or(broker.group_consumer_assignors.first());
-        group.is_uniform = (group.is_uniform || group.members.len() == 1 || group.has_classic_members)
-            && config.protocol == GroupProtocol::Consumer
-            && member.pattern.is_none()
-            && assignor.is_some_and(|name| name == "uniform");
+        let uses_uniform_assignor =
+            config.protocol == GroupProtocol::Consumer && assignor.is_some_and(|name| name == "uniform");
+        let earlier_members_allow_it =
+            group.is_uniform || group.members.len() == 1 || group.has_classic_members;
+        group.is_uniform = earlier_members_allow_it && uses_uniform_assignor && member.pattern.is_none();
         group.auto_commits = config.enable_auto_commit;
         if !config.auto_offset_store && member.processing.is_some() {
             group.processing.storing_members.push(member.host);

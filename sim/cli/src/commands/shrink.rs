@@ -91,10 +91,10 @@ pub fn minimize(
         status.set(&sizes(shrinker));
         let was = std::mem::replace(&mut on_disk, shrinker.file());
         // A failed write stops shrinking. It is retried and reported below.
-        (was == on_disk || page::write(&file, &on_disk).is_ok())
-            && !interrupted.load(Ordering::Relaxed)
-            && budget.runs.is_none_or(|runs| shrinker.runs < runs)
-            && limit_us.is_none_or(|limit| clock.wall_us() < limit)
+        let is_saved = was == on_disk || page::write(&file, &on_disk).is_ok();
+        let has_runs_left = budget.runs.is_none_or(|runs| shrinker.runs < runs);
+        let has_time_left = limit_us.is_none_or(|limit| clock.wall_us() < limit);
+        is_saved && has_runs_left && has_time_left && !interrupted.load(Ordering::Relaxed)
     });
     drop(status);
     page::write(&file, &shrinker.file())?;

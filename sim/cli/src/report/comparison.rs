@@ -155,9 +155,9 @@ pub(super) fn is_comparable(rerun: &Report, original: &Report) -> bool {
             && !fired.contains(id)
             && rerun.run.unfired_faults.iter().any(|fault| fault.id == *id)
     };
-    rerun.run.end_reason == EndReason::Settled
-        && rerun.cluster.panics.is_empty()
-        && rerun.violated().all(|check| check.name == WITHIN_LIMITS)
-        && (rerun.clients.produced > 0 || original.clients.produced == 0)
-        && !original.faults.iter().any(|fault| lacks(&fault.id))
+    let has_settled = rerun.run.end_reason == EndReason::Settled && rerun.cluster.panics.is_empty();
+    let violates_only_limits = rerun.violated().all(|check| check.name == WITHIN_LIMITS);
+    let has_lost_its_load = rerun.clients.produced == 0 && original.clients.produced > 0;
+    let lacks_fault = original.faults.iter().any(|fault| lacks(&fault.id));
+    has_settled && violates_only_limits && !has_lost_its_load && !lacks_fault
 }

@@ -148,10 +148,11 @@ impl Reruns<'_> {
         let is_uncovered = |rerun_index: &usize| {
             let in_rerun = &rerun.effects[*rerun_index];
             open.iter().map(|index| &report.effects[*index]).any(|effect| {
-                in_rerun.measures_same(effect) && in_rerun.reason != effect.reason
-                    || result.status == ChangeStatus::Remedy
-                        && in_rerun.subject.overlaps(&effect.subject)
-                        && result.new_effects.contains(in_rerun)
+                let has_other_reason = in_rerun.measures_same(effect) && in_rerun.reason != effect.reason;
+                let is_side_effect_of_remedy = result.status == ChangeStatus::Remedy
+                    && in_rerun.subject.overlaps(&effect.subject)
+                    && result.new_effects.contains(in_rerun);
+                has_other_reason || is_side_effect_of_remedy
             })
         };
         let mut for_rest = next.iter().filter(|next| next.effects.iter().any(is_uncovered));

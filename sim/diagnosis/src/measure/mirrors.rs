@@ -160,11 +160,10 @@ fn add_to_failover(sites: &SiteModel, index: usize, measured: &mut m::SiteFailov
     let flow = sites.flows.iter().position(|flow| (flow.planned.from, flow.planned.to) == (*from, to));
     let switched = producers_started.or(*groups_started).unwrap_or(began.at);
     let is_missing = |record: &&Record| {
-        record.acked_at <= Some(switched)
-            && !record.lost_copies.iter().any(|held| held.contains(&switched))
-            && (record.copies.is_empty()
-                || record.copied_at > Some(switched)
-                || record.has_expired_by(switched))
+        let was_acknowledged = record.acked_at <= Some(switched);
+        let had_copy_lost_later = record.lost_copies.iter().any(|held| held.contains(&switched));
+        let was_uncopied = record.copies.is_empty() || record.copied_at > Some(switched);
+        was_acknowledged && !had_copy_lost_later && (was_uncopied || record.has_expired_by(switched))
     };
     let flow_of = |copied: &CopiedPartition| {
         sites.flows_of(*from, &copied.partition).find(|flow_index| Some(*flow_index) == flow)

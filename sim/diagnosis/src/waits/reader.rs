@@ -353,12 +353,12 @@ impl Reader {
     /// application, the owner must have finished a new record recently.
     fn has_resumed(&self, log: usize, wait: &Wait, model: &Model) -> bool {
         let partition = &self.partitions[&log];
-        let is_advancing = |host| self.processed_at.get(&host).is_some_and(|at| model.now() - *at < GRACE);
-        let owner = self.running_owner(partition, model).filter(|host| self.is_busy(*host, model));
-        owner.is_some()
-            && partition.delivered > wait.offset
-            && partition.failing.is_none()
-            && (owner.is_some_and(is_advancing) || !wait.reason().is_some_and(Reason::is_in_application))
+        let busy_owner = self.running_owner(partition, model).filter(|host| self.is_busy(*host, model));
+        let Some(owner) = busy_owner else { return false };
+        let has_delayed_records = partition.delivered > wait.offset && partition.failing.is_none();
+        let was_in_application = wait.reason().is_some_and(Reason::is_in_application);
+        let is_advancing = || self.processed_at.get(&owner).is_some_and(|at| model.now() - *at < GRACE);
+        has_delayed_records && (!was_in_application || is_advancing())
     }
 
     /// Returns whether a fault or a rebalance that delayed a commit has ended so recently that the next commit is not

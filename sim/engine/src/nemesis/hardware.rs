@@ -12,6 +12,23 @@ use crate::world::{DiskImpairment, StoreImpairment};
 /// The default delay that a slow disk adds to an operation.
 const DELAY: Micros = Micros(500_000);
 
+/// Returns whether the fault budget allows a disk fault on these targets.
+fn is_within_budget(
+    injection: &mut Injection<'_>,
+    targets: &[HostId],
+    mode: DiskMode,
+    ends_node: bool,
+) -> bool {
+    if !injection.is_allowed(targets) {
+        return false;
+    }
+    let stops_node = ends_node || mode.is_damage();
+    if stops_node && !injection.may_crash(targets, mode.is_damage()) {
+        return false;
+    }
+    mode != DiskMode::Wipe || injection.may_lose_disks(targets)
+}
+
 /// Injects a disk fault on those targets that are nodes or ZooKeeper servers.
 pub(super) fn disk(injection: &mut Injection<'_>, fault: &DiskFault) -> InjectionOutcome {
     let mut targets = injection.resolve(&fault.target);
@@ -22,11 +39,7 @@ pub(super) fn disk(injection: &mut Injection<'_>, fault: &DiskFault) -> Injectio
         return InjectionOutcome::NoTarget;
     }
     let ends_node = matches!(fault.mode, DiskMode::Full | DiskMode::Error);
-    let is_damage = fault.mode.is_damage();
-    if !injection.is_allowed(&targets)
-        || (ends_node || is_damage) && !injection.may_crash(&targets, is_damage)
-        || fault.mode == DiskMode::Wipe && !injection.may_lose_disks(&targets)
-    {
+    if !is_within_budget(injection, &targets, fault.mode, ends_node) {
         return InjectionOutcome::Skipped;
     }
     let (impairment, description) = impairment(fault);

@@ -98,13 +98,15 @@ impl ProduceLoad {
 
     /// Returns whether records that are sent together differ only in their ids.
     fn has_uniform_records(&self) -> bool {
+        let has_fixed_size = self.value_bytes.0 >= self.value_bytes.1;
+        let has_content = self.values.is_some() || !self.templates.is_empty() || self.has_text_ids;
+        let has_timestamp_jitter =
+            self.timestamps.as_ref().is_some_and(|timestamps| timestamps.jitter.0 != 0);
         self.keys == Keys::None
-            && self.value_bytes.0 >= self.value_bytes.1
-            && self.values.is_none()
-            && self.templates.is_empty()
-            && !self.has_text_ids
+            && has_fixed_size
+            && !has_content
             && self.tombstones.is_none()
-            && self.timestamps.as_ref().is_none_or(|timestamps| timestamps.jitter.0 == 0)
+            && !has_timestamp_jitter
     }
 
     /// Returns a record with its id as text, if the load has such records. `json` is its value, if it has `values`.
@@ -327,12 +329,8 @@ impl ProduceMachine {
     fn due_copies(&self, now: Instant) -> u64 {
         let load = &self.load;
         let is_tracked = load.resends || self.transactions.is_some();
-        if !load.sends_bursts()
-            || !load.has_uniform_records()
-            || is_tracked
-            || self.is_at_end()
-            || self.created_at() > now
-        {
+        let can_copy = load.sends_bursts() && load.has_uniform_records() && !is_tracked;
+        if !can_copy || self.is_at_end() || self.created_at() > now {
             return 0;
         }
         let burst_at = now.0 - now.0 % BURST_INTERVAL.as_micros() as u64;

@@ -218,10 +218,15 @@ impl HashChain {
     /// Returns whether this log contains all of `other`. If the hashes are not comparable, only the end
     /// offsets are compared.
     pub fn contains(&self, other: &HashChain) -> bool {
+        if self.has_hash_at(other.end(), other.hash()) {
+            return true;
+        }
         let is_comparable = self.is_anchored && other.is_anchored && other.end() >= self.start;
-        self.has_hash_at(other.end(), other.hash())
-            || (!is_comparable && self.end() >= other.end())
-            || (other.end() < self.merged_end && self.divergence_offset(other) == other.end())
+        if !is_comparable && self.end() >= other.end() {
+            return true;
+        }
+        let ends_in_merged_batches = other.end() < self.merged_end;
+        ends_in_merged_batches && self.divergence_offset(other) == other.end()
     }
 
     /// Returns whether this log's content below `offset` has this hash.

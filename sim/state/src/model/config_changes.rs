@@ -167,10 +167,14 @@ impl Model {
                 edited == *resource && edits.contains(&(name.to_owned(), value.map(str::to_owned)))
             }),
         };
+        let is_throttle_lifted_by_settle = is_unlimited && self.is_settling;
+        let is_set_at_creation =
+            || resource.topic().is_some_and(|topic| self.is_set_by_creator(topic, name, value));
+        let is_set_by_operator = || self.firings.requests().any(|(_, operation)| is_set_by(operation));
         self.config.has_external_clients
-            || is_unlimited && self.is_settling
-            || resource.topic().is_some_and(|topic| self.is_set_by_creator(topic, name, value))
-            || self.firings.requests().any(|(_, operation)| is_set_by(operation))
+            || is_throttle_lifted_by_settle
+            || is_set_at_creation()
+            || is_set_by_operator()
     }
 
     /// Returns whether enabling eligible leader replicas gives a resource this `min.insync.replicas`: no broker keeps

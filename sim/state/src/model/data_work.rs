@@ -71,9 +71,12 @@ impl Model {
             state.is_some_and(|(state, node)| state.replicas.contains(&node) && !state.isr.contains(&node))
         };
         let behind = self.throttled.iter().filter(|(throttled, period)| {
-            self.now - period.last <= THROTTLE_GAP
-                && self.now - period.first >= TREND_TIME
-                && self.lag(throttled) >= period.first_lag.max(1)
+            let is_still_throttled = self.now - period.last <= THROTTLE_GAP;
+            let is_long_enough = self.now - period.first >= TREND_TIME;
+            let has_kept_its_lag = || self.lag(throttled) >= period.first_lag.max(1);
+            is_still_throttled
+                && is_long_enough
+                && has_kept_its_lag()
                 && self.is_running(throttled.follower)
                 && is_outside_isr(throttled)
         });

@@ -125,12 +125,11 @@ impl Model {
         let is_failover = cache.is_failover && cache.requests <= FAILOVER_REQUESTS;
         let missing = self.logs().map(|(_, log)| log).filter(|log| {
             let is_withheld = log.is_unannounced() || self.zookeeper.partial_metadata.late.contains(&log.id);
-            (is_failover
+            let may_be_missing = is_failover
                 || cache.is_for_predecessor
                 || is_withheld
-                || cache.partial.contains(&log.id.partition.topic))
-                && log.partition.is_some()
-                && !cache.logs.contains(&log.id)
+                || cache.partial.contains(&log.id.partition.topic);
+            may_be_missing && log.partition.is_some() && !cache.logs.contains(&log.id)
         });
         let count = |topic: &str| self.logs_of(topic).filter(|log| cache.logs.contains(&log.id)).count();
         missing.map(|log| &log.id.partition.topic).map(|topic| (topic.clone(), count(topic))).collect()

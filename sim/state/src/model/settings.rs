@@ -312,10 +312,14 @@ impl Model {
             HostState::Up => self.node_of(host).and_then(|node| self.cluster.is_fenced(node)) != Some(true),
             state => state == HostState::Down,
         };
-        is_following
-            && self.fault_free_since().is_some_and(|since| self.now > since.max(at) + bound)
-            && self.cluster.controller().is_some_and(|controller| self.is_running(controller))
-            && (!self.uses_zookeeper() || self.has_zookeeper_quorum())
-            && self.write_behind_since().is_none()
+        let has_had_time = || self.fault_free_since().is_some_and(|since| self.now > since.max(at) + bound);
+        is_following && has_had_time() && self.can_propagate_metadata()
+    }
+
+    /// Returns whether a controller runs, and nothing holds back its changes from the brokers.
+    fn can_propagate_metadata(&self) -> bool {
+        let has_controller = self.cluster.controller().is_some_and(|controller| self.is_running(controller));
+        let lacks_zookeeper = self.uses_zookeeper() && !self.has_zookeeper_quorum();
+        has_controller && !lacks_zookeeper && self.write_behind_since().is_none()
     }
 }

@@ -61,12 +61,13 @@ impl ClusterState {
         // A busy broker learns of a partition much later than the others. In KRaft, only replicas report that.
         let knows = |host, partition: &TopicPartition| {
             let mut replicas = self.partition(partition).into_iter().flat_map(|state| &state.replicas);
-            self.external.cached.contains(&(host, partition.clone()))
-                || !plan.is_zookeeper_mode() && replicas.all(|node| self.cluster.host_of(*node) != Some(host))
+            let is_cached = self.external.cached.contains(&(host, partition.clone()));
+            let is_on_host = |node: &NodeId| self.cluster.host_of(*node) == Some(host);
+            is_cached || (!plan.is_zookeeper_mode() && !replicas.any(is_on_host))
         };
         let is_informed = |host| declared().all(|partition| knows(host, partition));
-        brokers.all(|host| self.cluster.has_started(host) && self.is_in_service(host) && is_informed(host))
-            && declared().all(|partition| is_led(partition) && is_in_sync(partition))
+        let is_ready = |host| self.cluster.has_started(host) && self.is_in_service(host) && is_informed(host);
+        brokers.all(is_ready) && declared().all(|partition| is_led(partition) && is_in_sync(partition))
     }
 
     /// Returns the `transactional.id`s whose transaction is open, or not all of whose markers are written.

@@ -31,15 +31,15 @@ impl Chart {
             written_configs(values).keys().any(|name| LANGUAGE.configs.find(Section::Broker, name).is_some())
         };
         let pools = [&values["controller"], &values["broker"]];
-        let is_kafka = is_subchart
-            || has(values, &["kraft", "sasl", "listeners", "provisioning"])
-            || has(pools[0], &["controllerOnly"])
-            || pools.iter().all(|pool| has(pool, &["replicaCount"]))
-            || pools.into_iter().chain([values]).any(has_configs)
-            || ["kafka", "cp-server"].iter().any(|name| {
-                text(values["image"].get("repository").unwrap_or(&values["image"])).ends_with(name)
-            })
+        let has_kafka_values = has(values, &["kraft", "sasl", "listeners", "provisioning"]);
+        let has_node_pools =
+            has(pools[0], &["controllerOnly"]) || pools.iter().all(|pool| has(pool, &["replicaCount"]));
+        let has_broker_configs = pools.into_iter().chain([values]).any(has_configs)
             || values["extraEnvVars"].to_string().contains("KAFKA_CFG_");
+        let image = text(values["image"].get("repository").unwrap_or(&values["image"]));
+        let has_kafka_image = ["kafka", "cp-server"].iter().any(|name| image.ends_with(name));
+        let is_kafka =
+            is_subchart || has_kafka_values || has_node_pools || has_broker_configs || has_kafka_image;
         let has_named = !named_configs(values).is_empty();
         if !named_configs(&values["kafkaConfig"]).is_empty() {
             Some(Chart::CloudPirates)

@@ -165,14 +165,15 @@ impl Shrinker {
         }
         let seed = edits.iter().find_map(|edit| edit.seed).unwrap_or(self.best.plan().seed);
         let Some(case) = self.case(draft, seed, watcher) else { return false };
-        let is_better = case.size() <= self.original
-            && edits[0].goal.is_met(&self.best, &case)
-            && case.has_same_problem_as(&self.best)
-            && (!self.is_reliable || self.reproduces_on_next_seed(&case, watcher));
-        if is_better {
-            self.best = case;
+        let is_simpler = case.size() <= self.original && edits[0].goal.is_met(&self.best, &case);
+        if !is_simpler || !case.has_same_problem_as(&self.best) {
+            return false;
         }
-        is_better
+        if self.is_reliable && !self.reproduces_on_next_seed(&case, watcher) {
+            return false;
+        }
+        self.best = case;
+        true
     }
 
     fn reproduces_on_next_seed(&mut self, case: &Case, watcher: Watcher<'_>) -> bool {

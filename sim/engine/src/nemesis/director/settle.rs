@@ -178,15 +178,23 @@ impl Director {
     /// healthy: until a restarted broker registers, the metadata describes its previous log. A controller
     /// that was removed from the voters resigns when that is committed, so another must have taken over.
     pub(super) fn is_stable(&self, view: &ClusterView, start: Instant, now: Instant) -> bool {
+        if now < self.earliest_settle_end(start) {
+            return false;
+        }
+        if view.is_metadata_lost() {
+            return true;
+        }
         let is_node = |host| self.plan.is_server(host) && !self.active_faults.is_standby(host);
         let mut nodes = self.plan.hosts().filter(|(host, _)| is_node(*host));
-        now >= self.earliest_settle_end(start)
-            && (view.is_metadata_lost()
-                || nodes.all(|(host, _)| view.is_in_service(host) || view.is_out_of_service(host))
-                    && view.has_lasting_controller()
-                    && (self.plan.is_zookeeper_mode()
-                        || view.nodes_without_metadata(self.settle.metadata_end).is_empty())
-                    && !self.is_operator_busy())
+        let have_nodes_settled =
+            nodes.all(|(host, _)| view.is_in_service(host) || view.is_out_of_service(host));
+        let is_metadata_propagated = || {
+            self.plan.is_zookeeper_mode() || view.nodes_without_metadata(self.settle.metadata_end).is_empty()
+        };
+        have_nodes_settled
+            && view.has_lasting_controller()
+            && is_metadata_propagated()
+            && !self.is_operator_busy()
     }
 
     /// Returns whether a process that one fault stopped has been started by the end of another.

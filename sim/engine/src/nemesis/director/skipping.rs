@@ -50,18 +50,24 @@ impl Director {
             .keys()
             .map(|partition| (partition.clone(), view.log_end(partition, None).unwrap_or(0)));
         let earlier = self.skipping.ends.replace(ends.collect())?;
-        let mut faults = self.plan.faults.iter().zip(&self.triggers);
-        let is_steady = faults.all(|(fault, trigger)| trigger.interest(fault) == StateChanges::NONE)
-            && self.rolling.iter().all(|rolling| rolling.wake().is_some())
-            && !self.is_operator_busy()
-            && view.is_replicated_to(&earlier)
-            && (self.first_run.is_none() || view.is_read_up_to(&earlier));
-        let leader =
-            |partition: &TopicPartition| Some((partition.clone(), view.partition(partition)?.leader?));
-        if !is_steady {
+        if !self.waits_only_for_time() || !view.is_replicated_to(&earlier) {
             return None;
         }
+        let has_load_started = self.first_run.is_some();
+        if has_load_started && !view.is_read_up_to(&earlier) {
+            return None;
+        }
+        let leader =
+            |partition: &TopicPartition| Some((partition.clone(), view.partition(partition)?.leader?));
         earlier.keys().map(leader).collect()
+    }
+
+    /// Returns whether no fault, rolling restart or operation waits for a change of the cluster's state.
+    fn waits_only_for_time(&self) -> bool {
+        let mut faults = self.plan.faults.iter().zip(&self.triggers);
+        faults.all(|(fault, trigger)| trigger.interest(fault) == StateChanges::NONE)
+            && self.rolling.iter().all(|rolling| rolling.wake().is_some())
+            && !self.is_operator_busy()
     }
 
     /// Decides whether steady state may be skipped in the wait from `now` until the next timed action.
@@ -77,18 +83,22 @@ impl Director {
         let may_fire = |fault: usize| !self.triggers[fault].is_over || !self.rolling.is_empty();
         let is_steady = is_timed && length >= Batching::MIN_STEADY_TIME;
         let batching = if is_steady { Batching::of(&self.plan, may_fire) } else { None };
-        let is_allowed = (batching.is_some()
-            || phase.kind == PhaseKind::Run && length >= Plan::MIN_QUIET_TIME)
-            && !self.awaits_node_event()
-            && !self.plan.simulates_steady_state
-            && self.plan.served.is_none()
-            && self.plan.external_hosts.is_empty()
-            && !may_time_out(&self.plan)
-            && !may_wait_for_fetch(&self.plan);
-        if !is_allowed {
+        let is_long_run_phase = phase.kind == PhaseKind::Run && length >= Plan::MIN_QUIET_TIME;
+        let is_skippable = batching.is_some() || is_long_run_phase;
+        if !is_skippable || self.needs_every_event() {
             return None;
         }
         Some(SkipWindow { quiet_since: now, end, batching })
+    }
+
+    /// Returns whether the scenario depends on events of steady state, which skipping would leave out.
+    fn needs_every_event(&self) -> bool {
+        let has_external_clients = self.plan.served.is_some() || !self.plan.external_hosts.is_empty();
+        self.awaits_node_event()
+            || self.plan.simulates_steady_state
+            || has_external_clients
+            || may_time_out(&self.plan)
+            || may_wait_for_fetch(&self.plan)
     }
 
     /// Returns whether a fault or a condition waits for a node event, which may be one of steady state.

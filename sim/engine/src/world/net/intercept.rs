@@ -92,12 +92,12 @@ struct Rule {
 
 impl Rule {
     fn matches(&self, message: &InFlightMessage) -> bool {
-        let is_one = |list: &Option<Vec<HostId>>, host| list.as_ref().is_none_or(|list| list.contains(&host));
-        self.what.api_key == message.api_key
-            && self.what.is_response == message.is_response
-            && self.what.class.is_none_or(|class| class == message.class)
-            && is_one(&self.what.from, message.from)
-            && is_one(&self.what.to, message.to)
+        let what = &self.what;
+        let includes =
+            |hosts: &Option<Vec<HostId>>, host| hosts.as_ref().is_none_or(|hosts| hosts.contains(&host));
+        let is_of_type = what.api_key == message.api_key && what.is_response == message.is_response;
+        let is_of_class = what.class.is_none_or(|class| class == message.class);
+        is_of_type && is_of_class && includes(&what.from, message.from) && includes(&what.to, message.to)
     }
 
     /// Counts a matching message and returns whether the rule intercepts it.

@@ -274,9 +274,11 @@ impl SiteModel {
             };
             let is_left_behind =
                 self.groups_at.is_none() && !self.failovers.is_empty() && copied.cluster != 0;
-            (cluster.is_some() || is_left_behind)
+            let has_failed_over = cluster.is_some() || is_left_behind;
+            let is_subscribed = || group.topics.contains(&*copied.partition.topic);
+            has_failed_over
                 && self.sites.accepts_clients(copied.cluster)
-                && group.topics.contains(&*copied.partition.topic)
+                && is_subscribed()
                 && copied.flow == self.flows.iter().position(leads_there)
         })
     }
@@ -321,8 +323,8 @@ impl SiteModel {
             (_, target) => target
                 .is_some_and(|log| record.copies.iter().any(|copy| !self.log(log).is_compacted_at(*copy))),
         };
-        (exists && !self.had_expired_at_loss(record) || record.survives_elsewhere)
-            && record.is_durable
-            && group.passed.get(&record.log) <= Some(&record.offset)
+        let is_readable = (exists && !self.had_expired_at_loss(record)) || record.survives_elsewhere;
+        let was_passed = || group.passed.get(&record.log) > Some(&record.offset);
+        is_readable && record.is_durable && !was_passed()
     }
 }
