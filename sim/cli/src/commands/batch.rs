@@ -15,8 +15,8 @@ use super::{Exit, Failure, alerts, page, select};
 use crate::alerts::AlertRules;
 use crate::metrics::{Metrics, Naming};
 use crate::plan::Plan;
-use crate::remedies::Candidate;
-use crate::report::{ScenarioSource, report_with_candidates, without_alerts};
+use crate::remedies::Suggestion;
+use crate::report::{ScenarioSource, report_with_suggestions, without_alerts};
 use crate::run::determinism::{self, Comparison, Divergence};
 use crate::run::{RunOptions, RunOutcome, RunSetup, simulate_and_explain, suite};
 use crate::suite::{Entry, Journal};
@@ -74,7 +74,7 @@ pub struct RunResult {
     /// The metrics, if the batch has a naming.
     pub metrics: Option<Metrics>,
     /// The changes that the report advises, if the caller requested the report.
-    pub candidates: Vec<Candidate>,
+    pub suggestions: Vec<Suggestion>,
 }
 
 impl Batch<'_> {
@@ -135,7 +135,7 @@ impl Batch<'_> {
     /// Runs one item without showing progress, and writes its report.
     pub fn run_item(&self, item: &Item, keeps_report: bool) -> Result<RunResult, Failure> {
         let clock = Stopwatch::start();
-        let (outcome, report, candidates) = self.simulate(item)?;
+        let (outcome, report, suggestions) = self.simulate(item)?;
         let dir = write::run_dir(self.out, &report.run.scenario, report.run.seed)?;
         let (_, digest) = write::write_document(&dir, &report)?;
         write::write_document(&dir, &self.meta(&clock))?;
@@ -153,18 +153,18 @@ impl Batch<'_> {
             report: keeps_report.then_some(report),
             recording,
             metrics: self.naming.map(|naming| Metrics::of(&outcome, naming)),
-            candidates: if keeps_report { candidates } else { Vec::new() },
+            suggestions: if keeps_report { suggestions } else { Vec::new() },
         })
     }
 
-    fn simulate(&self, item: &Item) -> Result<(RunOutcome, Report, Vec<Candidate>), Failure> {
+    fn simulate(&self, item: &Item) -> Result<(RunOutcome, Report, Vec<Suggestion>), Failure> {
         let setup = RunSetup::kafka();
         let changed = self.alerts.map(|_| without_alerts(item.plan.clone()));
         let plan = changed.as_ref().unwrap_or(&item.plan);
         let comparison =
             if self.checks_determinism { Some(determinism::check(plan, &setup, self.options)) } else { None };
         let outcome = simulate_and_explain(plan, &setup, self.options);
-        let (mut report, candidates) = report_with_candidates(&outcome, &item.origin);
+        let (mut report, suggestions) = report_with_suggestions(&outcome, &item.origin);
         if let Some(rules) = self.alerts {
             alerts::add(rules, &item.plan, &outcome, &mut report)?;
         }
@@ -181,7 +181,7 @@ impl Batch<'_> {
             }
             _ => {}
         }
-        Ok((outcome, report, candidates))
+        Ok((outcome, report, suggestions))
     }
 
     fn meta(&self, clock: &Stopwatch) -> RunMeta {

@@ -18,7 +18,7 @@ use super::publish::Publish;
 use super::screen::Screen;
 use super::{Exit, Failure, impact, interrupt, page, until};
 use crate::metrics::{Metrics, open_metrics};
-use crate::remedies::Candidate;
+use crate::remedies::Suggestion;
 use crate::report::{Reruns, ScenarioSource, tool};
 use crate::run::RunOptions;
 use crate::run::suite::parallel_map;
@@ -159,7 +159,7 @@ fn run_range(
 /// A run with all that the outputs need.
 struct ShownRun {
     run: SeedRun,
-    candidates: Vec<Candidate>,
+    suggestions: Vec<Suggestion>,
     recording: Option<Recording>,
     metrics: Option<Metrics>,
     /// The reports of the other seeds.
@@ -168,9 +168,9 @@ struct ShownRun {
 
 impl ShownRun {
     fn of(result: RunResult) -> ShownRun {
-        let RunResult { entry, report, recording, metrics, candidates, .. } = result;
+        let RunResult { entry, report, recording, metrics, suggestions, .. } = result;
         let run = SeedRun { item: entry.item, report: report.expect("the report was requested") };
-        ShownRun { run, candidates, recording, metrics, others: Vec::new() }
+        ShownRun { run, suggestions, recording, metrics, others: Vec::new() }
     }
 }
 
@@ -239,7 +239,7 @@ fn show(
     args: &RunArgs,
     screen: &Screen,
 ) -> Result<Exit, Failure> {
-    let ShownRun { run: SeedRun { mut report, .. }, candidates, recording, metrics, others } = shown;
+    let ShownRun { run: SeedRun { mut report, .. }, suggestions, recording, metrics, others } = shown;
     if let (Some(file), Some(metrics), Some(naming)) = (&args.metrics, &metrics, batch.naming) {
         page::write(file, &open_metrics(metrics, naming, args.alerts.scrape_interval * 1_000_000))?;
     }
@@ -264,7 +264,7 @@ fn show(
     if may_rerun {
         let status = Status::start();
         Reruns { on_progress: &|event| status.show_rerun(event, "reruns"), ..reruns }
-            .add_to(&mut report, candidates);
+            .add_to(&mut report, suggestions);
     }
     write::write_document(&directory, &report)?;
     page::write_run(&args.page, &report, recording.as_ref(), &origin.parsed.scenario.about)?;

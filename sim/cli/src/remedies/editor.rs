@@ -1,4 +1,4 @@
-//! Turns settings into edits of the tables that an effect is about. A setting that the file already has gives no edit.
+//! Turns the parts of a change into edits of the tables that an effect is about. A part that the file already has gives no edit.
 
 use broker::group::OFFSETS_TOPIC;
 use broker::metadata::{METADATA_VERSION, required_metadata_version};
@@ -55,7 +55,7 @@ impl Value<'_> {
 
 /// One part of a change. Client configs have Java's names.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Setting<'a> {
+pub(super) enum ChangePart<'a> {
     /// A config of the affected clients: the writers if writes have waited, and otherwise the readers.
     Affected(&'static str, Value<'a>),
     /// A config of the clients that write the topic.
@@ -72,9 +72,9 @@ pub(super) enum Setting<'a> {
     /// A config of the brokers that flows write to.
     Targets(&'static str, Value<'a>),
     Mirrors(&'static str, Value<'a>),
-    /// Several settings, of which a file may already have some.
-    All(Vec<Setting<'a>>),
-    /// Makes the following settings apply to this topic.
+    /// Several parts, of which a file may already have some.
+    All(Vec<ChangePart<'a>>),
+    /// Makes the following parts apply to this topic.
     On(&'a str),
     /// At least this many replicas of the topic, and as many brokers.
     Replicas(usize),
@@ -161,27 +161,27 @@ impl<'a> Editor<'a> {
         Editor { file, cluster, topic, group, is_about_writes, change: Change::default() }
     }
 
-    /// Returns the change that makes these settings; `None` if the first one gives no edit. The others accompany it.
-    pub fn change(&self, settings: &[Setting<'a>]) -> Option<Change> {
+    /// Returns the change with these parts; `None` if the first one gives no edit. The others accompany it.
+    pub fn change(&self, parts: &[ChangePart<'a>]) -> Option<Change> {
         let mut editor = self.clone();
-        for setting in settings {
-            editor.apply(setting);
-            if editor.change.is_empty() && !matches!(setting, Setting::On(_)) {
+        for part in parts {
+            editor.apply(part);
+            if editor.change.is_empty() && !matches!(part, ChangePart::On(_)) {
                 return None;
             }
         }
         Some(editor.change).filter(|change| !change.is_empty())
     }
 
-    fn apply(&mut self, setting: &Setting<'a>) {
-        match *setting {
-            Setting::Affected(name, value) => _ = self.set_on_clients(&self.affected(), name, value),
-            Setting::Writers(name, value) => _ = self.set_on_clients(&self.writers(), name, value),
-            Setting::Clients(name, value) => {
+    fn apply(&mut self, part: &ChangePart<'a>) {
+        match *part {
+            ChangePart::Affected(name, value) => _ = self.set_on_clients(&self.affected(), name, value),
+            ChangePart::Writers(name, value) => _ = self.set_on_clients(&self.writers(), name, value),
+            ChangePart::Clients(name, value) => {
                 let circles = [self.affected(), self.writers(), self.file.clients.iter().collect()];
                 _ = circles.iter().any(|tables| self.set_on_clients(tables, name, value));
             }
-            Setting::Key(list, key, default, value) => {
+            ChangePart::Key(list, key, default, value) => {
                 for table in self.affected().into_iter().filter(|table| table.list == list) {
                     let path = format!("{}.{key}", table.path);
                     let current = self.file.draft.get(&path).map_or(default.to_owned(), |part| part.value);
@@ -191,23 +191,23 @@ impl<'a> Editor<'a> {
                     self.change.add(&format!("{list} {}", table.name), &text, [set(path, new)]);
                 }
             }
-            Setting::Existing(ending, value) => self.set_existing(ending, value),
-            Setting::Topic(name, value) => self.set_on_topics(name, value),
-            Setting::Brokers(name, value) => self.set_on_nodes(self.cluster, name, value),
-            Setting::Targets(name, value) => {
+            ChangePart::Existing(ending, value) => self.set_existing(ending, value),
+            ChangePart::Topic(name, value) => self.set_on_topics(name, value),
+            ChangePart::Brokers(name, value) => self.set_on_nodes(self.cluster, name, value),
+            ChangePart::Targets(name, value) => {
                 for flow in self.file.clusters[0].plan.sites.iter().flat_map(|sites| &sites.mirrors) {
                     self.set_on_nodes(self.file.clusters[flow.to], name, value);
                 }
             }
-            Setting::Mirrors(name, value) => self.set_on_mirrors(name, value),
-            Setting::All(ref settings) => {
-                for setting in settings.iter() {
-                    self.apply(setting);
+            ChangePart::Mirrors(name, value) => self.set_on_mirrors(name, value),
+            ChangePart::All(ref parts) => {
+                for part in parts.iter() {
+                    self.apply(part);
                 }
             }
-            Setting::On(topic) => self.topic = Some(topic),
-            Setting::Replicas(count) => self.set_replicas(count),
-            Setting::MinIsr(value) => match self.topic {
+            ChangePart::On(topic) => self.topic = Some(topic),
+            ChangePart::Replicas(count) => self.set_replicas(count),
+            ChangePart::MinIsr(value) => match self.topic {
                 Some(OFFSETS_TOPIC) if self.topics().is_empty() => {
                     self.set_on_nodes(self.cluster, "min.insync.replicas", value)
                 }
@@ -216,7 +216,7 @@ impl<'a> Editor<'a> {
                 }
                 _ => self.set_on_topics("min.insync.replicas", value),
             },
-            Setting::Partitions(count) => {
+            ChangePart::Partitions(count) => {
                 for (path, topic) in self.topics() {
                     let new = Value::AtLeast(count).instead_of(&topic.partitions.to_string());
                     self.set(
@@ -227,15 +227,15 @@ impl<'a> Editor<'a> {
                     );
                 }
             }
-            Setting::RackAware => self.place_by_racks(),
-            Setting::Vacate(ref brokers) => self.vacate(brokers),
-            Setting::Quorum(count) => self.grow(0, count),
-            Setting::Feature(name) => self.enable_feature(name),
-            Setting::FrequentCommits => self.commit_frequently(),
-            Setting::AwaitReady => self.await_ready(),
-            Setting::RestartPolicy => self.add_restart_policy(),
-            Setting::PatientProbes => self.extend_probes(),
-            Setting::OwnTransactionalIds => self.separate_transactional_ids(),
+            ChangePart::RackAware => self.place_by_racks(),
+            ChangePart::Vacate(ref brokers) => self.vacate(brokers),
+            ChangePart::Quorum(count) => self.grow(0, count),
+            ChangePart::Feature(name) => self.enable_feature(name),
+            ChangePart::FrequentCommits => self.commit_frequently(),
+            ChangePart::AwaitReady => self.await_ready(),
+            ChangePart::RestartPolicy => self.add_restart_policy(),
+            ChangePart::PatientProbes => self.extend_probes(),
+            ChangePart::OwnTransactionalIds => self.separate_transactional_ids(),
         }
     }
 

@@ -3,8 +3,8 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `table.rs` | the settings to try for each cause, wait reason and kind of effect |
-//! | `editor.rs`, `clients.rs`, `cluster.rs` | turn settings into a change of the user's file |
+//! | `table/` | the changes to try for each cause, wait reason and kind of effect |
+//! | `editor.rs`, `clients.rs`, `cluster.rs` | turn each into edits of the user's file |
 //! | `change.rs` | [`Change`]: edits of a scenario file |
 
 mod change;
@@ -33,15 +33,15 @@ const MAX_EFFECTS: usize = 12;
 
 /// A change that may reduce some effects of a run.
 #[derive(Debug, Clone)]
-pub struct Candidate {
+pub struct Suggestion {
     /// The change.
     pub change: Change,
     /// The indexes of the effects in the report, in ascending order.
     pub effects: Vec<usize>,
 }
 
-impl Candidate {
-    /// Returns the entry of a report for a candidate that has not been rerun.
+impl Suggestion {
+    /// Returns the entry of a report for a suggestion that has not been rerun.
     pub fn untested(&self) -> AdvisedChange {
         AdvisedChange {
             description: self.change.to_string(),
@@ -55,9 +55,9 @@ impl Candidate {
     }
 }
 
-/// Returns the candidates for the effects of a run, those for the worst first. No setting helps against a violation,
+/// Returns the suggestions for the effects of a run, those for the worst first. No setting helps against a violation,
 /// except that of a limit.
-pub fn candidates(report: &Report, outcome: &RunOutcome, parsed: &Parsed) -> Vec<Candidate> {
+pub fn suggestions(report: &Report, outcome: &RunOutcome, parsed: &Parsed) -> Vec<Suggestion> {
     let count =
         report.effects.iter().take(MAX_EFFECTS).filter(|effect| effect.level < EffectLevel::Minor).count();
     // A run with real clients cannot be repeated to test a change.
@@ -80,9 +80,9 @@ fn of_effects(
     report: &Report,
     outcome: &RunOutcome,
     file: editor::File<'_>,
-) -> Vec<Candidate> {
+) -> Vec<Suggestion> {
     let losses = outcome.losses();
-    let mut all: Vec<Candidate> = Vec::new();
+    let mut all: Vec<Suggestion> = Vec::new();
     for (index, effect) in effects.iter().enumerate() {
         let mut changes = Vec::new();
         for member in members_of(effect, report) {
@@ -93,7 +93,7 @@ fn of_effects(
         }
         for change in changes {
             let Some(suggestion) = all.iter_mut().find(|earlier| earlier.change.overlaps(&change)) else {
-                all.push(Candidate { change, effects: vec![index] });
+                all.push(Suggestion { change, effects: vec![index] });
                 continue;
             };
             suggestion.change.merge(change);
@@ -135,5 +135,5 @@ fn changes_for(
         losses.iter().map(|loss| &loss.cause).chain(exits.flat_map(|exit| &exit.cause)).collect();
     causes.dedup();
     let table = Table { report, run, effect, topic: editor.topic, group: editor.group };
-    table.options(&causes).iter().filter_map(|settings| editor.change(settings)).collect()
+    table.changes(&causes).iter().filter_map(|parts| editor.change(parts)).collect()
 }

@@ -8,16 +8,16 @@ use reports::model::{
     RerunResult, RunEffect, SeedRerun, Verdict, WITHIN_LIMITS,
 };
 
-use crate::remedies::Candidate;
+use crate::remedies::Suggestion;
 
 /// The share of an effect that a remedy may leave. A smaller difference can come from the timing of a rerun.
 const MAX_REMAINING_PERCENT: u64 = 80;
 
-/// Returns what a candidate has achieved in its rerun.
-pub(super) fn compare(candidate: &Candidate, report: &Report, rerun: &Report) -> AdvisedChange {
+/// Returns what a suggestion has achieved in its rerun.
+pub(super) fn compare(suggestion: &Suggestion, report: &Report, rerun: &Report) -> AdvisedChange {
     let runs = Runs::of(report, rerun);
-    let mut result = candidate.untested();
-    for &index in &candidate.effects {
+    let mut result = suggestion.untested();
+    for &index in &suggestion.effects {
         result.reductions.extend(runs.reduction(index, &report.effects[index]));
     }
     // Sends that have expired during an outage are saved by what ends the outage.

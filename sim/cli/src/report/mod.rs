@@ -35,7 +35,7 @@ use reports::model::{Anomaly, Check, Clients, Config, Expected, Report, Seed, To
 use scenarios::catalogue::Section;
 use scenarios::model::{Bound, ExpectedAlert, ExpectedVerdict, Micros};
 
-pub use crate::remedies::Candidate;
+pub use crate::remedies::Suggestion;
 pub(crate) use findings::node;
 pub(crate) use origin::relative;
 pub use origin::{ScenarioSource, quoted};
@@ -64,11 +64,11 @@ pub fn without_alerts(mut plan: Plan) -> Plan {
 
 /// Builds the report of one run. Its changes are untested.
 pub fn report(outcome: &RunOutcome, origin: &ScenarioSource) -> Report {
-    report_with_candidates(outcome, origin).0
+    report_with_suggestions(outcome, origin).0
 }
 
 /// Like [`report`], and also returns the edits behind each of its changes.
-pub fn report_with_candidates(outcome: &RunOutcome, origin: &ScenarioSource) -> (Report, Vec<Candidate>) {
+pub fn report_with_suggestions(outcome: &RunOutcome, origin: &ScenarioSource) -> (Report, Vec<Suggestion>) {
     let mut report = measured_report(outcome, origin);
     let limit = |name| outcome.plan.checks.bounds.get(WITHIN_LIMITS)?.get(name);
     let limits = Limits {
@@ -78,9 +78,9 @@ pub fn report_with_candidates(outcome: &RunOutcome, origin: &ScenarioSource) -> 
     };
     report.effects = reports::effects::of(&report, limits);
     report.figures = reports::effects::figures(&report.effects);
-    let candidates = remedies::candidates(&report, outcome, &origin.parsed);
-    report.changes = candidates.iter().map(Candidate::untested).collect();
-    (report, candidates)
+    let suggestions = remedies::suggestions(&report, outcome, &origin.parsed);
+    report.changes = suggestions.iter().map(Suggestion::untested).collect();
+    (report, suggestions)
 }
 
 fn measured_report(outcome: &RunOutcome, origin: &ScenarioSource) -> Report {

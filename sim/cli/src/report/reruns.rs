@@ -13,10 +13,10 @@ use scenarios::draft::Draft;
 use super::comparison::{
     compare, compare_other_seed, index_of_row, is_comparable, mark_effects_without_faults,
 };
-use super::{ScenarioSource, report_with_candidates, without_alerts};
+use super::{ScenarioSource, report_with_suggestions, without_alerts};
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
-use crate::remedies::{Candidate, Change};
+use crate::remedies::{Change, Suggestion};
 use crate::run::suite::parallel_map;
 use crate::run::{RunOptions, RunSetup, simulate_cancellable};
 use crate::seed::Seed;
@@ -72,12 +72,12 @@ impl Reruns<'_> {
         }
     }
 
-    /// Adds the results of reruns to a report with these candidates. Returns every change that the report then lists.
+    /// Adds the results of reruns to a report with these suggestions. Returns every change that the report then lists.
     ///
-    /// It tries the next candidate of each effect in rounds, until every effect has a remedy.
-    pub fn add_to(&self, report: &mut Report, mut open: Vec<Candidate>) -> Vec<Change> {
+    /// It tries the next suggestion of each effect in rounds, until every effect has a remedy.
+    pub fn add_to(&self, report: &mut Report, mut open: Vec<Suggestion>) -> Vec<Change> {
         let mut tried: Vec<AdvisedChange> = Vec::new();
-        let mut listed: Vec<_> = open.iter().map(|candidate| candidate.change.clone()).collect();
+        let mut listed: Vec<_> = open.iter().map(|suggestion| suggestion.change.clone()).collect();
         loop {
             let round = next_round(&mut open, &tried, report, self.affordable_changes(&tried, report));
             if round.is_empty() {
@@ -94,7 +94,7 @@ impl Reruns<'_> {
                 }
             }
         }
-        tried.extend(open.iter().map(Candidate::untested));
+        tried.extend(open.iter().map(Suggestion::untested));
         // Of equally good remedies, the one that reduces most effects comes first, and then the simplest.
         tried.sort_by_key(|change| {
             change
@@ -132,18 +132,18 @@ impl Reruns<'_> {
         affordable.min(limit - tried.len() as u64) as usize
     }
 
-    /// Reruns one candidate. One cause can hide another, so it also returns the combination with the rerun's own
-    /// first candidate for what remains.
-    fn test(&self, candidate: &Candidate, report: &Report) -> (AdvisedChange, Option<Candidate>) {
-        let with = |status| AdvisedChange { status, ..candidate.untested() };
-        let Some((rerun, next)) = self.run(&candidate.change, report) else {
+    /// Reruns one suggestion. One cause can hide another, so it also returns the combination with the rerun's own
+    /// first suggestion for what remains.
+    fn test(&self, suggestion: &Suggestion, report: &Report) -> (AdvisedChange, Option<Suggestion>) {
+        let with = |status| AdvisedChange { status, ..suggestion.untested() };
+        let Some((rerun, next)) = self.run(&suggestion.change, report) else {
             return (with(ChangeStatus::Invalid), None);
         };
         if !is_comparable(&rerun, report) {
             return (with(ChangeStatus::Inconclusive), None);
         }
-        let result = compare(candidate, report, &rerun);
-        let mut open = candidate.effects.clone();
+        let result = compare(suggestion, report, &rerun);
+        let mut open = suggestion.effects.clone();
         open.retain(|index| !is_sufficient(&result, *index, report));
         let is_uncovered = |rerun_index: &usize| {
             let in_rerun = &rerun.effects[*rerun_index];
@@ -156,12 +156,12 @@ impl Reruns<'_> {
             })
         };
         let mut for_rest = next.iter().filter(|next| next.effects.iter().any(is_uncovered));
-        let further = for_rest.find_map(|next| candidate.change.followed_by(&next.change));
-        (result, further.map(|change| Candidate { change, effects: candidate.effects.clone() }))
+        let further = for_rest.find_map(|next| suggestion.change.followed_by(&next.change));
+        (result, further.map(|change| Suggestion { change, effects: suggestion.effects.clone() }))
     }
 
     /// Reruns the remedies among the results of a round with other seeds, and keeps what holds on all of them.
-    fn test_other_seeds(&self, round: &[Candidate], results: &mut [AdvisedChange], report: &Report) {
+    fn test_other_seeds(&self, round: &[Suggestion], results: &mut [AdvisedChange], report: &Report) {
         let mut tests = Vec::new();
         for (index, result) in results.iter().enumerate() {
             if result.status == ChangeStatus::Remedy {
@@ -219,7 +219,7 @@ impl Reruns<'_> {
     }
 
     /// Runs the changed scenario with the seed of the original run, for at most a few times its events.
-    fn run(&self, change: &Change, original: &Report) -> Option<(Report, Vec<Candidate>)> {
+    fn run(&self, change: &Change, original: &Report) -> Option<(Report, Vec<Suggestion>)> {
         self.run_with(change, RunOptions::default(), original)
     }
 
@@ -228,7 +228,7 @@ impl Reruns<'_> {
         change: &Change,
         options: RunOptions,
         original: &Report,
-    ) -> Option<(Report, Vec<Candidate>)> {
+    ) -> Option<(Report, Vec<Suggestion>)> {
         let draft = change.apply(Draft::of(&self.origin.parsed));
         let parsed = LANGUAGE.parse("changed.toml", &draft.to_string()).ok()?;
         let plan = without_alerts(Plan::build(&parsed, Seed(original.run.seed.0)).ok()?);
@@ -237,7 +237,7 @@ impl Reruns<'_> {
         ));
         let options = RunOptions { until, ..options };
         let outcome = simulate_cancellable(&plan, &RunSetup::kafka(), options, self.cancelled, &drop)?;
-        Some(report_with_candidates(
+        Some(report_with_suggestions(
             &outcome,
             &ScenarioSource { parsed, path: self.origin.path.clone(), until: None },
         ))
@@ -254,21 +254,21 @@ impl Reruns<'_> {
     }
 }
 
-/// Removes and returns up to `limit` candidates: the next two for the worst effect without a remedy, and the next one for
+/// Removes and returns up to `limit` suggestions: the next two for the worst effect without a remedy, and the next one for
 /// each of the others.
 fn next_round(
-    open: &mut Vec<Candidate>,
+    open: &mut Vec<Suggestion>,
     tried: &[AdvisedChange],
     report: &Report,
     limit: usize,
-) -> Vec<Candidate> {
-    let mut round: Vec<Candidate> = Vec::new();
+) -> Vec<Suggestion> {
+    let mut round: Vec<Suggestion> = Vec::new();
     for effect in 0..report.effects.len() {
         if tried.iter().any(|change| is_sufficient(change, effect, report)) {
             continue;
         }
         let wanted = if round.is_empty() { 2 } else { 1 };
-        let is_own = |candidate: &Candidate| candidate.effects.contains(&effect);
+        let is_own = |suggestion: &Suggestion| suggestion.effects.contains(&effect);
         while round.len() < limit
             && round.iter().filter(|chosen| is_own(chosen)).count() < wanted
             && let Some(index) = open.iter().position(is_own)

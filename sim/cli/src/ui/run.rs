@@ -16,8 +16,8 @@ use super::form::Form;
 use super::patch::patch;
 use crate::language::LANGUAGE;
 use crate::plan::Plan;
-use crate::remedies::{Candidate, Change};
-use crate::report::{RerunEvent, Reruns, ScenarioSource, report_with_candidates};
+use crate::remedies::{Change, Suggestion};
+use crate::report::{RerunEvent, Reruns, ScenarioSource, report_with_suggestions};
 use crate::run::{RunOptions, RunOutcome, RunSetup, planned_length, simulate_cancellable};
 use crate::seed::Seed;
 use crate::suite;
@@ -88,7 +88,7 @@ pub(super) fn run(request: &Request, cancelled: &AtomicBool, send: &(dyn Fn(Even
     else {
         return;
     };
-    let (first, candidates) = match seed_run(&outcome, &origin) {
+    let (first, suggestions) = match seed_run(&outcome, &origin) {
         Ok(result) => result,
         Err(message) => return send(Event::Failed { message }),
     };
@@ -101,16 +101,16 @@ pub(super) fn run(request: &Request, cancelled: &AtomicBool, send: &(dyn Fn(Even
         Ok(others) => others,
         Err(message) => return send(Event::Failed { message }),
     };
-    let mut changes = rerun(&origin, &mut report, &others, candidates, cancelled, send);
+    let mut changes = rerun(&origin, &mut report, &others, suggestions, cancelled, send);
     let mut useful = report.changes.clone();
     useful.retain(|change| change.status <= ChangeStatus::Untested);
     changes.retain(|change| useful.iter().any(|advised| advised.description == change.to_string()));
     send(Event::Advice { advice: Advice::new(&report), texts: changed_texts(document, &origin, &changes) });
 }
 
-/// Builds the report of a run and its candidates, or describes why the report is inconsistent.
-fn seed_run(outcome: &RunOutcome, origin: &ScenarioSource) -> Result<(SeedRun, Vec<Candidate>), String> {
-    let (report, candidates) = report_with_candidates(outcome, origin);
+/// Builds the report of a run and its suggestions, or describes why the report is inconsistent.
+fn seed_run(outcome: &RunOutcome, origin: &ScenarioSource) -> Result<(SeedRun, Vec<Suggestion>), String> {
+    let (report, suggestions) = report_with_suggestions(outcome, origin);
     if let Some(contradiction) = report.contradictions().first() {
         return Err(format!(
             "internal error, the report of seed {} is inconsistent: {contradiction}",
@@ -119,7 +119,7 @@ fn seed_run(outcome: &RunOutcome, origin: &ScenarioSource) -> Result<(SeedRun, V
     }
     // No report is written, so there is no digest.
     let item = suite::item(&origin.parsed, outcome, &report, String::new());
-    Ok((SeedRun { item, report }, candidates))
+    Ok((SeedRun { item, report }, suggestions))
 }
 
 /// Runs the seeds after the first, unless the text names a seed. Sends each result as it comes, and returns the reports.
@@ -185,7 +185,7 @@ fn rerun(
     origin: &ScenarioSource,
     report: &mut Report,
     other_seeds: &[Report],
-    candidates: Vec<Candidate>,
+    suggestions: Vec<Suggestion>,
     cancelled: &AtomicBool,
     send: &(dyn Fn(Event<'_>) + Sync),
 ) -> Vec<Change> {
@@ -202,7 +202,7 @@ fn rerun(
         });
     };
     Reruns { origin, other_seeds, limit: None, workers: workers(), on_progress, cancelled }
-        .add_to(report, candidates)
+        .add_to(report, suggestions)
 }
 
 fn changed_texts(

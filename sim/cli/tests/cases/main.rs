@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
-use kafkasim::report::{Reruns, ScenarioSource, report_with_candidates};
+use kafkasim::report::{Reruns, ScenarioSource, report_with_suggestions};
 use kafkasim::run::{RunOptions, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use libtest_mimic::{Arguments, Failed, Trial};
@@ -103,7 +103,7 @@ impl Case {
         let plan = Plan::build(&parsed, Seed(parsed.scenario.seed.unwrap_or(1)))?;
         let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
         let origin = ScenarioSource::new(parsed, root());
-        let (mut report, candidates) = report_with_candidates(&outcome, &origin);
+        let (mut report, suggestions) = report_with_suggestions(&outcome, &origin);
         if self.expectations.iter().any(|(_, line)| RERUN_FIELDS.iter().any(|field| line.contains(field))) {
             Reruns {
                 origin: &origin,
@@ -113,7 +113,7 @@ impl Case {
                 on_progress: &drop,
                 cancelled: &false.into(),
             }
-            .add_to(&mut report, candidates);
+            .add_to(&mut report, suggestions);
         }
         let mut failures = report.contradictions();
         failures.extend(screen::verify(&report));

@@ -8,7 +8,7 @@ use std::sync::{Mutex, PoisonError};
 use kafkasim::commands::select::RunSelector;
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
-use kafkasim::report::{Reruns, ScenarioSource, report_with_candidates};
+use kafkasim::report::{Reruns, ScenarioSource, report_with_suggestions};
 use kafkasim::run::{RunOptions, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use reports::model::{ChangeStatus, Report};
@@ -220,9 +220,9 @@ pub fn assert_remedy(text: &str, change: &str) -> Report {
     );
     let outcome =
         simulate(&Plan::build(&origin.parsed, Seed(1)).unwrap(), &RunSetup::kafka(), RunOptions::default());
-    let (mut report, mut candidates) = report_with_candidates(&outcome, &origin);
-    let advised: Vec<_> = candidates.iter().map(|suggestion| suggestion.change.to_string()).collect();
-    candidates.retain(|suggestion| suggestion.change.to_string().ends_with(change));
+    let (mut report, mut suggestions) = report_with_suggestions(&outcome, &origin);
+    let advised: Vec<_> = suggestions.iter().map(|suggestion| suggestion.change.to_string()).collect();
+    suggestions.retain(|suggestion| suggestion.change.to_string().ends_with(change));
     Reruns {
         origin: &origin,
         other_seeds: &[],
@@ -231,7 +231,7 @@ pub fn assert_remedy(text: &str, change: &str) -> Report {
         on_progress: &drop,
         cancelled: &false.into(),
     }
-    .add_to(&mut report, candidates);
+    .add_to(&mut report, suggestions);
     let summary = reports::render::run(&report, &Default::default());
     assert!(
         report.changes.iter().any(|advised_change| advised_change.status == ChangeStatus::Remedy),

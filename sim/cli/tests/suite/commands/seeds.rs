@@ -4,7 +4,7 @@ use std::path::Path;
 
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
-use kafkasim::report::{Candidate, Reruns, ScenarioSource, report_with_candidates};
+use kafkasim::report::{Reruns, ScenarioSource, Suggestion, report_with_suggestions};
 use kafkasim::run::{RunOptions, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use kafkasim::worst_seed::{FurtherSeeds, SeedRun, worst_report};
@@ -162,12 +162,12 @@ fn replay_and_shrink_say_when_they_use_the_default_seed() {
 }
 
 /// Runs one seed in this process.
-fn simulated(text: &str, seed: u64) -> (ScenarioSource, Report, Vec<Candidate>) {
+fn simulated(text: &str, seed: u64) -> (ScenarioSource, Report, Vec<Suggestion>) {
     let origin = ScenarioSource::new(LANGUAGE.parse("a.toml", text).unwrap(), &root());
     let plan = Plan::build(&origin.parsed, Seed(seed)).unwrap();
     let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
-    let (report, candidates) = report_with_candidates(&outcome, &origin);
-    (origin, report, candidates)
+    let (report, suggestions) = report_with_suggestions(&outcome, &origin);
+    (origin, report, suggestions)
 }
 
 fn seed_run(report: Report) -> SeedRun {
@@ -175,7 +175,7 @@ fn seed_run(report: Report) -> SeedRun {
 }
 
 /// Returns the first run of [`LOSS`] with this verdict.
-fn first_with(verdict: Verdict) -> (ScenarioSource, Report, Vec<Candidate>) {
+fn first_with(verdict: Verdict) -> (ScenarioSource, Report, Vec<Suggestion>) {
     (1..=10).map(|seed| simulated(LOSS, seed)).find(|(_, report, _)| report.verdict == verdict).unwrap()
 }
 
@@ -262,7 +262,7 @@ fn a_remedy_is_rerun_on_the_seeds_with_the_effect_and_on_two_others_with_any_num
 
 #[test]
 fn a_change_is_no_remedy_if_it_fails_on_another_seed() {
-    let (origin, harmed, candidates) = first_with(Verdict::Harm);
+    let (origin, harmed, suggestions) = first_with(Verdict::Harm);
     let (_, passed, _) = first_with(Verdict::Pass);
     let test = |origin: &ScenarioSource, other: Report| {
         let mut report = harmed.clone();
@@ -275,7 +275,7 @@ fn a_change_is_no_remedy_if_it_fails_on_another_seed() {
             on_progress: &drop,
             cancelled: &false.into(),
         }
-        .add_to(&mut report, candidates[..1].to_vec());
+        .add_to(&mut report, suggestions[..1].to_vec());
         report
     };
     // Nothing can be less than an effect of size 0.

@@ -1,4 +1,4 @@
-//! The candidates for common effects, each confirmed by its rerun.
+//! The suggestions for common effects, each confirmed by its rerun.
 
 use reports::model::ChangeStatus;
 

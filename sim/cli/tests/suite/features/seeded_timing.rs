@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kafkasim::language::LANGUAGE;
 use kafkasim::plan::Plan;
-use kafkasim::report::{ScenarioSource, report_with_candidates};
+use kafkasim::report::{ScenarioSource, report_with_suggestions};
 use kafkasim::run::{RunOptions, RunSetup, simulate};
 use kafkasim::seed::Seed;
 use reports::model::{Anomaly, EffectKind, Report};
@@ -27,7 +27,7 @@ fn runs(text: &str, seeds: u64) -> Vec<Report> {
     for seed in 1..=seeds {
         let plan = Plan::build(&origin.parsed, Seed(seed)).unwrap();
         let outcome = simulate(&plan, &RunSetup::kafka(), RunOptions::default());
-        reports.push(report_with_candidates(&outcome, &origin).0);
+        reports.push(report_with_suggestions(&outcome, &origin).0);
     }
     reports
 }
