@@ -1,6 +1,6 @@
 //! The catalogue of fault generators: functions that build a fault action for a given target.
 //!
-//! `[chaos]`, soak tests, `explore` and `certify` choose from these, each with its own weights and targets.
+//! `[chaos]`, random scenarios, `explore` and `certify` choose from these, each with its own weights and targets.
 //! The results are typed values. [`Fault`](crate::model::Fault) prints them in scenario file syntax.
 //!
 //! ```

@@ -69,7 +69,7 @@ jobs:
           path: kafkasim-out/times.json
           key: kafkasim-times-${{ github.run_id }}-${{ github.run_attempt }}
 
-  soak:
+  random-scenarios:
     needs: build
     if: github.event_name == 'schedule'
     runs-on: ubuntu-latest

@@ -39,7 +39,7 @@ merge:
     paths: [kafkasim-out]
     reports: { junit: kafkasim-out/junit.xml }
 
-soak:
+random-scenarios:
   stage: test
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"

@@ -1,5 +1,5 @@
 //! `kafkasim explore`: searches for failures by injecting short fault sequences. Without a scenario it
-//! runs the soak test of `soak.rs`.
+//! runs random scenarios (`explore_random.rs`).
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -24,8 +24,8 @@ use crate::suite::{ShardedCommand, Shards};
 
 const HELP: &str = "\
 With a scenario, searches for data loss by injecting short fault sequences during state transitions; \
-after Ctrl-C, repeat the command to resume. Without a scenario, runs a soak test of random clusters, \
-workloads and faults. Each distinct failure is saved as a scenario file that reproduces it.
+after Ctrl-C, repeat the command to resume. Without a scenario, runs random scenarios, each with its own cluster, \
+workload and faults. Each distinct failure is saved as a scenario file that reproduces it.
 
 Examples:
   kafkasim explore quickstart --time 5m
@@ -78,7 +78,7 @@ impl ExploreArgs {
     }
 }
 
-/// The limits of a search or a soak test.
+/// The limits of a search, or of a run of random scenarios.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     /// The number of runs after which it stops.

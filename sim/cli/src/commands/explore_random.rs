@@ -1,4 +1,4 @@
-//! `kafkasim explore` without a scenario: a soak test of random clusters, workloads and faults.
+//! `kafkasim explore` without a scenario: runs random scenarios, each with its own cluster, workload and faults.
 
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -23,7 +23,7 @@ pub const RUNS: u64 = 500;
 /// does not depend on the number of workers.
 const BATCH: usize = 32;
 
-/// The random scenarios of a soak test. Shards record them for their merge.
+/// The random scenarios to run. Shards record them for their merge.
 #[derive(Serialize, Deserialize)]
 struct Parameters {
     kind: Kind,
@@ -53,7 +53,7 @@ pub fn run(
     let runs = usize::try_from(limits.runs).unwrap_or(usize::MAX);
     let parameters = Parameters { kind, first, runs };
     if let Some(shard) = shard {
-        return shard.run(ShardedCommand::Soak, &parameters, runs, |n| parameters.run(n), screen);
+        return shard.run(ShardedCommand::RandomScenarios, &parameters, runs, |n| parameters.run(n), screen);
     }
     let mut summary = Summary::new(out, screen)?;
     let mut begun = 0;
@@ -90,7 +90,7 @@ pub fn merge(shards: &Shards, out: &Path, screen: &Screen) -> Result<Exit, Failu
     summary.publish()
 }
 
-/// The results of a soak test so far.
+/// The results of the random scenarios so far.
 struct Summary<'a> {
     found: Findings,
     /// The most severe exit code of a run.

@@ -85,7 +85,9 @@ pub fn merge(args: &MergeArgs, screen: &Screen) -> Result<Exit, Failure> {
         ShardedCommand::Suite => merge_suite(&shards, &publish, screen),
         ShardedCommand::Certify => certify::merge(&shards, args.out(certify::OUT), publish.format, screen),
         ShardedCommand::Explore => explore::merge(&shards, args.out(explore::OUT), screen),
-        ShardedCommand::Soak => explore_random::merge(&shards, args.out(explore_random::OUT), screen),
+        ShardedCommand::RandomScenarios => {
+            explore_random::merge(&shards, args.out(explore_random::OUT), screen)
+        }
         ShardedCommand::Sweep => sweep::merge(&shards, args.out(sweep::OUT), args.format, &args.page, screen),
     }
 }

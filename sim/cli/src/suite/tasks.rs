@@ -25,7 +25,8 @@ pub enum ShardedCommand {
     /// `explore` with a scenario. A task is one seed, with all its branches.
     Explore,
     /// `explore` without a scenario. A task is one random scenario.
-    Soak,
+    #[serde(rename = "soak")]
+    RandomScenarios,
     /// `sweep`. A task is one seed of one cell.
     Sweep,
 }
@@ -44,7 +45,7 @@ impl fmt::Display for ShardedCommand {
             ShardedCommand::Suite => "suite",
             ShardedCommand::Certify => "certification",
             ShardedCommand::Explore => "search",
-            ShardedCommand::Soak => "soak test",
+            ShardedCommand::RandomScenarios => "run of random scenarios",
             ShardedCommand::Sweep => "sweep",
         })
     }

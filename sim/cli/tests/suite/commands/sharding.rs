@@ -91,7 +91,7 @@ fn a_merged_certificate_equals_that_of_one_machine() {
 
 #[test]
 #[ignore = "a campaign"]
-fn a_merged_soak_test_equals_that_of_one_machine() {
+fn merged_random_scenarios_equal_those_of_one_machine() {
     let (merged, _) = assert_merge_equals_one_machine("explore --kind deployments --runs 4", "", &[2], 0);
     assert!(merged.out.starts_with("HARM  4 runs") && merged.out.contains("(first: "), "{merged:?}");
 }
@@ -129,7 +129,7 @@ fn an_incomplete_merge_names_the_problem_and_writes_nothing() {
     for (line, why) in [
         (SWEEP.replace("1..2", "2..3"), "b/shard-2-of-2 is from another sweep (files or options differ)"),
         (SWEEP.replace("1,2", "1,3"), "b/shard-2-of-2 is from another sweep (files or options differ)"),
-        ("explore --runs 1".to_owned(), "is from another command (a soak test, not a sweep)"),
+        ("explore --runs 1".to_owned(), "is from another command (a run of random scenarios, not a sweep)"),
         ("suite .".to_owned(), "is from another command (a suite, not a sweep)"),
     ] {
         ends(dir, &format!("{line} --shard 2/2 --out b"), 0);
@@ -193,8 +193,11 @@ fn options_that_do_not_apply_are_refused_with_a_remedy() {
     ] {
         refused(&format!("{line} --shard 1/2"), remedy);
     }
-    ends(dir, "explore --runs 1 --shard 2/2 --out soak", 0);
+    ends(dir, "explore --runs 1 --shard 2/2 --out random", 0);
     for option in ["--format json", "--format csv", "--html a.html", "--junit a.xml", "--github"] {
-        refused(&format!("merge soak {option}"), "a soak test, which has no such output; omit it");
+        refused(
+            &format!("merge random {option}"),
+            "a run of random scenarios, which has no such output; omit it",
+        );
     }
 }

@@ -126,8 +126,8 @@ fn long_waits(run: &RunOutcome) -> Vec<(String, bool)> {
 /// Runs a random plan. Returns the waits that disagree with its trace, and its long waits.
 fn examine(kind: Kind, seed: u64) -> (Vec<String>, Vec<(String, bool)>) {
     let text = file(kind, seed);
-    let parsed = LANGUAGE.parse("plan.toml", &text).expect("soak writes valid files");
-    let plan = Plan::build(&parsed, Seed(seed)).expect("soak writes valid plans");
+    let parsed = LANGUAGE.parse("plan.toml", &text).expect("a random scenario is a valid file");
+    let plan = Plan::build(&parsed, Seed(seed)).expect("a random scenario is a valid plan");
     let run = simulate(
         &plan,
         &RunSetup::kafka(),

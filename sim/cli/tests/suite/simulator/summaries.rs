@@ -47,8 +47,9 @@ fn assert_same_results(seeds: impl Iterator<Item = u64>) {
     let seeds: Vec<_> = seeds.into_iter().collect();
     assert_none(seeds.len(), |index, stage| {
         let seed = seeds[index];
-        let parsed = LANGUAGE.parse("plan.toml", &file(Kind::Any, seed)).expect("soak writes valid files");
-        let plan = Plan::build(&parsed, Seed(seed)).expect("soak writes valid plans");
+        let parsed =
+            LANGUAGE.parse("plan.toml", &file(Kind::Any, seed)).expect("a random scenario is a valid file");
+        let plan = Plan::build(&parsed, Seed(seed)).expect("a random scenario is a valid plan");
         let found = results(&plan, stage);
         let expected = results(&plan, &RunSetup::kafka());
         if found == expected && found.0 != Verdict::Violation {
