@@ -3,4 +3,5 @@
 mod architecture;
 mod language;
 mod rules;
+mod style;
 mod timers;
