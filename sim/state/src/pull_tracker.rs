@@ -115,7 +115,7 @@ impl PullTracker {
         host: HostId,
         at: Instant,
         data: &HistoryEvent,
-        name: &String,
+        name: &str,
         spec: &StreamSpec,
         model: &Model,
     ) {

@@ -36,9 +36,9 @@ fn dominates(left: &Cell, right: &Cell, measures: &[Measure]) -> bool {
     for Measure { name, unit, .. } in measures {
         match (left.measurements.get(name), right.measurements.get(name)) {
             (None, Some(_)) => return false,
-            (Some(own), Some(its)) if is_ahead(its, own, *unit) => return false,
-            (Some(own), Some(its)) => {
-                is_better |= is_ahead(own, its, *unit) && is_significant(own, its, *unit)
+            (Some(own), Some(other)) if is_ahead(other, own, *unit) => return false,
+            (Some(own), Some(other)) => {
+                is_better |= is_ahead(own, other, *unit) && is_significant(own, other, *unit)
             }
             (_, None) => {}
         }
@@ -54,8 +54,8 @@ fn is_ahead(left: &Distribution, right: &Distribution, unit: Unit) -> bool {
 /// sign test). This needs at least four seeds.
 fn is_significant(left: &Distribution, right: &Distribution, unit: Unit) -> bool {
     let wins = |left: &Distribution, right: &Distribution| {
-        let pairs = left.by_seed.iter().zip(&right.by_seed).filter_map(|(own, its)| own.zip(*its));
-        pairs.filter(|(own, its)| is_better(*own, *its, unit)).count() as u64
+        let pairs = left.by_seed.iter().zip(&right.by_seed).filter_map(|(own, other)| own.zip(*other));
+        pairs.filter(|(own, other)| is_better(*own, *other, unit)).count() as u64
     };
     let won = wins(left, right);
     let lost = wins(right, left);

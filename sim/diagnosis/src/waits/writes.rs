@@ -97,9 +97,9 @@ impl WriteReasons<'_> {
         if rest >= NOTABLE && unavailable > rest / 2 {
             return Some(Reason::new(WaitReason::NoCoordinator, "transaction coordinator unavailable"));
         }
-        let last = (Instant(to.0 - rest.as_micros() as u64), to);
+        let rest_from = Instant(to.0 - rest.as_micros() as u64);
         let of_consumers = [ApiKey::Fetch, ApiKey::JoinGroup, ApiKey::Heartbeat];
-        self.unanswered.reason(producer.host, last, rest / 2, &of_consumers, model)
+        self.unanswered.reason(producer.host, rest_from, to, rest / 2, &of_consumers, model)
     }
 
     /// Adds the reason to a read outage during which the high watermark could not advance.

@@ -13,12 +13,7 @@ use crate::world::{DiskImpairment, StoreImpairment};
 const DELAY: Micros = Micros(500_000);
 
 /// Returns whether the fault budget allows a disk fault on these targets.
-fn is_within_budget(
-    injection: &mut Injection<'_>,
-    targets: &[HostId],
-    mode: DiskMode,
-    ends_node: bool,
-) -> bool {
+fn is_within_budget(injection: &Injection<'_>, targets: &[HostId], mode: DiskMode, ends_node: bool) -> bool {
     if !injection.is_allowed(targets) {
         return false;
     }

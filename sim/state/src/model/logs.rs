@@ -1,5 +1,7 @@
 //! Updates the model for log events: recovery, appends, truncations, commits and leader changes.
 
+use std::ops::Range;
+
 use broker::ids::{LeaderEpoch, Offset};
 use broker::trace::{AppendRole, BatchSummary, LeaderView, TruncationReason};
 use plan::HostId;
@@ -28,12 +30,12 @@ impl Model {
         &mut self,
         index: usize,
         host: HostId,
-        log_start: Offset,
-        log_end: Offset,
+        offsets: Range<Offset>,
         high_watermark: Offset,
         batches: &[BatchSummary],
         step: &mut ModelStep,
     ) {
+        let Range { start: log_start, end: log_end } = offsets;
         let was_orderly = self.hosts[host.0 as usize].was_clean_shutdown;
         let log = &mut self.logs[index];
         // Batches below the log start offset are not part of the log, even if they are still in its files.

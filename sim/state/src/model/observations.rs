@@ -24,13 +24,13 @@ impl Model {
         match observation {
             Observation::LogOpened { log, log_start, log_end, high_watermark, batches } => {
                 let index = self.event_log(log, step);
-                self.on_log_opened(index, host, *log_start, *log_end, *high_watermark, batches, step);
+                self.on_log_opened(index, host, *log_start..*log_end, *high_watermark, batches, step);
                 self.on_producer_expiry(event, index, host);
                 self.on_log_start_advanced(event, index, host, *log_start, step);
             }
             Observation::LogCreated { log } => {
                 let index = self.event_log(log, step);
-                self.on_log_opened(index, host, 0, 0, 0, &[], step);
+                self.on_log_opened(index, host, 0..0, 0, &[], step);
             }
             Observation::LogDeleted { log } => {
                 let index = self.event_log(log, step);

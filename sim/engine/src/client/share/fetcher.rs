@@ -97,6 +97,17 @@ fn is_partition(log: &LogId, topic: TopicId, partition: i32) -> bool {
     (log.topic_id, log.partition.partition) == (topic, partition)
 }
 
+/// Removes and returns the acknowledgements that were sent for a partition.
+fn take_partition(
+    sent: &mut ByPartition,
+    topic: TopicId,
+    partition: i32,
+) -> Option<(LogId, Acknowledgements)> {
+    let log = sent.keys().find(|log| is_partition(log, topic, partition))?.clone();
+    let offsets = sent.remove(&log)?;
+    Some((log, offsets))
+}
+
 impl Fetcher {
     pub fn new(
         member: &GroupMember,
@@ -361,7 +372,9 @@ impl Fetcher {
     ) -> bool {
         let mut is_clean = true;
         for (topic, fetched) in each_partition(&response.responses) {
-            self.on_result(node, topic, fetched.partition, fetched.acknowledge_error_code, sent, now, out);
+            if let Some((log, offsets)) = take_partition(sent, topic, fetched.partition) {
+                self.on_result(node, log, offsets, fetched.acknowledge_error_code, now, out);
+            }
             let mut in_session =
                 self.sessions.get(&node).into_iter().flat_map(|session| session.partitions.iter());
             let Some(log) = in_session.find(|log| is_partition(log, topic, fetched.partition)).cloned()
@@ -409,7 +422,9 @@ impl Fetcher {
     ) -> bool {
         let mut is_clean = true;
         for (topic, result) in each_partition(&response.responses) {
-            is_clean &= self.on_result(node, topic, result.partition, result.error_code, sent, now, out);
+            if let Some((log, offsets)) = take_partition(sent, topic, result.partition) {
+                is_clean &= self.on_result(node, log, offsets, result.error_code, now, out);
+            }
         }
         is_clean
     }
@@ -419,17 +434,12 @@ impl Fetcher {
     fn on_result(
         &mut self,
         node: NodeId,
-        topic: TopicId,
-        partition: i32,
+        log: LogId,
+        offsets: Acknowledgements,
         code: i16,
-        sent: &mut ByPartition,
         now: Instant,
         out: &mut Outputs,
     ) -> bool {
-        let log = sent.keys().find(|log| is_partition(log, topic, partition)).cloned();
-        let Some((log, offsets)) = log.and_then(|log| Some((log.clone(), sent.remove(&log)?))) else {
-            return true;
-        };
         let Some(error) = ErrorCode::try_from_code(code) else {
             let completed = offsets.iter().filter(|(_, kind)| [ACCEPT, REJECT].contains(kind));
             let offsets = completed.map(|(offset, _)| *offset).collect();

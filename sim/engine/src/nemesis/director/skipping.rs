@@ -53,8 +53,7 @@ impl Director {
         if !self.waits_only_for_time() || !view.is_replicated_to(&earlier) {
             return None;
         }
-        let has_load_started = self.first_run.is_some();
-        if has_load_started && !view.is_read_up_to(&earlier) {
+        if self.has_started() && !view.is_read_up_to(&earlier) {
             return None;
         }
         let leader =
