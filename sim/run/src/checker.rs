@@ -149,8 +149,8 @@ pub(super) fn checker_config(plan: &Plan) -> CheckerConfig {
 /// internal topics are.
 fn has_compaction(plan: &Plan) -> bool {
     let broker = plan.first_broker_config();
-    let compacts = |own: &ConfigMap| {
-        TopicConfig::resolve(broker, own).is_ok_and(|config| config.cleanup_policy.compacts)
+    let compacts = |overrides: &ConfigMap| {
+        TopicConfig::resolve(broker, overrides).is_ok_and(|config| config.cleanup_policy.compacts)
     };
     let is_altered = |action: &FaultAction| matches!(action, FaultAction::Operate { operation: Operation::Alter { config, .. }, .. } if compacts(config));
     plan.has_group_members()
@@ -184,10 +184,11 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
         group.feature = group.feature.or(config.protocol.feature());
         group.has_classic_members |= config.protocol == GroupProtocol::Classic;
         let assignor = config.remote_assignor.as_ref().or(broker.group_consumer_assignors.first());
-        group.is_uniform = (group.is_uniform || group.members.len() == 1 || group.has_classic_members)
-            && config.protocol == GroupProtocol::Consumer
-            && member.pattern.is_none()
-            && assignor.is_some_and(|name| name == "uniform");
+        let uses_uniform_assignor =
+            config.protocol == GroupProtocol::Consumer && assignor.is_some_and(|name| name == "uniform");
+        let earlier_members_allow_it =
+            group.is_uniform || group.members.len() == 1 || group.has_classic_members;
+        group.is_uniform = earlier_members_allow_it && uses_uniform_assignor && member.pattern.is_none();
         group.auto_commits = config.enable_auto_commit;
         if !config.auto_offset_store && member.processing.is_some() {
             group.processing.storing_members.push(member.host);
@@ -229,7 +230,7 @@ fn groups(plan: &Plan) -> BTreeMap<String, GroupSpec> {
             .topics
             .iter()
             .cloned()
-            .partition(|topic| originals.clone().any(|(_, own)| own.contains(topic)));
+            .partition(|topic| originals.clone().any(|(_, topics)| topics.contains(topic)));
     }
     for (id, group) in groups.iter_mut() {
         group.blocking_setting = group_misconfiguration(plan, id);

@@ -137,10 +137,11 @@ impl Test<'_> {
                 schedule.length_s,
             ));
         }
+        let group_names: Value = self.groups.iter().map(|group| group["name"].clone()).collect();
         json!({
             "rule_files": ["rules.yml"],
             "evaluation_interval": format!("{}s", schedule.evaluation_s),
-            "group_eval_order": Value::from_iter(self.groups.iter().map(|group| group["name"].clone())),
+            "group_eval_order": group_names,
             "tests": [{
                 "interval": format!("{}s", schedule.step_s()),
                 "input_series": input,
@@ -163,7 +164,8 @@ pub fn parse_report(report: &str) -> Result<Results, FailedRule> {
         let Some(samples) = line.strip_prefix("got: ") else { continue };
         let mut scanner = Scanner::new(samples);
         while scanner.peek() == Some('{') {
-            let labels: Labels = scanner.matchers().into_iter().map(|own| (own.label, own.value)).collect();
+            let labels: Labels =
+                scanner.matchers().into_iter().map(|matcher| (matcher.label, matcher.value)).collect();
             let value = scanner.take_while(|c| c != ',').trim().parse::<f64>();
             scanner.skip_past(',');
             if labels.contains_key(NAME) {

@@ -173,15 +173,15 @@ fn assignment(
         return Err(Failure::new(Exit::Usage, message));
     }
     let with_seeds = |origin: Arc<ScenarioSource>| {
-        let own = select::default_seed(&origin);
-        (origin, args.seeds.map_or(own..=own, SeedRange::seeds))
+        let default_seed = select::default_seed(&origin);
+        (origin, args.seeds.map_or(default_seed..=default_seed, SeedRange::seeds))
     };
     let scenarios: Vec<_> = origins.into_iter().map(with_seeds).collect();
     let mut options = format!("{} {}", args.determinism_check, args.inert_faults);
     if let Some(rules) = rules {
         options += &format!("{} {}", alerts::arguments(rules), rules.digest);
     }
-    Ok(ShardAssignment::new(&scenarios, (&build()?, &options), args.shard, times))
+    Ok(ShardAssignment::new(&scenarios, &build()?, &options, args.shard, times))
 }
 
 /// Returns the results that can be reused, and the runs that remain.

@@ -8,16 +8,16 @@ use reports::model::{
     RerunResult, RunEffect, SeedRerun, Verdict, WITHIN_LIMITS,
 };
 
-use crate::remedies::Candidate;
+use crate::remedies::Suggestion;
 
 /// The share of an effect that a remedy may leave. A smaller difference can come from the timing of a rerun.
 const MAX_REMAINING_PERCENT: u64 = 80;
 
-/// Returns what a candidate has achieved in its rerun.
-pub(super) fn compare(candidate: &Candidate, report: &Report, rerun: &Report) -> AdvisedChange {
+/// Returns what a suggestion has achieved in its rerun.
+pub(super) fn compare(suggestion: &Suggestion, report: &Report, rerun: &Report) -> AdvisedChange {
     let runs = Runs::of(report, rerun);
-    let mut result = candidate.untested();
-    for &index in &candidate.effects {
+    let mut result = suggestion.untested();
+    for &index in &suggestion.effects {
         result.reductions.extend(runs.reduction(index, &report.effects[index]));
     }
     // Sends that have expired during an outage are saved by what ends the outage.
@@ -155,9 +155,9 @@ pub(super) fn is_comparable(rerun: &Report, original: &Report) -> bool {
             && !fired.contains(id)
             && rerun.run.unfired_faults.iter().any(|fault| fault.id == *id)
     };
-    rerun.run.end_reason == EndReason::Settled
-        && rerun.cluster.panics.is_empty()
-        && rerun.violated().all(|check| check.name == WITHIN_LIMITS)
-        && (rerun.clients.produced > 0 || original.clients.produced == 0)
-        && !original.faults.iter().any(|fault| lacks(&fault.id))
+    let has_settled = rerun.run.end_reason == EndReason::Settled && rerun.cluster.panics.is_empty();
+    let violates_only_limits = rerun.violated().all(|check| check.name == WITHIN_LIMITS);
+    let has_lost_its_load = rerun.clients.produced == 0 && original.clients.produced > 0;
+    let lacks_fault = original.faults.iter().any(|fault| lacks(&fault.id));
+    has_settled && violates_only_limits && !has_lost_its_load && !lacks_fault
 }

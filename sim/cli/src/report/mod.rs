@@ -35,7 +35,7 @@ use reports::model::{Anomaly, Check, Clients, Config, Expected, Report, Seed, To
 use scenarios::catalogue::Section;
 use scenarios::model::{Bound, ExpectedAlert, ExpectedVerdict, Micros};
 
-pub use crate::remedies::Candidate;
+pub use crate::remedies::Suggestion;
 pub(crate) use findings::node;
 pub(crate) use origin::relative;
 pub use origin::{ScenarioSource, quoted};
@@ -64,11 +64,11 @@ pub fn without_alerts(mut plan: Plan) -> Plan {
 
 /// Builds the report of one run. Its changes are untested.
 pub fn report(outcome: &RunOutcome, origin: &ScenarioSource) -> Report {
-    report_with_candidates(outcome, origin).0
+    report_with_suggestions(outcome, origin).0
 }
 
 /// Like [`report`], and also returns the edits behind each of its changes.
-pub fn report_with_candidates(outcome: &RunOutcome, origin: &ScenarioSource) -> (Report, Vec<Candidate>) {
+pub fn report_with_suggestions(outcome: &RunOutcome, origin: &ScenarioSource) -> (Report, Vec<Suggestion>) {
     let mut report = measured_report(outcome, origin);
     let limit = |name| outcome.plan.checks.bounds.get(WITHIN_LIMITS)?.get(name);
     let limits = Limits {
@@ -78,9 +78,9 @@ pub fn report_with_candidates(outcome: &RunOutcome, origin: &ScenarioSource) -> 
     };
     report.effects = reports::effects::of(&report, limits);
     report.figures = reports::effects::figures(&report.effects);
-    let candidates = remedies::candidates(&report, outcome, &origin.parsed);
-    report.changes = candidates.iter().map(Candidate::untested).collect();
-    (report, candidates)
+    let suggestions = remedies::suggestions(&report, outcome, &origin.parsed);
+    report.changes = suggestions.iter().map(Suggestion::untested).collect();
+    (report, suggestions)
 }
 
 fn measured_report(outcome: &RunOutcome, origin: &ScenarioSource) -> Report {
@@ -112,7 +112,9 @@ fn measured_report(outcome: &RunOutcome, origin: &ScenarioSource) -> Report {
     report.cluster.delays = outcome.stats.delays(plan, outcome.at);
     report.cluster.elections = events::elections(outcome);
     report.clients = clients(outcome);
-    for (cluster, results) in outcome.clusters().map(|own| &own.check_results).enumerate() {
+    for (cluster, results) in
+        outcome.clusters().map(|cluster_outcome| &cluster_outcome.check_results).enumerate()
+    {
         let site = if cluster > 0 { plan.sites.as_ref().map(|sites| &sites.all[cluster]) } else { None };
         if let Some(ledger) = &results.ledger {
             report.ledger.get_or_insert_default().add(ledger, site.map(|site| site.name.as_str()));

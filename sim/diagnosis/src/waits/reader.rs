@@ -257,7 +257,7 @@ impl Reader {
             && wait.kind() == Some(WaitReason::Processing);
         if stall.length() < MIN_STALL
             || is_within_poll
-            || !self.stalls.note((stall.kind, is_resolved), stall.log, &wait, stall.to)
+            || !self.stalls.note(stall.kind, is_resolved, stall.log, &wait, stall.to)
         {
             return;
         }
@@ -278,7 +278,6 @@ impl Reader {
         unanswered: &Unanswered,
         model: &Model,
     ) -> Option<Reason> {
-        let period = (wait.since, stall.to);
         let mut times = Times::new();
         for (reason, time) in &wait.times {
             let mut reason = reason.clone();
@@ -295,11 +294,11 @@ impl Reader {
         let owner = self.running_owner(&self.partitions[&stall.log], model);
         let mut hosts = self.planned.hosts.iter().filter(|host| owner.is_none_or(|owner| owner == **host));
         if let Some(reason) =
-            hosts.find_map(|host| unanswered.reason(*host, period, rest / 2, ignored, model))
+            hosts.find_map(|host| unanswered.reason(*host, wait.since, stall.to, rest / 2, ignored, model))
         {
             times.insert(reason, rest);
         }
-        summarize(&times, period, model)
+        summarize(&times, wait.since, stall.to, model)
     }
 
     /// Attributes the time since the last sample to the reason that delays each partition, and measures
@@ -354,12 +353,12 @@ impl Reader {
     /// application, the owner must have finished a new record recently.
     fn has_resumed(&self, log: usize, wait: &Wait, model: &Model) -> bool {
         let partition = &self.partitions[&log];
-        let is_advancing = |host| self.processed_at.get(&host).is_some_and(|at| model.now() - *at < GRACE);
-        let owner = self.running_owner(partition, model).filter(|host| self.is_busy(*host, model));
-        owner.is_some()
-            && partition.delivered > wait.offset
-            && partition.failing.is_none()
-            && (owner.is_some_and(is_advancing) || !wait.reason().is_some_and(Reason::is_in_application))
+        let busy_owner = self.running_owner(partition, model).filter(|host| self.is_busy(*host, model));
+        let Some(owner) = busy_owner else { return false };
+        let has_delayed_records = partition.delivered > wait.offset && partition.failing.is_none();
+        let was_in_application = wait.reason().is_some_and(Reason::is_in_application);
+        let is_advancing = || self.processed_at.get(&owner).is_some_and(|at| model.now() - *at < GRACE);
+        has_delayed_records && (!was_in_application || is_advancing())
     }
 
     /// Returns whether a fault or a rebalance that delayed a commit has ended so recently that the next commit is not

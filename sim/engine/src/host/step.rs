@@ -103,6 +103,9 @@ fn apply_outputs(sim: &mut Sim, host: u32) -> Option<StopKind> {
         {
             observer.effect(at, HostId(host), &effect);
         }
+        if stop.is_some() && !matches!(effect, Effect::Observe(_)) {
+            continue;
+        }
         let (net, mut ctx) = sim.core.net();
         match effect {
             Effect::Observe(observation) => {
@@ -110,7 +113,7 @@ fn apply_outputs(sim: &mut Sim, host: u32) -> Option<StopKind> {
                     observer.event(at, Some(HostId(host)), EventData::Node(observation));
                 }
             }
-            _ if stop.is_some() => {}
+
             Effect::Send { connection, frame } => net.send(&mut ctx, host, connection, frame),
             Effect::Connect { connection, to } => {
                 let refused = net.connect(&mut ctx, host, connection, &to);
@@ -120,8 +123,8 @@ fn apply_outputs(sim: &mut Sim, host: u32) -> Option<StopKind> {
             Effect::Halt { reason } => stop = Some(StopKind::Halt { reason }),
         }
     }
-    let own = out.history.drain(..).map(|event| (HostId(host), event));
-    for (thread, mut event) in own.chain(out.thread_history.drain(..)) {
+    let of_process = out.history.drain(..).map(|event| (HostId(host), event));
+    for (thread, mut event) in of_process.chain(out.thread_history.drain(..)) {
         // Convert times from the client's clock to world time.
         if let HistoryEvent::Throttled { until: time } | HistoryEvent::OffsetsFetched { sent_at: time, .. } =
             &mut event

@@ -98,13 +98,15 @@ impl ProduceLoad {
 
     /// Returns whether records that are sent together differ only in their ids.
     fn has_uniform_records(&self) -> bool {
+        let has_fixed_size = self.value_bytes.0 >= self.value_bytes.1;
+        let has_content = self.values.is_some() || !self.templates.is_empty() || self.has_text_ids;
+        let has_timestamp_jitter =
+            self.timestamps.as_ref().is_some_and(|timestamps| timestamps.jitter.0 != 0);
         self.keys == Keys::None
-            && self.value_bytes.0 >= self.value_bytes.1
-            && self.values.is_none()
-            && self.templates.is_empty()
-            && !self.has_text_ids
+            && has_fixed_size
+            && !has_content
             && self.tombstones.is_none()
-            && self.timestamps.as_ref().is_none_or(|timestamps| timestamps.jitter.0 == 0)
+            && !has_timestamp_jitter
     }
 
     /// Returns a record with its id as text, if the load has such records. `json` is its value, if it has `values`.
@@ -270,7 +272,7 @@ impl ProduceMachine {
     }
 
     fn may_send(&self) -> bool {
-        self.transactions.as_ref().is_none_or(|own| own.accepts_records(&self.producer))
+        self.transactions.as_ref().is_none_or(|transactions| transactions.accepts_records(&self.producer))
     }
 
     fn is_at_end(&self) -> bool {
@@ -327,12 +329,8 @@ impl ProduceMachine {
     fn due_copies(&self, now: Instant) -> u64 {
         let load = &self.load;
         let is_tracked = load.resends || self.transactions.is_some();
-        if !load.sends_bursts()
-            || !load.has_uniform_records()
-            || is_tracked
-            || self.is_at_end()
-            || self.created_at() > now
-        {
+        let can_copy = load.sends_bursts() && load.has_uniform_records() && !is_tracked;
+        if !can_copy || self.is_at_end() || self.created_at() > now {
             return 0;
         }
         let burst_at = now.0 - now.0 % BURST_INTERVAL.as_micros() as u64;
@@ -491,7 +489,7 @@ impl Machine for ProduceMachine {
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        let own = if !self.may_send() {
+        let send_at = if !self.may_send() {
             None
         } else {
             match &self.pending {
@@ -502,8 +500,9 @@ impl Machine for ProduceMachine {
                 None => Some(self.due_at()),
             }
         };
-        let commit = self.transactions.as_ref().and_then(|own| own.next_deadline(&self.producer));
-        earliest(earliest(own, commit), self.producer.next_deadline())
+        let commit =
+            self.transactions.as_ref().and_then(|transactions| transactions.next_deadline(&self.producer));
+        earliest(earliest(send_at, commit), self.producer.next_deadline())
     }
 
     fn idle_timers(&mut self, idle: &mut IdleTimers) {
@@ -516,10 +515,10 @@ impl Machine for ProduceMachine {
 
     /// A producer with outdated metadata must find that out with one record, not with a batch.
     fn hold_records(&mut self, period: Range<Instant>, leaders: &Leaders) -> bool {
-        let mut own = leaders.iter().filter(|(partition, _)| partition.topic == self.load.topic);
+        let mut of_topic = leaders.iter().filter(|(partition, _)| partition.topic == self.load.topic);
         let is_ready = self.pending.is_none()
             && !self.is_at_end()
-            && own.all(|(partition, leader)| self.producer.leader(partition) == Some(*leader));
+            && of_topic.all(|(partition, leader)| self.producer.leader(partition) == Some(*leader));
         self.held = if is_ready { period } else { period.start..period.start };
         is_ready
     }
@@ -665,7 +664,7 @@ mod tests {
         let mut cluster = boot(&load(&[("enable.idempotence", "false")], 100));
         cluster.advance_ms(900);
         let unknown: Leaders =
-            [(broker::ids::TopicPartition::new(topic(), 0), broker::ids::NodeId(9))].into_iter().collect();
+            [(broker::ids::TopicPartition::new(topic(), 0), broker::ids::NodeId(9))].into();
         let period = Instant(1_900_000)..Instant(2_250_000);
         assert!(!cluster.client.0.hold_records(period.clone(), &unknown));
         assert!(cluster.client.0.hold_records(period, &Leaders::new()));

@@ -173,9 +173,11 @@ impl ClusterNodes {
             Observation::LoadStarted { load, .. } => _ = self.loads.insert((host, load.clone())),
             Observation::LoadEnded { load, .. } => _ = self.loads.remove(&(host, load.clone())),
             Observation::ZooKeeper(event) => self.ensemble.observe(host, event),
-            _ if let Some(broker) = self.noticed_broker(host, event) => {
-                let incarnation = Some(self.incarnation(host));
-                self.zookeeper.change(broker, |state| state.incarnation = incarnation);
+            Observation::ZkMode(ZkModeEvent::ControlRequest { .. }) => {
+                if let Some(broker) = self.noticed_broker(host, event) {
+                    let incarnation = Some(self.incarnation(host));
+                    self.zookeeper.change(broker, |state| state.incarnation = incarnation);
+                }
             }
             Observation::BrokerState { state: "running" } => self.hosts[host.0 as usize].has_started = true,
             Observation::BrokerState { state: SHUTTING_DOWN } => {
@@ -272,11 +274,11 @@ impl ClusterNodes {
 
     /// Sets the run state of a machine.
     pub fn set_state(&mut self, host: HostId, state: HostState) {
-        let own = &mut self.hosts[host.0 as usize];
-        own.state = state;
+        let host_state = &mut self.hosts[host.0 as usize];
+        host_state.state = state;
         if state == HostState::Down {
-            own.has_started = false;
-            own.is_shutting_down = false;
+            host_state.has_started = false;
+            host_state.is_shutting_down = false;
             self.ensemble.on_host_down(host);
             self.kraft.depose(host);
             self.zookeeper.depose(host);

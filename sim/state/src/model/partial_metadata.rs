@@ -125,12 +125,11 @@ impl Model {
         let is_failover = cache.is_failover && cache.requests <= FAILOVER_REQUESTS;
         let missing = self.logs().map(|(_, log)| log).filter(|log| {
             let is_withheld = log.is_unannounced() || self.zookeeper.partial_metadata.late.contains(&log.id);
-            (is_failover
+            let may_be_missing = is_failover
                 || cache.is_for_predecessor
                 || is_withheld
-                || cache.partial.contains(&log.id.partition.topic))
-                && log.partition.is_some()
-                && !cache.logs.contains(&log.id)
+                || cache.partial.contains(&log.id.partition.topic);
+            may_be_missing && log.partition.is_some() && !cache.logs.contains(&log.id)
         });
         let count = |topic: &str| self.logs_of(topic).filter(|log| cache.logs.contains(&log.id)).count();
         missing.map(|log| &log.id.partition.topic).map(|topic| (topic.clone(), count(topic))).collect()
@@ -148,10 +147,10 @@ impl Model {
                 format!("{name} lacks partitions of {topic} in its metadata"),
             );
             let new = || PartialTopic { since: now.clone(), listed_since: None, counts: VecSet::new() };
-            let known = topics.entry(topic).or_insert_with(new);
+            let entry = topics.entry(topic).or_insert_with(new);
             if count > 0 {
-                known.listed_since.get_or_insert(now);
-                known.counts.insert(count);
+                entry.listed_since.get_or_insert(now);
+                entry.counts.insert(count);
             }
         }
     }

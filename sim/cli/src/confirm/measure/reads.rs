@@ -85,14 +85,16 @@ impl Reads {
         });
         match event {
             HistoryEvent::Polled { records, .. } => {
-                for record in records {
-                    progress.deliver(at, *record, consumer, writes, totals);
+                for &(offset, value) in records {
+                    progress.deliver(at, offset, value, consumer, writes, totals);
                 }
             }
             HistoryEvent::Processed { offsets: (_, end), .. } => {
-                progress.unfinished.retain(|(own, _)| !(offset..*end).contains(own))
+                progress.unfinished.retain(|(unfinished, _)| !(offset..*end).contains(unfinished))
             }
-            HistoryEvent::RecordProcessed { .. } => progress.unfinished.retain(|(own, _)| *own != offset),
+            HistoryEvent::RecordProcessed { .. } => {
+                progress.unfinished.retain(|(unfinished, _)| *unfinished != offset)
+            }
             _ => progress.position = offset,
         }
     }
@@ -129,7 +131,8 @@ impl Progress {
     fn deliver(
         &mut self,
         at: Instant,
-        (offset, value): (Offset, Value),
+        offset: Offset,
+        value: Value,
         consumer: &Consumer,
         writes: &Writes,
         totals: &mut Totals,

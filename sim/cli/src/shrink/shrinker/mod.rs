@@ -95,11 +95,11 @@ impl Shrinker {
                 break;
             }
         }
-        let own = self.best.plan().seed;
+        let current_seed = self.best.plan().seed;
         let draft = self.best.draft.clone();
         self.seeds = OTHER_SEEDS
             .map(Seed)
-            .filter(|seed| *seed != own && self.reproduces_on(&draft, *seed, watcher))
+            .filter(|seed| *seed != current_seed && self.reproduces_on(&draft, *seed, watcher))
             .collect();
         self.is_done = !self.is_stopped;
     }
@@ -165,14 +165,15 @@ impl Shrinker {
         }
         let seed = edits.iter().find_map(|edit| edit.seed).unwrap_or(self.best.plan().seed);
         let Some(case) = self.case(draft, seed, watcher) else { return false };
-        let is_better = case.size() <= self.original
-            && edits[0].goal.is_met(&self.best, &case)
-            && case.has_same_problem_as(&self.best)
-            && (!self.is_reliable || self.reproduces_on_next_seed(&case, watcher));
-        if is_better {
-            self.best = case;
+        let is_simpler = case.size() <= self.original && edits[0].goal.is_met(&self.best, &case);
+        if !is_simpler || !case.has_same_problem_as(&self.best) {
+            return false;
         }
-        is_better
+        if self.is_reliable && !self.reproduces_on_next_seed(&case, watcher) {
+            return false;
+        }
+        self.best = case;
+        true
     }
 
     fn reproduces_on_next_seed(&mut self, case: &Case, watcher: Watcher<'_>) -> bool {

@@ -29,8 +29,8 @@ impl Consumer {
         self.positions.insert(number, position);
         self.assigned.get_or_insert_default().push(number);
         self.changed.insert(number);
-        // Force a metadata pass: the position does not know its leader yet.
-        self.version = 0;
+        // The position does not know its leader yet.
+        self.applied_metadata = None;
     }
 
     /// Removes a partition from the assignment.
@@ -65,7 +65,7 @@ impl Consumer {
 
     /// Moves a partition's position, if it has one, to this offset and the leader epoch of the preceding
     /// record (`seek`).
-    pub fn seek(&mut self, number: i32, (offset, epoch): (Offset, LeaderEpoch), out: &mut Outputs) {
+    pub fn seek(&mut self, number: i32, offset: Offset, epoch: LeaderEpoch, out: &mut Outputs) {
         let Some(position) = self.positions.get_mut(&number).filter(|position| position.is_known()) else {
             return;
         };
@@ -78,7 +78,7 @@ impl Consumer {
         });
         self.changed.insert(number);
         // The leader may have changed since.
-        self.version = 0;
+        self.applied_metadata = None;
     }
 
     /// Pauses or resumes fetching and delivery of a partition (`pause`, `resume`).
@@ -92,7 +92,7 @@ impl Consumer {
     /// Returns, for every partition with a position, the next offset and the leader epoch of the preceding
     /// record.
     pub fn positions(&self) -> Vec<(TopicPartition, Offset, LeaderEpoch)> {
-        let known = self.positions.iter().filter(|(_, position)| position.is_known());
-        known.map(|(number, p)| (self.topic_partition(*number), p.offset, p.offset_epoch)).collect()
+        let positioned = self.positions.iter().filter(|(_, position)| position.is_known());
+        positioned.map(|(number, p)| (self.topic_partition(*number), p.offset, p.offset_epoch)).collect()
     }
 }

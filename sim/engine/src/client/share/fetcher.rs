@@ -97,6 +97,17 @@ fn is_partition(log: &LogId, topic: TopicId, partition: i32) -> bool {
     (log.topic_id, log.partition.partition) == (topic, partition)
 }
 
+/// Removes and returns the acknowledgements that were sent for a partition.
+fn take_partition(
+    sent: &mut ByPartition,
+    topic: TopicId,
+    partition: i32,
+) -> Option<(LogId, Acknowledgements)> {
+    let log = sent.keys().find(|log| is_partition(log, topic, partition))?.clone();
+    let offsets = sent.remove(&log)?;
+    Some((log, offsets))
+}
+
 impl Fetcher {
     pub fn new(
         member: &GroupMember,
@@ -139,7 +150,7 @@ impl Fetcher {
         self.polled_from.clear();
         while count < self.config.consumer.max_poll_records as usize
             && let Some((node, batch)) = self.buffer.pop_front_if(|(node, batch)| {
-                self.polled_from.get(&batch.log).is_none_or(|known| known == node)
+                self.polled_from.get(&batch.log).is_none_or(|polled_node| polled_node == node)
             })
         {
             count += batch.records.len();
@@ -283,10 +294,10 @@ impl Fetcher {
         session.is_in_flight = true;
         session.epoch = share_session_epoch.checked_add(1).unwrap_or(1);
         let request: Request = if fetches {
-            let known = std::mem::replace(&mut session.partitions, led.iter().cloned().collect());
-            let added: Vec<_> = led.iter().filter(|log| !known.contains(*log)).cloned().collect();
+            let previous = std::mem::replace(&mut session.partitions, led.iter().cloned().collect());
+            let added: Vec<_> = led.iter().filter(|log| !previous.contains(*log)).cloned().collect();
             // The broker adds the partitions of acknowledgements to the session.
-            let gone = known.iter().chain(acknowledgements.keys()).filter(|log| !led.contains(log));
+            let gone = previous.iter().chain(acknowledgements.keys()).filter(|log| !led.contains(log));
             let forgotten_topics = by_topic(gone.map(|log| (log.topic_id, log.partition.partition)));
             let topics = entries(&added, &acknowledgements);
             self.turn.1 |= acquires && !is_renewal;
@@ -361,14 +372,18 @@ impl Fetcher {
     ) -> bool {
         let mut is_clean = true;
         for (topic, fetched) in each_partition(&response.responses) {
-            self.on_result(node, topic, fetched.partition, fetched.acknowledge_error_code, sent, now, out);
-            let mut known =
+            if let Some((log, offsets)) = take_partition(sent, topic, fetched.partition) {
+                self.on_result(node, log, offsets, fetched.acknowledge_error_code, now, out);
+            }
+            let mut in_session =
                 self.sessions.get(&node).into_iter().flat_map(|session| session.partitions.iter());
-            let Some(log) = known.find(|log| is_partition(log, topic, fetched.partition)).cloned() else {
+            let Some(log) = in_session.find(|log| is_partition(log, topic, fetched.partition)).cloned()
+            else {
                 continue;
             };
             if ErrorCode::try_from_code(fetched.error_code).is_some() {
-                is_clean &= self.follow_leader(&log, fetched.current_leader, &response.node_endpoints);
+                let (leader, epoch) = fetched.current_leader;
+                is_clean &= self.follow_leader(&log, leader, epoch, &response.node_endpoints);
                 continue;
             }
             let (batches, gaps) = read(fetched);
@@ -407,7 +422,9 @@ impl Fetcher {
     ) -> bool {
         let mut is_clean = true;
         for (topic, result) in each_partition(&response.responses) {
-            is_clean &= self.on_result(node, topic, result.partition, result.error_code, sent, now, out);
+            if let Some((log, offsets)) = take_partition(sent, topic, result.partition) {
+                is_clean &= self.on_result(node, log, offsets, result.error_code, now, out);
+            }
         }
         is_clean
     }
@@ -417,17 +434,12 @@ impl Fetcher {
     fn on_result(
         &mut self,
         node: NodeId,
-        topic: TopicId,
-        partition: i32,
+        log: LogId,
+        offsets: Acknowledgements,
         code: i16,
-        sent: &mut ByPartition,
         now: Instant,
         out: &mut Outputs,
     ) -> bool {
-        let log = sent.keys().find(|log| is_partition(log, topic, partition)).cloned();
-        let Some((log, offsets)) = log.and_then(|log| Some((log.clone(), sent.remove(&log)?))) else {
-            return true;
-        };
         let Some(error) = ErrorCode::try_from_code(code) else {
             let completed = offsets.iter().filter(|(_, kind)| [ACCEPT, REJECT].contains(kind));
             let offsets = completed.map(|(offset, _)| *offset).collect();
@@ -444,7 +456,7 @@ impl Fetcher {
         if error != ErrorCode::InvalidRecordState {
             self.cluster.request_update();
         }
-        fail([(log, offsets)].into_iter().collect(), error, out);
+        fail(VecMap::from([(log, offsets)]), error, out);
         true
     }
 
@@ -453,7 +465,8 @@ impl Fetcher {
     fn follow_leader(
         &mut self,
         log: &LogId,
-        (leader, epoch): (i32, LeaderEpoch),
+        leader: i32,
+        epoch: LeaderEpoch,
         nodes: &[NodeEndpoint],
     ) -> bool {
         let endpoint =

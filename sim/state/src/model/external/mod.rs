@@ -197,7 +197,7 @@ impl Model {
             (
                 EventData::Node(Observation::Appended { role: AppendRole::Leader(_), batch, .. }),
                 Some(log),
-            ) => self.external.writes.on_append(event, (log, &self.logs[log]), batch),
+            ) => self.external.writes.on_append(event, log, &self.logs[log], batch),
             _ => {}
         }
         if self.config.has_external_clients {
@@ -263,7 +263,7 @@ impl Model {
         for (id, active) in self.fault_periods() {
             if active.start <= period.end
                 && period.start <= active.end
-                && !ids.iter().any(|known| known == id)
+                && !ids.iter().any(|listed| listed == id)
             {
                 ids.push(id.to_owned());
             }
