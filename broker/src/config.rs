@@ -592,9 +592,9 @@ impl BrokerConfig {
     /// and ignores the configs that were added later.
     pub fn in_release(&self, release: Release) -> Self {
         let given = self.given.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        let known = given.filter(|(name, _)| !release.predates_config("broker", name));
+        let supported = given.filter(|(name, _)| !release.predates_config("broker", name));
         let mut settings = BrokerConfig { release, ..BrokerConfig::default() };
-        for (name, value) in release.broker_defaults().into_iter().chain(known) {
+        for (name, value) in release.broker_defaults().into_iter().chain(supported) {
             // An old default may be invalid now, such as the class name of an assignor. The newest then applies.
             let _ = settings.set(name, value);
         }

@@ -36,8 +36,8 @@ pub fn tables() -> Vec<KeyTable> {
 
 /// Adds a table and those that it contains. `found` has the name of each table, because some are at several paths.
 fn collect(spec: &'static TableSpec, path: &str, found: &mut Vec<(&'static str, KeyTable)>) {
-    if let Some((_, known)) = found.iter_mut().find(|(name, _)| *name == spec.name) {
-        return known.paths.push(path.to_owned());
+    if let Some((_, existing)) = found.iter_mut().find(|(name, _)| *name == spec.name) {
+        return existing.paths.push(path.to_owned());
     }
     let mut keys = Vec::new();
     for key in spec.keys {

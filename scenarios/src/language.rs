@@ -173,19 +173,19 @@ impl Language {
 
     /// Returns the key of the API with this name.
     pub(crate) fn api_key(&self, name: &str) -> Option<i16> {
-        self.apis.iter().find(|(known, _)| known == name).map(|(_, key)| *key)
+        self.apis.iter().find(|(api, _)| api == name).map(|(_, key)| *key)
     }
 
     /// Returns the valid initial levels of this feature.
     pub(crate) fn feature_levels(&self, name: &str) -> Option<&RangeInclusive<i16>> {
-        self.features.iter().find(|(known, _)| *known == name).map(|(_, levels)| levels)
+        self.features.iter().find(|(feature, _)| *feature == name).map(|(_, levels)| levels)
     }
 
     /// Returns what applies instead of a broker config, if this kind of cluster lacks it.
     pub(crate) fn lacks_config(&self, coordination: Coordination, name: &str) -> Option<&'static str> {
         self.missing_configs
             .iter()
-            .find(|(kind, own, _)| *kind == coordination && *own == name)
+            .find(|(kind, config, _)| *kind == coordination && *config == name)
             .map(|row| row.2)
     }
 

@@ -206,7 +206,7 @@ fn variant_errors(
     language: &Language,
     source: &str,
     original: &Node,
-    known: &[Diagnostic],
+    reported: &[Diagnostic],
 ) -> Vec<Diagnostic> {
     let variants =
         original.as_table().and_then(|table| table.get("variant")?.node.as_array()).unwrap_or_default();
@@ -218,7 +218,7 @@ fn variant_errors(
         let is_new = |finding: &Diagnostic, seen: &[Diagnostic]| !seen.contains(finding);
         for finding in found {
             // Warnings about a variant are reported when it is run.
-            if finding.severity == Severity::Error && is_new(&finding, known) && is_new(&finding, &findings) {
+            if finding.severity == Severity::Error && is_new(&finding, reported) && is_new(&finding, &findings) {
                 findings.push(finding);
             }
         }

@@ -403,7 +403,7 @@ mod tests {
             for key in found[at].0.keys {
                 if let Kind::Table(spec) | Kind::Tables(spec) | Kind::TargetOr(spec) | Kind::WordOr(_, spec) =
                     key.kind
-                    && !found.iter().any(|(known, _)| std::ptr::eq(*known, spec))
+                    && !found.iter().any(|(listed, _)| std::ptr::eq(*listed, spec))
                 {
                     let mut writer = Writer { language: &SMALL, definitions: Map::new() };
                     let reference = writer.table_reference(spec);

@@ -141,9 +141,9 @@ mod tests {
     #[test]
     fn an_earlier_list_takes_precedence() {
         let file = |name: &str, path: &str| ScenarioFile { name: name.to_owned(), path: path.into() };
-        let own = [file("production/quickstart", "own")];
+        let local = [file("production/quickstart", "own")];
         let shipped = [file("failover/crash", "shipped"), file("quickstart", "shipped")];
-        assert_eq!(find(&[&own, &shipped], "quickstart").unwrap(), Path::new("own"));
-        assert_eq!(find(&[&own, &shipped], "crash").unwrap(), Path::new("shipped"));
+        assert_eq!(find(&[&local, &shipped], "quickstart").unwrap(), Path::new("own"));
+        assert_eq!(find(&[&local, &shipped], "crash").unwrap(), Path::new("shipped"));
     }
 }

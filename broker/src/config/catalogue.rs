@@ -143,8 +143,8 @@ impl ConfigDef {
     fn accepts(&self, value: &str) -> bool {
         // For a value like `by_duration:PnDTnHnMn.nS`, only the part before the colon is compared.
         let is_word = |word: &str| {
-            let is_match = |known: &str| known.split(':').next() == word.split(':').next();
-            self.valid().is_none_or(|known| split_list(known).any(is_match))
+            let is_match = |valid: &str| valid.split(':').next() == word.split(':').next();
+            self.valid().is_none_or(|valid| split_list(valid).any(is_match))
         };
         match self.kind() {
             ConfigKind::Bool => matches!(value, "true" | "false"),
@@ -199,8 +199,8 @@ pub fn check_configs(scope: &str, values: &BTreeMap<String, String>) -> Result<(
     for (name, value) in values {
         let is_modelled = || scope == "topic" && TopicConfig::ROWS.iter().any(|row| row.name == name);
         match ConfigDef::find(scope, name) {
-            Some(known) if !known.accepts(&known.canonical(value)) => {
-                let valid = format!("{} {}", known.type_name, known.valid);
+            Some(definition) if !definition.accepts(&definition.canonical(value)) => {
+                let valid = format!("{} {}", definition.type_name, definition.valid);
                 let name = name.clone();
                 let value = value.clone();
                 let expected = valid.trim().to_owned();

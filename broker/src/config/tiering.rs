@@ -25,7 +25,7 @@ pub struct Tiering {
 impl TopicConfig {
     /// Returns the effective settings of tiered storage, or `None` if the topic does not use it.
     pub fn tiering(&self) -> Option<Tiering> {
-        let resolve = |own, unset, inherited| if own == unset { inherited } else { own };
+        let resolve = |local, unset, inherited| if local == unset { inherited } else { local };
         let local_retention_ms = resolve(self.local_retention_ms, AS_RETENTION, self.retention_ms);
         let local_retention_bytes = resolve(self.local_retention_bytes, AS_RETENTION, self.retention_bytes);
         if !self.is_tiered || self.cleanup_policy.compacts {

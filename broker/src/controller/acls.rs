@@ -34,9 +34,9 @@ pub(super) fn create_acls(
         let reason = invalid_reason(&acl);
         let result = AclCreationResult::default().with_error_message(reason.map(StrBytes::from_static_str));
         results.push(result.with_error_code(reason.map_or(0, |_| ErrorCode::InvalidRequest.code())));
-        let exists = image.acls.values().chain(&created).any(|known| {
-            acl.id = known.id;
-            *known == acl
+        let exists = image.acls.values().chain(&created).any(|existing| {
+            acl.id = existing.id;
+            *existing == acl
         });
         if reason.is_none() && !exists {
             created.push(Acl { id: Uuid::from_u128(rng.r#gen()), ..acl });

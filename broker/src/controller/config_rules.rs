@@ -61,13 +61,13 @@ fn check_values(
     resource: ResourceType,
     values: &BTreeMap<String, String>,
 ) -> Result<(), ApiError> {
-    let known = |name: &str| ConfigDef::find(resource.name(), name);
+    let definition = |name: &str| ConfigDef::find(resource.name(), name);
     let is_request = resource == ResourceType::Broker
-        || resource == ResourceType::ClientMetrics && values.keys().any(|name| known(name).is_none());
+        || resource == ResourceType::ClientMetrics && values.keys().any(|name| definition(name).is_none());
     let code = if is_request { ErrorCode::InvalidRequest } else { ErrorCode::InvalidConfig };
     check_configs(resource.name(), values).map_err(|reason| ApiError::new(code, reason.to_string()))?;
     values.iter().try_for_each(|(name, value)| match (resource, name.as_str()) {
-        (ResourceType::Broker, _) if known(name).is_some_and(ConfigDef::is_read_only) => {
+        (ResourceType::Broker, _) if definition(name).is_some_and(ConfigDef::is_read_only) => {
             Err(ApiError::new(code, format!("Cannot update these configs dynamically: [{name}]")))
         }
         // Differs from Kafka: security configs cannot be altered while a broker runs. Kafka can change a

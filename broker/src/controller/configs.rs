@@ -135,7 +135,7 @@ fn check_resource(image: &MetadataImage, requested: &AlterConfigsResource) -> Re
     let is_broker = || name.is_empty() || name.parse().is_ok_and(|id| image.broker(NodeId(id)).is_some());
     let reason = match ResourceType::from_code(requested.resource_type) {
         Some(ResourceType::Broker) if !is_broker() => format!("No node with id {name} found."),
-        Some(known) => return Ok(known),
+        Some(resource_type) => return Ok(resource_type),
         None => format!("Unexpected resource type {}.", requested.resource_type),
     };
     Err(ApiError::new(ErrorCode::InvalidRequest, reason))

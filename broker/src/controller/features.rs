@@ -75,7 +75,7 @@ pub(super) fn update_features(
     for update in updates {
         let change = Update { context, request, name: &update.feature, level: update.max_version_level };
         match change.apply(UpgradeType::of(update, version), log) {
-            Ok(own) => records.extend(own),
+            Ok(feature_records) => records.extend(feature_records),
             Err(reason) => {
                 let message =
                     format!("Invalid update version {} for feature {}. {reason}", change.level, change.name);
@@ -181,9 +181,9 @@ impl Update<'_> {
         if !Release::LATEST.features().any(|name| name == self.name) {
             return Err("Unsupported feature.".into());
         }
-        let own = self.context.settings.release.supported_levels(self.name);
-        if !own.contains(self.level) {
-            return Err(format!("The controller only supports versions {}-{}.", own.min, own.max));
+        let supported = self.context.settings.release.supported_levels(self.name);
+        if !supported.contains(self.level) {
+            return Err(format!("The controller only supports versions {}-{}.", supported.min, supported.max));
         }
         for broker in self.context.image.brokers.values() {
             let levels =

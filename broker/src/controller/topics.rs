@@ -224,10 +224,10 @@ impl NewTopic {
 
     /// Fills in the topic's CreateTopics result, including all its effective configs (KIP-525).
     fn describe(&self, result: CreatableTopicResult, layers: &ConfigLayers<'_>) -> CreatableTopicResult {
-        let config = |known: &ConfigDef| {
-            let effective = layers.resolve(ResourceType::Topic, known, &self.configs);
+        let config = |definition: &ConfigDef| {
+            let effective = layers.resolve(ResourceType::Topic, definition, &self.configs);
             CreatableTopicConfigs::default()
-                .with_name(StrBytes::from_static_str(known.name))
+                .with_name(StrBytes::from_static_str(definition.name))
                 .with_config_source(effective.source() as i8)
                 .with_value(effective.value.map(StrBytes::from_string))
         };

@@ -224,12 +224,12 @@ fn describe_consumer(
 fn described_assignment(assignment: &Assignment, image: &MetadataImage) -> DescribedAssignment {
     let partitions: Vec<_> = assignment.iter().copied().collect();
     let topics = partitions.chunk_by(|a, b| a.0 == b.0).filter_map(|topic| {
-        let known = image.topic(&topic[0].0)?;
+        let registered = image.topic(&topic[0].0)?;
         let numbers = topic.iter().map(|(_, partition)| *partition);
         Some(
             TopicPartitions::default()
-                .with_topic_id(known.id)
-                .with_topic_name(TopicName(text(&known.name)))
+                .with_topic_id(registered.id)
+                .with_topic_name(TopicName(text(&registered.name)))
                 .with_partitions(numbers.collect()),
         )
     });

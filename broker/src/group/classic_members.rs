@@ -91,7 +91,7 @@ pub(super) fn join_consumer_group(
 ) {
     let member = match &*request.member_id {
         "" => members.generate_classic_id(request.group_instance_id.as_deref().unwrap_or(client)),
-        own => Arc::from(own),
+        given => Arc::from(given),
     };
     let joined = process_classic_join(
         groups,
@@ -189,7 +189,7 @@ fn process_classic_sync(
     let member: Arc<str> = request.member_id.as_str().into();
     let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     let instance = request.group_instance_id.as_deref();
-    let (known, classic) = group.classic_member(&member, instance, request.generation_id)?;
+    let (state, classic) = group.classic_member(&member, instance, request.generation_id)?;
     let (protocol, metadata) = classic.protocols.first().ok_or(ErrorCode::InconsistentGroupProtocol)?;
     let is_same = |reported: &Option<StrBytes>, expected: &str| {
         reported.as_deref().is_none_or(|reported| reported == expected)
@@ -197,11 +197,11 @@ fn process_classic_sync(
     if !is_same(&request.protocol_type, CONSUMER) || !is_same(&request.protocol_name, protocol) {
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
-    if group.is_behind(known) {
+    if group.is_behind(state) {
         members.schedule_join_timeout(groups, coordinator_partition, &id, &member, context);
         return Err(ErrorCode::RebalanceInProgress);
     }
-    let assignment = encode_assignment(known.current.assigned.iter(), metadata, context.image);
+    let assignment = encode_assignment(state.current.assigned.iter(), metadata, context.image);
     members.cancel_sync_timeout(&id, &member);
     members.schedule_consumer_timeouts(groups, coordinator_partition, &id, &member, false, context);
     Ok(SyncGroupResponse::default()
@@ -244,8 +244,8 @@ fn process_classic_heartbeat(
     let member: Arc<str> = request.member_id.as_str().into();
     let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     let instance = request.group_instance_id.as_deref();
-    let (known, _) = group.classic_member(&member, instance, request.generation_id)?;
-    let must_rejoin = group.must_rejoin(&member, known);
+    let (state, _) = group.classic_member(&member, instance, request.generation_id)?;
+    let must_rejoin = group.must_rejoin(&member, state);
     members.schedule_consumer_timeouts(groups, coordinator_partition, &id, &member, false, context);
     if must_rejoin {
         members.schedule_join_timeout(groups, coordinator_partition, &id, &member, context);

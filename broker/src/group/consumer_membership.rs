@@ -61,11 +61,11 @@ pub(super) fn consumer_group_heartbeat(
         if !is_enabled {
             return Err(ErrorCode::UnsupportedVersion);
         }
-        let known = &groups.config.group_consumer_assignors;
+        let assignors = &groups.config.group_consumer_assignors;
         if request
             .server_assignor
             .as_ref()
-            .is_some_and(|wanted| known.iter().all(|name| name != wanted.as_str()))
+            .is_some_and(|wanted| assignors.iter().all(|name| name != wanted.as_str()))
         {
             return Err(ErrorCode::UnsupportedAssignor);
         }
@@ -113,17 +113,17 @@ fn process_consumer_heartbeat(
 ) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
     let member = match &*request.member_id {
         "" => members.generate_id(),
-        own => Arc::from(own),
+        given => Arc::from(given),
     };
     let heartbeat = MemberHeartbeat::new(member.clone(), client, request);
     prepare_consumer_group(groups, members, coordinator_partition, id, &heartbeat, context)?;
     let may_rejoin = !groups.defects.has(Defect::RejectEpochZero);
-    let known = groups.config.group_consumer_assignors.clone();
+    let assignors = groups.config.group_consumer_assignors.clone();
     let mut chosen = None;
     let mut epoch = JOIN_EPOCH;
     groups.update_consumer(coordinator_partition, id, context, |group| {
-        epoch = group.members.get(&member).map_or(JOIN_EPOCH, |known| known.current.epoch);
-        chosen = request.server_assignor.as_ref().map(|_| group.assignor(&known).to_owned());
+        epoch = group.members.get(&member).map_or(JOIN_EPOCH, |state| state.current.epoch);
+        chosen = request.server_assignor.as_ref().map(|_| group.assignor(&assignors).to_owned());
         group.admit(&heartbeat, may_rejoin)
     })?;
     groups.emit_on_commit(
@@ -133,7 +133,7 @@ fn process_consumer_heartbeat(
     );
     if let Some(before) = chosen {
         groups.update_consumer(coordinator_partition, id, context, |group| {
-            Ok(group.check_preferred_assignor(&before, &known))
+            Ok(group.check_preferred_assignor(&before, &assignors))
         })?;
     }
     let assignment_changed = update_and_reconcile(
@@ -186,7 +186,7 @@ pub(super) fn update_and_reconcile(
     let image = context.image;
     let now = context.now;
     let topics_version = members.topics_version;
-    let known = groups.config.group_consumer_assignors.clone();
+    let assignors = groups.config.group_consumer_assignors.clone();
     let access = context.access.clone();
     groups.update_consumer(coordinator_partition, id, context, |group| {
         Ok(group.resolve_regexes(image, topics_version, access.as_ref(), now))
@@ -198,13 +198,13 @@ pub(super) fn update_and_reconcile(
     let timing = groups.timing;
     groups.update_consumer(coordinator_partition, id, context, |group| {
         // Do not delay the assignment for a classic member: it would be told to rejoin repeatedly.
-        let waits = group.members.get(member).is_some_and(|known| !known.is_classic());
-        Ok(group.assign(image, &known, if waits { interval } else { Duration::ZERO }, timing, now))
+        let waits = group.members.get(member).is_some_and(|state| !state.is_classic());
+        Ok(group.assign(image, &assignors, if waits { interval } else { Duration::ZERO }, timing, now))
     })?;
     let mut assignment_changed = false;
     let state_changed = groups.update_consumer(coordinator_partition, id, context, |group| {
         let next = group.reconcile(member, owned, &group.unsubscribed(member, image));
-        let now = group.members.get(member).map(|known| &known.current.assigned);
+        let now = group.members.get(member).map(|state| &state.current.assigned);
         assignment_changed = next.as_ref().is_some_and(|next| Some(&next.assigned) != now);
         let record = next.map(|next| ConsumerRecord::Current { member: member.clone(), value: Some(next) });
         Ok(record.into_iter().collect())
@@ -254,9 +254,9 @@ fn process_consumer_leave(
 ) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
     let member: Arc<str> = Arc::from(request.member_id.as_str());
     let group = groups.consumer_group(coordinator_partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
-    let known = group.validate_member(&member, request.instance_id.as_deref())?;
+    let state = group.validate_member(&member, request.instance_id.as_deref())?;
     if request.member_epoch == LEAVE_STATIC_EPOCH {
-        let records = group.leave_temporarily(&member, known);
+        let records = group.leave_temporarily(&member, state);
         groups.update_consumer(coordinator_partition, id, context, |_| Ok(records))?;
         members.cancel_rebalance_timeout(id, &member);
     } else {

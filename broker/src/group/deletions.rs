@@ -34,10 +34,10 @@ impl Deletions {
 
     /// Records the result for one group of a pending request, and sends the response if it was the last one.
     pub fn complete(&mut self, deletion: u64, index: usize, result: Result<(), ErrorCode>, out: &mut Outbox) {
-        let Some(known) = self.waiting.get_mut(&deletion) else { return };
-        known.results[index].error_code = result.map_or_else(|error| error.code(), |()| NO_ERROR);
-        known.remaining -= 1;
-        if known.remaining == 0
+        let Some(pending) = self.waiting.get_mut(&deletion) else { return };
+        pending.results[index].error_code = result.map_or_else(|error| error.code(), |()| NO_ERROR);
+        pending.remaining -= 1;
+        if pending.remaining == 0
             && let Some(Deletion { to, results, .. }) = self.waiting.remove(&deletion)
         {
             out.reply(to, DeleteGroupsResponse::default().with_results(results));

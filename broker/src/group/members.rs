@@ -75,7 +75,7 @@ impl MemberTimer {
                 state.is_some() || share_group.is_some_and(|group| group.members.contains_key(&self.member))
             }
             TimeoutKind::Rebalance => state == Some(MemberState::Unrevoked),
-            TimeoutKind::Join | TimeoutKind::Sync => consumer.is_some_and(|known| known.is_classic()),
+            TimeoutKind::Join | TimeoutKind::Sync => consumer.is_some_and(|state| state.is_classic()),
         }
     }
 }
@@ -122,13 +122,13 @@ impl Members {
         state_changed: bool,
         context: &CoordinatorContext<'_>,
     ) {
-        let known =
+        let state =
             groups.consumer_group(coordinator_partition, id).and_then(|group| group.members.get(member));
-        let classic = known.and_then(|known| known.subscription.classic.as_ref());
+        let classic = state.and_then(|state| state.subscription.classic.as_ref());
         let session = classic.map(|classic| millis(classic.session_timeout_ms));
         let must_revoke =
-            known.filter(|known| !known.is_classic() && known.current.state == MemberState::Unrevoked);
-        let rebalance = must_revoke.map(|known| millis(known.subscription.rebalance_timeout_ms));
+            state.filter(|state| !state.is_classic() && state.current.state == MemberState::Unrevoked);
+        let rebalance = must_revoke.map(|state| millis(state.subscription.rebalance_timeout_ms));
         let session = session
             .or_else(|| group_duration_config(id, "consumer.session.timeout.ms", context.image))
             .unwrap_or(groups.config.group_consumer_session_timeout);
@@ -149,8 +149,8 @@ impl Members {
         let session = group_duration_config(id, "streams.session.timeout.ms", context.image);
         let must_revoke = groups
             .streams_member(coordinator_partition, id, member)
-            .filter(|known| known.current.state == MemberState::Unrevoked);
-        let rebalance = must_revoke.map(|known| millis(known.metadata.rebalance_timeout_ms));
+            .filter(|state| state.current.state == MemberState::Unrevoked);
+        let rebalance = must_revoke.map(|state| millis(state.metadata.rebalance_timeout_ms));
         let session = session.unwrap_or(groups.config.group_streams_session_timeout);
         self.schedule_timeouts(id, member, session, state_changed.then_some(rebalance), context.now);
     }
@@ -202,10 +202,10 @@ impl Members {
         context: &CoordinatorContext<'_>,
     ) {
         let timer = TimeoutKind::Join.of(id, member);
-        let known =
+        let state =
             groups.consumer_group(coordinator_partition, id).and_then(|group| group.members.get(member));
-        if let (Some(known), None) = (known, self.timers.deadline(&timer)) {
-            let timeout = millis(known.subscription.rebalance_timeout_ms);
+        if let (Some(state), None) = (state, self.timers.deadline(&timer)) {
+            let timeout = millis(state.subscription.rebalance_timeout_ms);
             self.timers.schedule(timer, context.now + timeout);
         }
     }
@@ -221,10 +221,10 @@ impl Members {
         context: &CoordinatorContext<'_>,
     ) {
         self.timers.cancel(&TimeoutKind::Join.of(id, member));
-        let known =
+        let state =
             groups.consumer_group(coordinator_partition, id).and_then(|group| group.members.get(member));
-        if let Some(known) = known {
-            let timeout = millis(known.subscription.rebalance_timeout_ms);
+        if let Some(state) = state {
+            let timeout = millis(state.subscription.rebalance_timeout_ms);
             self.timers.schedule(TimeoutKind::Sync.of(id, member), context.now + timeout);
         }
     }

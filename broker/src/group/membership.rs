@@ -216,6 +216,6 @@ fn find(groups: &Groups, group: &str, context: &CoordinatorContext<'_>) -> Resul
         return Err(ErrorCode::InvalidGroupId);
     }
     groups.coordinator_partition(group, context.image)?;
-    let known = groups.classic.get_key_value(group);
-    known.map(|(id, _)| id.clone()).ok_or(ErrorCode::UnknownMemberId)
+    let entry = groups.classic.get_key_value(group);
+    entry.map(|(id, _)| id.clone()).ok_or(ErrorCode::UnknownMemberId)
 }

@@ -57,8 +57,8 @@ fn delete_failed(_: Response, error: ErrorCode) -> Response {
 }
 
 fn exists(topic: &str, partition: i32, context: &CoordinatorContext<'_>) -> Result<(), ErrorCode> {
-    let known = context.image.topic_by_name(topic).and_then(|t| t.partitions.get(&partition));
-    known.map(|_| ()).ok_or(ErrorCode::UnknownTopicOrPartition)
+    let registration = context.image.topic_by_name(topic).and_then(|t| t.partitions.get(&partition));
+    registration.map(|_| ()).ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
 /// Handles OffsetCommit from a group member, or from a client that does not use group membership.

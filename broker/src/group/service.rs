@@ -242,9 +242,9 @@ impl GroupCoordinator {
 
     /// Returns when to call [`GroupCoordinator::handle_timer`] next.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let own = earliest(self.groups.next_deadline(), self.members.next_deadline());
-        let is_retention_next = own.is_none_or(|at| self.retention_due < at) && !self.groups.is_empty();
-        if is_retention_next { Some(self.retention_due) } else { own }
+        let deadline = earliest(self.groups.next_deadline(), self.members.next_deadline());
+        let is_retention_next = deadline.is_none_or(|at| self.retention_due < at) && !self.groups.is_empty();
+        if is_retention_next { Some(self.retention_due) } else { deadline }
     }
 
     /// Lists the sessions of members. A rebalance needs heartbeats, so it prevents skipping.
@@ -275,8 +275,8 @@ impl GroupCoordinator {
         context: &mut CoordinatorContext<'_>,
     ) {
         let Ok(partition) = self.groups.coordinator_partition(id, context.image) else { return };
-        let selected = |(member, own): (&Arc<str>, &Arc<str>)| {
-            if client_id.is_none_or(|wanted| wanted == &**own) { Some(member.clone()) } else { None }
+        let selected = |(member, client): (&Arc<str>, &Arc<str>)| {
+            if client_id.is_none_or(|wanted| wanted == &**client) { Some(member.clone()) } else { None }
         };
         let classic = self.groups.classic.get(id).into_iter().flat_map(|loaded| loaded.group.client_ids());
         for member in classic.filter_map(selected).collect::<Vec<_>>() {

@@ -136,12 +136,12 @@ fn process_streams_heartbeat(
     let endpoint_epoch = transient.endpoint_epoch;
     let shutdown_by = transient.shutdown_by.clone();
     let group = groups.streams_group(coordinator_partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
-    let stale = group.topology.as_ref().filter(|own| own.epoch > now.metadata.topology_epoch);
+    let stale = group.topology.as_ref().filter(|topology| topology.epoch > now.metadata.topology_epoch);
     let status = [
-        stale.map(|own| {
+        stale.map(|topology| {
             Status::new(
                 Status::STALE_TOPOLOGY,
-                format!("The member's topology epoch is behind the group's topology epoch {}.", own.epoch),
+                format!("The member's topology epoch is behind the group's topology epoch {}.", topology.epoch),
             )
         }),
         delay,
@@ -198,7 +198,7 @@ fn admit_member(
     let group =
         groups.streams_group(coordinator_partition, id).or(new_group).ok_or(ErrorCode::GroupIdNotFound)?;
     let static_member = request.instance_id.as_ref().and_then(|instance| group.static_member(instance));
-    let before = static_member.map(|(_, known)| known).or(group.members.get(&request.member_id)).cloned();
+    let before = static_member.map(|(_, existing)| existing).or(group.members.get(&request.member_id)).cloned();
     let is_full = group.members.len() >= groups.config.group_streams_max_size as usize;
     if request.member_epoch == JOIN_EPOCH && before.is_none() && is_full {
         return Err(ErrorCode::GroupMaxSizeReached);
@@ -221,9 +221,9 @@ fn admit_member(
 }
 
 fn standbys(groups: &Groups, id: &str, image: &MetadataImage) -> usize {
-    let own =
+    let configured =
         group_config(id, "streams.num.standby.replicas", image).and_then(|text| text.trim().parse().ok());
-    own.unwrap_or(groups.config.group_streams_standby_replicas as usize)
+    configured.unwrap_or(groups.config.group_streams_standby_replicas as usize)
 }
 
 /// Computes a new target assignment if the group epoch has advanced, or returns the status that explains why

@@ -112,8 +112,8 @@ impl PartitionLog {
                 record_count,
             });
         }
-        let known = self.latest_epoch().unwrap_or(NO_EPOCH);
-        crate::invariant!(epoch >= known, "{}: leader epoch {epoch} is below the log's {known}", self.id);
+        let latest = self.latest_epoch().unwrap_or(NO_EPOCH);
+        crate::invariant!(epoch >= latest, "{}: leader epoch {epoch} is below the log's {latest}", self.id);
         let base_offset = self.log_end_offset();
         let stamped = self.stamp_all(records, &mut headers, epoch, log_append_time)?;
         if headers[0].crc != received_crc && origin == AppendOrigin::Client {

@@ -49,8 +49,8 @@ pub fn find_logs(disk: &dyn Disk) -> Vec<(LogId, LogLocation)> {
     }
     let mut newest: VecMap<LogId, LogLocation> = VecMap::new();
     for (id, location) in &found {
-        let known = newest.entry(id.clone()).or_default();
-        *known = (*known).max(*location);
+        let latest = newest.entry(id.clone()).or_default();
+        *latest = (*latest).max(*location);
     }
     found.retain(|(id, location)| newest[id] == *location);
     found

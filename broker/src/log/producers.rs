@@ -197,11 +197,11 @@ impl ProducerStates {
     /// unless they have an open transaction. Returns whether any expired.
     pub fn expire(&mut self, now_unix_ms: i64, expiration: Duration, transactions: &Transactions) -> bool {
         let expiration_ms = i64::try_from(expiration.as_millis()).unwrap_or(i64::MAX);
-        let known = self.by_id.len();
+        let count_before = self.by_id.len();
         self.by_id.retain(|id, state| {
             now_unix_ms.saturating_sub(state.last_timestamp) < expiration_ms || transactions.is_open(*id)
         });
-        let has_expired = self.by_id.len() < known;
+        let has_expired = self.by_id.len() < count_before;
         self.has_expired_producers |= has_expired;
         has_expired
     }

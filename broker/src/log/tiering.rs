@@ -119,7 +119,7 @@ impl PartitionLog {
             move |segment| {
                 !segment.is_active
                     && segment.end <= bound
-                    && tiering.is_some_and(|own| own.copies && segment.is_due(own, now_ms))
+                    && tiering.is_some_and(|config| config.copies && segment.is_due(config, now_ms))
             },
         )
     }

@@ -27,7 +27,7 @@ impl QuotaName {
     fn matches(&self, name: &str) -> bool {
         match self {
             QuotaName::Any | QuotaName::Default => true,
-            QuotaName::Named(own) => own == name,
+            QuotaName::Named(entity_name) => entity_name == name,
         }
     }
 }

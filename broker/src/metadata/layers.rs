@@ -113,8 +113,8 @@ impl<'a> ConfigLayers<'a> {
 
     /// Returns the default of a config in the node's release. That of a topic config is its broker synonym's.
     fn default_of(&self, config: &ConfigDef) -> &'static str {
-        let own = self.1.iter().find(|(name, _)| config.synonyms().next() == Some(*name));
-        own.map_or(config.default, |(_, value)| value)
+        let entry = self.1.iter().find(|(name, _)| config.synonyms().next() == Some(*name));
+        entry.map_or(config.default, |(_, value)| value)
     }
 
     fn synonyms(&self, config: &ConfigDef) -> Vec<(ConfigSource, String, String)> {

@@ -190,8 +190,8 @@ impl PartitionRegistration {
 
     /// Returns the log directory id of one replica.
     pub fn directory(&self, replica: NodeId) -> Uuid {
-        let own = self.replicas.iter().zip(&self.directories).find(|(id, _)| **id == replica);
-        own.map_or(UNASSIGNED_DIR, |(_, directory)| *directory)
+        let assigned = self.replicas.iter().zip(&self.directories).find(|(id, _)| **id == replica);
+        assigned.map_or(UNASSIGNED_DIR, |(_, directory)| *directory)
     }
 
     /// Returns the preferred leader, which is the first assigned replica.

@@ -89,7 +89,7 @@ impl AutoTopicCreator {
                 } else {
                     topic.replication_factor
                 })
-                .with_configs(topic.topic_configs.iter().map(|(name, own)| value(name, own)).collect())
+                .with_configs(topic.topic_configs.iter().map(|(name, setting)| value(name, setting)).collect())
         });
         self.send_request(topics.collect(), controller, config, out);
     }
@@ -176,7 +176,7 @@ pub fn auto_created_topic(name: &TopicName, config: &BrokerConfig) -> CreatableT
             (config.share_topic_partitions, config.share_topic_replication_factor, configs)
         }
         REMOTE_METADATA_TOPIC => {
-            let configs = metadata_topic_configs(config).map(|(name, own)| value(name, own));
+            let configs = metadata_topic_configs(config).map(|(name, setting)| value(name, setting));
             (config.remote_topic_partitions, config.remote_topic_replication_factor, configs.into())
         }
         _ => {

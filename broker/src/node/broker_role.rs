@@ -219,11 +219,11 @@ impl BrokerRole {
     }
 
     pub fn next_deadline(&self) -> Option<Instant> {
-        let own = earliest(self.producer_ids.next_deadline(), self.loads.next_deadline());
-        let own = earliest(own, self.verifications.next_deadline());
+        let deadline = earliest(self.producer_ids.next_deadline(), self.loads.next_deadline());
+        let deadline = earliest(deadline, self.verifications.next_deadline());
         let coordinators = earliest(self.groups.next_deadline(), self.transactions.next_deadline());
         let shares = self.shares.as_ref().and_then(|shares| shares.next_deadline());
-        let own = earliest(own, earliest(shares, self.share_coordinator.next_deadline()));
-        earliest(own, earliest(self.replica_deadline(), coordinators))
+        let deadline = earliest(deadline, earliest(shares, self.share_coordinator.next_deadline()));
+        earliest(deadline, earliest(self.replica_deadline(), coordinators))
     }
 }

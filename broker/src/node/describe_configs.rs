@@ -84,27 +84,27 @@ fn describe(
     image: &MetadataImage,
 ) -> Vec<DescribeConfigsResourceResult> {
     let layers = ConfigLayers::new(image, Some(config.node_id), &config.broker);
-    let own = image.config(resource, name);
-    let known = ConfigDef::all(resource.name());
+    let overrides = image.config(resource, name);
+    let definitions = ConfigDef::all(resource.name());
     let cluster_defaults = ConfigLayers::cluster_defaults(image, &config.broker);
-    let (source, own, mut all) = match resource {
+    let (source, overrides, mut all) = match resource {
         // The cluster-wide resource lists only the defaults that were set explicitly.
         ResourceType::Broker if name.is_empty() => {
             (ConfigSource::DefaultBroker, &cluster_defaults, Vec::new())
         }
         ResourceType::Broker => (
             ConfigSource::Broker,
-            own,
-            known
+            overrides,
+            definitions
                 .map(|definition| entry(definition.name, Some(definition), layers.resolve_broker(definition)))
                 .collect(),
         ),
         _ => (
             ConfigSource::Topic,
-            own,
-            known
+            overrides,
+            definitions
                 .map(|definition| {
-                    entry(definition.name, Some(definition), layers.resolve(resource, definition, own))
+                    entry(definition.name, Some(definition), layers.resolve(resource, definition, overrides))
                 })
                 .collect(),
         ),
@@ -112,7 +112,7 @@ fn describe(
     if source == ConfigSource::Broker && !config.zookeeper.is_empty() {
         all.extend(zookeeper_entries(config));
     }
-    for (name, value) in own {
+    for (name, value) in overrides {
         if all.iter().all(|listed| listed.name.as_str() != name) {
             let set = EffectiveConfig {
                 value: Some(value.clone()),
@@ -147,8 +147,8 @@ fn zookeeper_entries(config: &NodeConfig) -> Vec<DescribeConfigsResourceResult> 
 
 /// Builds the response entry for one config. An unknown config is treated as sensitive, because it could be a
 /// plugin's password.
-fn entry(name: &str, known: Option<&ConfigDef>, effective: EffectiveConfig) -> DescribeConfigsResourceResult {
-    let is_sensitive = known.is_none_or(ConfigDef::is_sensitive);
+fn entry(name: &str, definition: Option<&ConfigDef>, effective: EffectiveConfig) -> DescribeConfigsResourceResult {
+    let is_sensitive = definition.is_none_or(ConfigDef::is_sensitive);
     let visible_value = |value: &str| (!is_sensitive).then(|| text(value));
     let synonyms = effective.synonyms.iter().map(|(source, name, value)| {
         DescribeConfigsSynonym::default()
@@ -161,10 +161,10 @@ fn entry(name: &str, known: Option<&ConfigDef>, effective: EffectiveConfig) -> D
         .with_value(effective.value.as_deref().and_then(visible_value))
         .with_synonyms(synonyms.collect())
         .with_is_sensitive(is_sensitive)
-        .with_read_only(known.is_none_or(ConfigDef::is_read_only))
+        .with_read_only(definition.is_none_or(ConfigDef::is_read_only))
         .with_config_source(effective.source() as i8)
-        .with_config_type(known.map_or(0, ConfigDef::type_code))
-        .with_documentation(known.map(|known| StrBytes::from_static_str(known.documentation())))
+        .with_config_type(definition.map_or(0, ConfigDef::type_code))
+        .with_documentation(definition.map(|definition| StrBytes::from_static_str(definition.documentation())))
 }
 
 /// Builds the ListConfigResources response: every topic and broker, and the groups and client metrics

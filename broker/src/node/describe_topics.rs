@@ -62,14 +62,14 @@ pub(super) fn describe_topic_partitions(
 
 fn partitions(topic: &TopicImage, from: i32, image: &MetadataImage) -> impl Iterator<Item = Partition> {
     topic.partitions.range(from..).map(|(index, partition)| {
-        let known = known_partition(*index, partition, image);
+        let described = known_partition(*index, partition, image);
         Partition::default()
             .with_partition_index(*index)
-            .with_leader_id(known.leader_id)
-            .with_leader_epoch(known.leader_epoch)
-            .with_replica_nodes(known.replica_nodes)
-            .with_isr_nodes(known.isr_nodes)
-            .with_offline_replicas(known.offline_replicas)
+            .with_leader_id(described.leader_id)
+            .with_leader_epoch(described.leader_epoch)
+            .with_replica_nodes(described.replica_nodes)
+            .with_isr_nodes(described.isr_nodes)
+            .with_offline_replicas(described.offline_replicas)
             .with_eligible_leader_replicas(Some(ids(&partition.elr)))
             .with_last_known_elr(Some(ids(&partition.last_known_elr)))
     })

@@ -184,9 +184,9 @@ impl Node {
             return None;
         }
         let broker = self.broker.as_ref().and_then(BrokerRole::next_deadline);
-        let own = earliest(self.control.next_deadline(), self.channels.next_deadline());
-        let own = earliest(own, earliest(self.server.next_deadline(), self.slow_appends.due_at));
-        earliest(own, earliest(broker, self.deleted_files.next_deadline()))
+        let deadline = earliest(self.control.next_deadline(), self.channels.next_deadline());
+        let deadline = earliest(deadline, earliest(self.server.next_deadline(), self.slow_appends.due_at));
+        earliest(deadline, earliest(broker, self.deleted_files.next_deadline()))
     }
 
     /// Lists the timers that only run in steady state. See [`IdleTimers`].
@@ -411,11 +411,11 @@ impl Node {
 
     /// Returns the address of a peer's listener. A broker's is in its registration.
     fn address(&self, to: NodeId, listener: Listener) -> Option<Address> {
-        let known = if listener == Listener::Controller {
+        let address = if listener == Listener::Controller {
             self.control.controller_address(to, &self.config)
         } else {
             None
         };
-        known.or_else(|| self.broker.as_ref()?.image.broker(to)?.address(listener))
+        address.or_else(|| self.broker.as_ref()?.image.broker(to)?.address(listener))
     }
 }

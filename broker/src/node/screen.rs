@@ -102,7 +102,7 @@ impl Node {
         if wire::has_topic_ids(to.api_key, to.api_version) {
             wire::rename_response_topics(response, &mut |name| {
                 let requested =
-                    amendment.topic_ids.iter().find(|(known, _)| known == name).map(|(_, id)| *id);
+                    amendment.topic_ids.iter().find(|(topic, _)| topic == name).map(|(_, id)| *id);
                 requested.or_else(|| broker.image.topic_id(name)).map(wire::topic_id_field)
             });
         }

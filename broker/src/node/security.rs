@@ -51,8 +51,8 @@ pub(super) fn describe_credentials(
         mentions = image.scram_credentials.values().map(|credential| (credential.name.as_str(), 1)).collect();
     }
     let results = mentions.into_iter().map(|(user, count)| {
-        let own = image.scram_credentials.values().filter(|credential| credential.name == user);
-        let infos: Vec<_> = own
+        let credentials = image.scram_credentials.values().filter(|credential| credential.name == user);
+        let infos: Vec<_> = credentials
             .map(|credential| {
                 CredentialInfo::default()
                     .with_mechanism(credential.mechanism)

@@ -239,12 +239,12 @@ impl BrokerRole {
     ) {
         // A request that commits no offsets opens no transaction.
         let has_any = request.topics.iter().any(|requested| {
-            let known = self.image.topic_by_name(&requested.name);
-            known.is_some_and(|known| {
+            let topic = self.image.topic_by_name(&requested.name);
+            topic.is_some_and(|topic| {
                 requested
                     .partitions
                     .iter()
-                    .any(|partition| known.partitions.contains_key(&partition.partition_index))
+                    .any(|partition| topic.partitions.contains_key(&partition.partition_index))
             })
         });
         let topic = if has_any { self.image.topic_by_name(OFFSETS_TOPIC) } else { None };

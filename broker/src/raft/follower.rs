@@ -113,8 +113,8 @@ impl Fetcher {
             }
         }
         if let Some(high_watermark) = fetched.high_watermark {
-            let known = high_watermark.min(state.log.end());
-            state.log.raise_high_watermark(known, None, &mut state.held.outbox);
+            let committed = high_watermark.min(state.log.end());
+            state.log.raise_high_watermark(committed, None, &mut state.held.outbox);
         }
         Ok(true)
     }
@@ -166,7 +166,7 @@ impl Fetcher {
     /// Handles a snapshot becoming durable. Returns whether it is the one fetched from the leader, which must
     /// now replace the log.
     pub fn take_pending_install(&mut self, id: SnapshotId) -> bool {
-        self.pending_install.take_if(|own| *own == id).is_some()
+        self.pending_install.take_if(|pending| *pending == id).is_some()
     }
 }
 
@@ -180,8 +180,8 @@ fn must_flush(state: &RaftState) -> bool {
 /// and otherwise could never rediscover (KAFKA-19354).
 fn pick_fetch_target(state: &mut RaftState) -> Option<NodeId> {
     let non_voter_leader = state.quorum.leader.filter(|leader| !state.membership.voters().contains(leader));
-    let known = state.membership.voters().iter().copied().chain(non_voter_leader);
-    let others: Vec<NodeId> = known.filter(|n| *n != state.me).collect();
+    let candidates = state.membership.voters().iter().copied().chain(non_voter_leader);
+    let others: Vec<NodeId> = candidates.filter(|n| *n != state.me).collect();
     state.timing.pick(&others)
 }
 

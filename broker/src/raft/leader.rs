@@ -130,9 +130,9 @@ impl Leader {
 
     /// Switches to a new voter set (KIP-853), keeping the known progress of each replica.
     fn adopt_voters(&mut self, me: NodeId, voters: &VecSet<NodeId>, now: Instant) {
-        let known = std::mem::take(&mut self.end_offsets);
+        let previous = std::mem::take(&mut self.end_offsets);
         let end_of = |n: &NodeId| {
-            known.get(n).copied().unwrap_or_else(|| self.progress.of(*n).map(|replica| replica.end))
+            previous.get(n).copied().unwrap_or_else(|| self.progress.of(*n).map(|replica| replica.end))
         };
         self.end_offsets = voters.iter().filter(|n| **n != me).map(|n| (*n, end_of(n))).collect();
         self.is_voter = voters.contains(&me);
@@ -544,7 +544,7 @@ mod tests {
 
     #[test]
     fn the_high_watermark_is_what_a_majority_flushed() {
-        for (voters, fetched, own, expected) in [
+        for (voters, fetched, leader_end, expected) in [
             (1, vec![], 6, Some(6)),
             (3, vec![], 6, None),
             (3, vec![(2, 6)], 6, Some(6)),
@@ -557,7 +557,7 @@ mod tests {
             for (voter, offset) in &fetched {
                 leader.record_fetch(NodeId(*voter), *offset);
             }
-            assert_eq!(leader.next_high_watermark(own), expected, "{voters} voters, {fetched:?}, own {own}");
+            assert_eq!(leader.next_high_watermark(leader_end), expected, "{voters} voters, {fetched:?}, own {leader_end}");
         }
     }
 

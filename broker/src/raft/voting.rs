@@ -267,8 +267,8 @@ mod tests {
             other => panic!("{other:?}"),
         };
         assert_eq!(error(&mut harness, of_disk(Uuid::from_u128(4))), ErrorCode::InvalidVoterKey.code());
-        let own = harness.raft.state.directory_id;
-        assert_eq!(error(&mut harness, of_disk(own)), 0);
+        let directory_id = harness.raft.state.directory_id;
+        assert_eq!(error(&mut harness, of_disk(directory_id)), 0);
     }
 
     #[test]

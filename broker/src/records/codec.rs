@@ -201,7 +201,7 @@ impl<'a> FieldReader<'a> {
             let tag = self.varint()?;
             let length = self.varint()?;
             let mut value = FieldReader::flexible(self.raw(length as usize)?);
-            if let Some((_, slot)) = tagged.iter_mut().find(|(known, _)| *known == tag) {
+            if let Some((_, slot)) = tagged.iter_mut().find(|(field_tag, _)| *field_tag == tag) {
                 slot.fill(&mut value)?;
                 value.finish()?;
             }

@@ -114,14 +114,14 @@ macro_rules! coordinator_records {
                 value: Option<&[u8]>,
             ) -> Result<Option<Self>, $crate::records::Malformed> {
                 use $crate::records::{FieldReader, read_value};
-                let own = match kind {
+                let found = match kind {
                     $($kind $(| $older)* => Some($records::$record {
                         $($key: key.get()?,)*
                         value: value.map(|value| read_value(FieldReader::$encoding(value), $version)).transpose()?,
                     }),)+
                     _ => None,
                 };
-                $($(if own.is_none() {
+                $($(if found.is_none() {
                     // An unknown record type may have any key, so fail on the owner only for known types.
                     let mut key = key.clone();
                     let $owner = key.get();
@@ -129,7 +129,7 @@ macro_rules! coordinator_records {
                         return Ok(Some($records::$included { $owner: $owner?, record }));
                     }
                 })+)?
-                Ok(own)
+                Ok(found)
             }
         }
     };

@@ -86,8 +86,8 @@ const OWN_CONFIGS: &[(&str, Coordination, &str)] = &[
 impl Coordination {
     /// Returns why a broker config does not apply with this coordination, or `None` if it does.
     pub fn lacks_config(self, name: &str) -> Option<&'static str> {
-        let matches = |own: &str| own == name || own.ends_with('.') && name.starts_with(own);
-        OWN_CONFIGS.iter().find(|(own, owner, _)| *owner != self && matches(own)).map(|row| row.2)
+        let matches = |pattern: &str| pattern == name || pattern.ends_with('.') && name.starts_with(pattern);
+        OWN_CONFIGS.iter().find(|(pattern, owner, _)| *owner != self && matches(pattern)).map(|row| row.2)
     }
 
     /// Returns whether nodes with this coordination handle an API.

@@ -174,12 +174,12 @@ impl Release {
     pub fn broker_defaults(self) -> Vec<(&'static str, &'static str)> {
         let mut defaults = Vec::new();
         for (kind, name) in FACTS.keys().filter(|(kind, _)| *kind == "broker") {
-            let when_absent = WHEN_ABSENT.iter().find(|(own, _)| own == name).map(|(_, value)| *value);
-            if let (Some(own), Some(newest)) =
+            let when_absent = WHEN_ABSENT.iter().find(|(config, _)| config == name).map(|(_, value)| *value);
+            if let (Some(default), Some(newest)) =
                 (self.fact(kind, name).or(when_absent), Release::LATEST.fact(kind, name))
-                && own != newest
+                && default != newest
             {
-                defaults.push((*name, own));
+                defaults.push((*name, default));
             }
         }
         defaults
@@ -220,7 +220,7 @@ impl FromStr for Release {
         let wanted = minor_version(version);
         let nearest = match wanted {
             Some((major, minor)) => Release::all()
-                .rfind(|own| minor_version(own.name()) <= Some((major, minor.or(Some(0)))))
+                .rfind(|release| minor_version(release.name()) <= Some((major, minor.or(Some(0)))))
                 .unwrap_or(Release(0)),
             None => Release::LATEST,
         };

@@ -66,8 +66,8 @@ impl LogCleaner {
             let is_cleanable = |(key, log): &(&PartitionKey, &PartitionLog)| {
                 partitions.is_cleanable(log) && !self.uncleanable.contains(key)
             };
-            let own = partitions.logs().filter(is_cleanable).map(|(key, _)| *key).collect();
-            partitions.apply_retention(own, scope);
+            let cleanable = partitions.logs().filter(is_cleanable).map(|(key, _)| *key).collect();
+            partitions.apply_retention(cleanable, scope);
             if key.is_none() {
                 return;
             }

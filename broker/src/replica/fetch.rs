@@ -158,10 +158,10 @@ pub(super) fn resolve_topic_ids(
     if version >= TOPIC_ID_VERSION {
         return Vec::new();
     }
-    let (known, unknown_topics) = std::mem::take(&mut request.topics)
+    let (known_topics, unknown_topics) = std::mem::take(&mut request.topics)
         .into_iter()
         .partition(|topic| image.topic_id(topic.topic.0.as_str()).is_some());
-    request.topics = known;
+    request.topics = known_topics;
     for topic in &mut request.topics {
         topic.topic_id = image.topic_id(topic.topic.0.as_str()).unwrap_or_default();
     }

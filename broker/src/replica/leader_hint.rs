@@ -82,7 +82,7 @@ impl LeaderHint<'_> {
     }
 
     fn add_produce_endpoint(&self, endpoints: &mut Vec<produce_response::NodeEndpoint>, to: &ReplyTo) {
-        if endpoints.iter().any(|known| known.node_id.0 == self.leader.0) {
+        if endpoints.iter().any(|endpoint| endpoint.node_id.0 == self.leader.0) {
             return;
         }
         let endpoint = self.endpoint(to.listener).map(|(address, rack)| {
@@ -114,7 +114,7 @@ impl LeaderHint<'_> {
         data.current_leader = fetch_response::LeaderIdAndEpoch::default()
             .with_leader_id(self.leader.0.into())
             .with_leader_epoch(self.leader_epoch);
-        if response.node_endpoints.iter().any(|known| known.node_id.0 == self.leader.0) {
+        if response.node_endpoints.iter().any(|endpoint| endpoint.node_id.0 == self.leader.0) {
             return;
         }
         let endpoint = self.endpoint(to.listener).map(|(address, rack)| {

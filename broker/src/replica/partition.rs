@@ -415,9 +415,9 @@ impl Partition {
         self.proposals += 1;
         let epoch_of = |id: NodeId| {
             // In ZooKeeper mode the metadata has no broker epochs, and the leader sends none.
-            let own = image.broker(rules.me).map(|broker| broker.broker_epoch);
-            if id == rules.me || own == Some(-1) {
-                return own.unwrap_or(-1);
+            let local_epoch = image.broker(rules.me).map(|broker| broker.broker_epoch);
+            if id == rules.me || local_epoch == Some(-1) {
+                return local_epoch.unwrap_or(-1);
             }
             let remotes = self.leadership().map_or(&[][..], |leadership| &leadership.remotes);
             remotes.iter().find(|remote| remote.id == id).and_then(|remote| remote.broker_epoch).unwrap_or(-1)

@@ -240,7 +240,7 @@ impl Partitions {
             return LogLocation::default();
         }
         let assigned =
-            scope.image.partition(&key.0, key.1).map_or(LOST_DIR, |known| known.directory(self.rules.me));
+            scope.image.partition(&key.0, key.1).map_or(LOST_DIR, |registration| registration.directory(self.rules.me));
         let wanted = self.preferred.remove(key).map_or(assigned, |dir| self.log_dirs.get(dir).id);
         let log_dir = self.log_dirs.choose(wanted, &self.config, |dir| self.logs_in(dir).count());
         LogLocation { since: scope.now.as_micros(), log_dir }
@@ -497,8 +497,8 @@ impl Index<&PartitionKey> for Partitions {
 
 /// Returns a topic's effective config. Invalid values should never reach the metadata. If one does, the
 /// broker defaults apply.
-fn topic_config(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> TopicConfig {
-    TopicConfig::resolve(broker, own).unwrap_or_else(|_| {
+fn topic_config(broker: &BrokerConfig, overrides: &BTreeMap<String, String>) -> TopicConfig {
+    TopicConfig::resolve(broker, overrides).unwrap_or_else(|_| {
         TopicConfig::resolve(broker, &BTreeMap::new())
             .expect("an empty set of overrides cannot fail to parse")
     })

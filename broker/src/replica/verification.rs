@@ -71,10 +71,10 @@ pub(super) fn verification_of(
     let (id, epoch) = producer;
     // An open transaction from an older producer epoch does not count: it has ended and only its marker is
     // outstanding.
-    let known = log.producers().get(id).map(|state| state.epoch);
-    let is_open = log.transactions().is_open(id) && known == Some(epoch);
+    let current_epoch = log.producers().get(id).map(|state| state.epoch);
+    let is_open = log.transactions().is_open(id) && current_epoch == Some(epoch);
     // A producer with a stale epoch needs no verification, because the log rejects it.
-    if is_open || known > Some(epoch) {
+    if is_open || current_epoch > Some(epoch) {
         return None;
     }
     let guard = guard(partitions, &key, id);

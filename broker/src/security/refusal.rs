@@ -50,8 +50,8 @@ pub(crate) fn refusal(request: &Request, version: i16, error: ErrorCode) -> Opti
         Request::AlterPartitionReassignments(r) => reassignments(r, code).into(),
         Request::ListPartitionReassignments(r) => listed_reassignments(r, code).into(),
         _ => {
-            let own = || of_topics(request, code).or_else(|| of_coordinators(request, code));
-            return (own().or_else(|| of_cluster(request, code)))
+            let specific = || of_topics(request, code).or_else(|| of_coordinators(request, code));
+            return (specific().or_else(|| of_cluster(request, code)))
                 .or_else(|| of_share_groups(request, error))
                 .or_else(|| rejection(version, request, error))
                 .or_else(|| error_response(request, error));

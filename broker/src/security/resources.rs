@@ -279,8 +279,8 @@ fn add_refused_offsets(all: &mut OffsetFetchResponse, mut refused: OffsetFetchRe
         all.topics.append(&mut refused.topics);
     }
     for mut group in refused.groups {
-        match all.groups.iter_mut().find(|known| known.group_id == group.group_id) {
-            Some(known) if known.error_code == NO_ERROR => known.topics.append(&mut group.topics),
+        match all.groups.iter_mut().find(|existing| existing.group_id == group.group_id) {
+            Some(existing) if existing.error_code == NO_ERROR => existing.topics.append(&mut group.topics),
             Some(_) => {}
             None => all.groups.push(group),
         }

@@ -88,8 +88,8 @@ pub(crate) type StateResult = Result<PartitionState, ErrorCode>;
 /// Merges state batches into sorted ones that do not overlap and begin at `start_offset` or later. Where batches
 /// overlap, the higher delivery count wins, and then the later state, so the order of writes does not matter. Source:
 /// `PersisterStateBatchCombiner`.
-pub(super) fn merge(known: &[StateBatch], new: &[StateBatch], start_offset: Offset) -> Vec<StateBatch> {
-    let mut merged = known.to_vec();
+pub(super) fn merge(stored: &[StateBatch], new: &[StateBatch], start_offset: Offset) -> Vec<StateBatch> {
+    let mut merged = stored.to_vec();
     for batch in new {
         overlay(&mut merged, *batch);
     }

@@ -43,7 +43,7 @@ impl<'a> RemoteLog<'a> {
     pub fn chain(self, from: Offset) -> impl Iterator<Item = (&'a Arc<RemoteSegment>, Range<Offset>)> {
         let at = move |offset| {
             let segment = self.segment_at(offset)?;
-            Some((segment, offset..segment.agrees_until(self.log, offset))).filter(|(_, own)| !own.is_empty())
+            Some((segment, offset..segment.agrees_until(self.log, offset))).filter(|(_, valid)| !valid.is_empty())
         };
         std::iter::successors(at(from), move |(_, offsets)| at(offsets.end))
     }
@@ -63,9 +63,9 @@ impl<'a> RemoteLog<'a> {
     ) -> Result<RemoteRecords, ErrorCode> {
         let is_corrected = self.log.settings().defects.corrects(TieringDefect::DivergentRead);
         let mut empty = None;
-        for (segment, own) in self.chain(from) {
+        for (segment, valid) in self.chain(from) {
             let all = segment.records(disk)?;
-            let until = if is_corrected { own.end } else { Offset::MAX };
+            let until = if is_corrected { valid.end } else { Offset::MAX };
             let mut bytes = 0..0;
             let mut offsets = from..from;
             for header in batches(all.clone()).map_while(Result::ok).map(|batch| batch.header) {
@@ -85,7 +85,7 @@ impl<'a> RemoteLog<'a> {
                 return Ok(RemoteRecords { segment: segment.clone(), offsets, records: all.slice(bytes) });
             }
             // An earlier compaction has removed the rest of the segment (KAFKA-15388).
-            empty = Some((segment.clone(), own.end));
+            empty = Some((segment.clone(), valid.end));
         }
         let (segment, next) = empty.ok_or(ErrorCode::OffsetOutOfRange)?;
         let local = self.log.read(next, self.log.last_stable_offset(), max_bytes, at_least_one, disk);
@@ -100,7 +100,7 @@ impl<'a> RemoteLog<'a> {
         disk: &dyn Disk,
     ) -> Result<Vec<AbortedTransaction>, ErrorCode> {
         let mut found = self.log.transactions().aborted(offsets.start, offsets.end);
-        for (segment, own) in self.chain(offsets.start).take_while(|(_, own)| self.log.is_remote(own.start)) {
+        for (segment, valid) in self.chain(offsets.start).take_while(|(_, valid)| self.log.is_remote(valid.start)) {
             let indexes = segment.indexes(disk)?;
             if indexes.before.transactions.first_unstable_offset().unwrap_or(segment.offsets.start)
                 >= offsets.end
@@ -109,7 +109,7 @@ impl<'a> RemoteLog<'a> {
             }
             let aborted = indexes.aborted.into_iter();
             found.extend(aborted.filter(|transaction| {
-                own.contains(&transaction.last_offset) && transaction.first_offset < offsets.end
+                valid.contains(&transaction.last_offset) && transaction.first_offset < offsets.end
             }));
         }
         sort_by_key(&mut found, |transaction| transaction.last_offset);

@@ -227,7 +227,7 @@ fn apply(all: &mut VecMap<PartitionKey, RemoteSegments>, record: SegmentRecord, 
     let (segment, state) = match record {
         SegmentRecord::Added(segment) => (Arc::new(segment), SegmentState::CopyStarted),
         SegmentRecord::Updated { partition, id, state } => {
-            let Some(segment) = all.get(&partition).and_then(|known| known.get(id)) else { return };
+            let Some(segment) = all.get(&partition).and_then(|segments| segments.get(id)) else { return };
             (segment.clone(), state)
         }
     };

@@ -43,8 +43,8 @@ impl TransactionCoordinator {
                 && (request.duration_filter < 0 || value.start_ms < oldest_ms)
                 && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id))
         };
-        let known = self.runtime.partitions().flat_map(|(_, shard)| &shard.committed.transactions);
-        let listed = known.filter(|(id, value)| is_wanted(id, value)).map(|(id, value)| {
+        let transactions = self.runtime.partitions().flat_map(|(_, shard)| &shard.committed.transactions);
+        let listed = transactions.filter(|(id, value)| is_wanted(id, value)).map(|(id, value)| {
             Listed::default()
                 .with_transactional_id(TransactionalId(text(id)))
                 .with_producer_id(value.producer.id.into())

@@ -79,12 +79,12 @@ impl TransactionCoordinator {
     ) {
         let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
         let ended =
-            self.find(&request.transactional_id, context.image).and_then(|(coordinator_partition, known)| {
-                let known = known.ok_or(ErrorCode::InvalidProducerIdMapping)?;
+            self.find(&request.transactional_id, context.image).and_then(|(coordinator_partition, metadata)| {
+                let metadata = metadata.ok_or(ErrorCode::InvalidProducerIdMapping)?;
                 let new_id = || (context.new_producer_id)().ok_or(ErrorCode::CoordinatorLoadInProgress);
                 let now_ms = context.now.as_unix_ms();
-                let ended = known.prepare_end_with_bump(producer, request.committed, now_ms, new_id)?;
-                let continued = ended.as_ref().unwrap_or(&known).producer_after_end();
+                let ended = metadata.prepare_end_with_bump(producer, request.committed, now_ms, new_id)?;
+                let continued = ended.as_ref().unwrap_or(&metadata).producer_after_end();
                 Ok((coordinator_partition, ended, continued))
             });
         let done = |continued: ProducerIdAndEpoch| {

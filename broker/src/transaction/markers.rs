@@ -288,8 +288,8 @@ impl PreparedTransaction {
 
     /// Applies a broker's response to the partitions whose markers were sent to it.
     fn apply_response(&mut self, from: NodeId, responses: &[WritableTxnMarkerResult]) -> MarkerResult {
-        let own = responses.iter().filter(|response| response.producer_id == self.producer.id);
-        let errors: VecMap<(&str, i32), i16> = own
+        let of_producer = responses.iter().filter(|response| response.producer_id == self.producer.id);
+        let errors: VecMap<(&str, i32), i16> = of_producer
             .flat_map(|response| &response.topics)
             .flat_map(|topic| topic.partitions.iter().map(move |result| (&**topic.name, result)))
             .map(|(topic, result)| ((topic, result.partition_index), result.error_code))

@@ -112,12 +112,12 @@ impl TransactionCoordinator {
         if !(1..=self.config.transaction_max_timeout_ms).contains(&timeout_ms) && !id.is_empty() {
             return Err(ErrorCode::InvalidTransactionTimeout);
         }
-        let (coordinator_partition, known) = self.find(&id, context.image)?;
+        let (coordinator_partition, metadata) = self.find(&id, context.image)?;
         let now_ms = context.now.as_unix_ms();
         let version = context.transaction_version();
         let mut new_id = || (context.new_producer_id)().ok_or(ErrorCode::CoordinatorLoadInProgress);
-        let value = match known {
-            Some(known) => known.prepare_init(expected, timeout_ms, version, now_ms, new_id)?,
+        let value = match metadata {
+            Some(metadata) => metadata.prepare_init(expected, timeout_ms, version, now_ms, new_id)?,
             None => TransactionMetadata::new(new_id()?, timeout_ms, now_ms),
         };
         Ok((coordinator_partition, id, value))
@@ -228,9 +228,9 @@ impl TransactionCoordinator {
         context: &mut CoordinatorContext<'_>,
         change: impl FnOnce(&TransactionMetadata, i64) -> Result<Option<TransactionMetadata>, ErrorCode>,
     ) {
-        let changed = self.find(id, context.image).and_then(|(coordinator_partition, known)| {
-            let known = known.ok_or(ErrorCode::InvalidProducerIdMapping)?;
-            Ok((coordinator_partition, change(&known, context.now.as_unix_ms())?))
+        let changed = self.find(id, context.image).and_then(|(coordinator_partition, metadata)| {
+            let metadata = metadata.ok_or(ErrorCode::InvalidProducerIdMapping)?;
+            Ok((coordinator_partition, change(&metadata, context.now.as_unix_ms())?))
         });
         match changed {
             Err(error) => self.reject(client, error, context),

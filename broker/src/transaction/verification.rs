@@ -107,11 +107,11 @@ impl TransactionCoordinator {
         transaction: &AddPartitionsToTxnTransaction,
         context: &CoordinatorContext<'_>,
     ) -> AddPartitionsToTxnResult {
-        let known = self.find(&transaction.transactional_id, context.image);
-        let known = known.and_then(|(_, known)| known.ok_or(ErrorCode::InvalidProducerIdMapping));
-        results(transaction, |partition| match known.as_ref() {
+        let metadata = self.find(&transaction.transactional_id, context.image);
+        let metadata = metadata.and_then(|(_, metadata)| metadata.ok_or(ErrorCode::InvalidProducerIdMapping));
+        results(transaction, |partition| match metadata.as_ref() {
             Err(error) => Err(*error),
-            Ok(known) => known.check_partition(producer_of(transaction), partition),
+            Ok(metadata) => metadata.check_partition(producer_of(transaction), partition),
         })
     }
 }
@@ -127,7 +127,7 @@ fn unknown_partition_result(
     context: &CoordinatorContext<'_>,
 ) -> Option<AddPartitionsToTxnResult> {
     let exists = |topic: &str, partition| {
-        context.image.topic_by_name(topic).is_some_and(|known| known.partitions.contains_key(&partition))
+        context.image.topic_by_name(topic).is_some_and(|registered| registered.partitions.contains_key(&partition))
     };
     let error = |partition: &TopicPartition| {
         if exists(&partition.topic, partition.partition) {

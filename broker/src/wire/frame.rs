@@ -226,10 +226,10 @@ pub fn decode_response(api_key: ApiKey, version: i16, frame: Bytes) -> Result<(i
 pub fn unsupported_version_response(correlation_id: i32) -> Result<Bytes, WireError> {
     let key = ApiKey::ApiVersions as i16;
     let (min, max) = versions(ApiKey::ApiVersions);
-    let own = ApiVersion::default().with_api_key(key).with_min_version(min).with_max_version(max);
+    let supported = ApiVersion::default().with_api_key(key).with_min_version(min).with_max_version(max);
     let body = ApiVersionsResponse::default()
         .with_error_code(ErrorCode::UnsupportedVersion.code())
-        .with_api_keys(vec![own]);
+        .with_api_keys(vec![supported]);
     encode_response(&body.into(), 0, correlation_id)
 }
 

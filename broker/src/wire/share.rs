@@ -36,7 +36,7 @@ pub type ByTopic<P> = Vec<(TopicId, Vec<P>)>;
 pub fn by_topic<P>(entries: impl IntoIterator<Item = (TopicId, P)>) -> ByTopic<P> {
     let mut topics: ByTopic<P> = Vec::new();
     for (topic, entry) in entries {
-        match topics.iter_mut().rfind(|(known, _)| *known == topic) {
+        match topics.iter_mut().rfind(|(id, _)| *id == topic) {
             Some((_, partitions)) => partitions.push(entry),
             None => topics.push((topic, vec![entry])),
         }

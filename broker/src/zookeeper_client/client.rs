@@ -168,17 +168,17 @@ impl Client {
 
     /// Handles [`Input::TimerDue`] or an input of the client's connection. Ignores any other input.
     pub fn step(&mut self, now: Instant, input: Input, out: &mut Effects) {
-        let own = self.connection();
+        let current = self.connection();
         match input {
             Input::TimerDue if self.next_deadline().is_some_and(|at| at <= now) => self.on_deadline(now, out),
-            Input::ConnectionOpened { connection } if own == Some(connection) => {
+            Input::ConnectionOpened { connection } if current == Some(connection) => {
                 self.has_reached_a_server = true;
                 let timeout_ms = i32::try_from(self.requested_timeout.as_millis()).unwrap_or(i32::MAX);
                 let request = ConnectRequest { last_zxid: self.last_zxid, timeout_ms, session: self.session };
                 self.send(request.encode(), now, out);
             }
-            Input::ConnectionClosed { connection } if own == Some(connection) => self.disconnect(now, out),
-            Input::FrameReceived { connection, frame } if own == Some(connection) => {
+            Input::ConnectionClosed { connection } if current == Some(connection) => self.disconnect(now, out),
+            Input::FrameReceived { connection, frame } if current == Some(connection) => {
                 self.last_heard = now;
                 let handled = match self.state {
                     State::Connecting(_) => self.on_handshake(connection, frame, now, out),

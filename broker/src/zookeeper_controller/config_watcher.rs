@@ -24,7 +24,7 @@ type Loaded = (String, Vec<(Entity, EntityConfig)>);
 /// Reads the configs that change, and converts them to metadata records.
 pub struct ConfigWatcher {
     zk: Zk,
-    known: VecMap<Entity, EntityConfig>,
+    applied: VecMap<Entity, EntityConfig>,
     last_notification: String,
     due: Due,
     task: Task<ZkResult<Loaded>>,
@@ -33,8 +33,8 @@ pub struct ConfigWatcher {
 impl ConfigWatcher {
     /// Creates a watcher that knows no configs.
     pub fn new(zk: Zk) -> ConfigWatcher {
-        let (known, last_notification, due, task) = Default::default();
-        ConfigWatcher { zk, known, last_notification, due, task }
+        let (applied, last_notification, due, task) = Default::default();
+        ConfigWatcher { zk, applied, last_notification, due, task }
     }
 
     /// Reads all configs and sets the watch. Call it in each new session.
@@ -72,9 +72,9 @@ impl ConfigWatcher {
                 Some(Ok((last, configs))) => {
                     self.last_notification = last;
                     for (entity, config) in configs {
-                        let known = self.known.entry(entity.clone()).or_default();
-                        records.extend(entity.records(known, &config));
-                        *known = config;
+                        let applied = self.applied.entry(entity.clone()).or_default();
+                        records.extend(entity.records(applied, &config));
+                        *applied = config;
                     }
                 }
             }

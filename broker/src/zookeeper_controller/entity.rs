@@ -34,7 +34,7 @@ impl Entity {
             ["brokers", id] => Some(Entity::Resource(ResourceType::Broker, name(id).unwrap_or_default())),
             _ => {
                 let component = |pair: &[&str]| {
-                    let (kind, _) = QUOTA_TYPES.iter().find(|(_, own)| *own == pair[0])?;
+                    let (kind, _) = QUOTA_TYPES.iter().find(|(_, directory)| *directory == pair[0])?;
                     Some((*kind, name(pair.get(1)?)))
                 };
                 let components: Vec<_> = parts.chunks(2).map(component).collect::<Option<_>>()?;
@@ -54,8 +54,8 @@ impl Entity {
             Entity::Resource(..) => None,
             Entity::Quota(entity) => {
                 let part = |(kind, name): (&str, Option<&str>)| {
-                    let (_, own) = QUOTA_TYPES.iter().find(|(known, _)| *known == kind)?;
-                    Some(format!("{own}/{}", name.map_or(DEFAULT.to_owned(), escape)))
+                    let (_, directory) = QUOTA_TYPES.iter().find(|(entity_type, _)| *entity_type == kind)?;
+                    Some(format!("{directory}/{}", name.map_or(DEFAULT.to_owned(), escape)))
                 };
                 Some(entity.parts().map(part).collect::<Option<Vec<_>>>()?.join("/"))
             }

@@ -13,8 +13,8 @@ use crate::zookeeper_client::{CreateMode, KeeperError, Op, Request, SessionId};
 ///
 /// `SessionExpired`.
 pub async fn join_cluster(zk: Zk, proposed: String) -> ZkResult<String> {
-    if let Some(known) = cluster_id(&zk).await? {
-        return Ok(known);
+    if let Some(existing) = cluster_id(&zk).await? {
+        return Ok(existing);
     }
     for path in znodes::TOP_LEVEL {
         create_if_missing(&zk, path, Bytes::new()).await?;

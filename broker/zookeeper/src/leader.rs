@@ -196,8 +196,8 @@ impl Leader {
 
     /// Counts a follower towards the quorum, unless it may have committed transactions that this server
     /// lacks.
-    fn count_epoch_ack(&mut self, ctx: &mut Context, own: Position, id: u32, follower: Position) {
-        if (follower.current_epoch, follower.last_zxid) > (own.current_epoch, own.last_zxid) {
+    fn count_epoch_ack(&mut self, ctx: &mut Context, leader: Position, id: u32, follower: Position) {
+        if (follower.current_epoch, follower.last_zxid) > (leader.current_epoch, leader.last_zxid) {
             self.disconnect(ctx, |learner| learner.id == id);
         } else {
             self.accepted_by.insert(id);

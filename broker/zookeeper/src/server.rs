@@ -202,13 +202,13 @@ impl QuorumPeer {
     ) -> Result<(), Stop> {
         match (Message::decode(frame), &mut self.role) {
             (Ok(Message::Election { notification }), role) => {
-                let mut own = self.elected;
+                let mut current = self.elected;
                 if let Role::Looking(election) = role {
                     election.on_notification(ctx, notification);
-                    own = election.state;
+                    current = election.state;
                 }
                 if !connection.is_outgoing() {
-                    ctx.send(connection, &Message::Election { notification: own });
+                    ctx.send(connection, &Message::Election { notification: current });
                 }
                 Ok(())
             }

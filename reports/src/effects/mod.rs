@@ -62,8 +62,8 @@ fn of_single_subjects(report: &Report) -> Vec<RunEffect> {
     parts.sort_by_key(|part| Reverse((part.is_permanent, part.size)));
     let mut effects: Vec<RunEffect> = Vec::new();
     for part in parts {
-        match effects.iter_mut().find(|known| known.is_same(&part)) {
-            Some(known) => add_part(known, part),
+        match effects.iter_mut().find(|existing| existing.is_same(&part)) {
+            Some(existing) => add_part(existing, part),
             None => effects.push(part),
         }
     }
@@ -160,8 +160,8 @@ fn is_kind_of_loss(kind: EffectKind) -> bool {
 
 /// Returns the index of the effect of a report to which an effect of another seed belongs.
 pub fn row_of(effect: &RunEffect, report: &Report) -> Option<usize> {
-    let exact = report.effects.iter().position(|own| own.is_like(effect) && own.wait == effect.wait);
-    exact.or_else(|| report.effects.iter().position(|own| own.is_like(effect)))
+    let exact = report.effects.iter().position(|row| row.is_like(effect) && row.wait == effect.wait);
+    exact.or_else(|| report.effects.iter().position(|row| row.is_like(effect)))
 }
 
 /// All measurements of a run, whether or not they have a row.

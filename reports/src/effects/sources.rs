@@ -181,7 +181,7 @@ pub(super) fn of_anomaly(loss: &ReportedAnomaly, report: &Report) -> RunEffect {
     let kind = EffectKind::Anomaly(loss.anomaly);
     let topic = EffectSubject::Topic(topic_of(location));
     let whole = part(&Deployment, kind, 1, Times);
-    let own = if let Some(failure) = control_plane_failure(location) {
+    let effect = if let Some(failure) = control_plane_failure(location) {
         whole.described(failure)
     } else {
         match loss.anomaly {
@@ -208,7 +208,7 @@ pub(super) fn of_anomaly(loss: &ReportedAnomaly, report: &Report) -> RunEffect {
             }
         }
     };
-    RunEffect { cause: loss.cause, wait: loss.outage, ..own.because(loss.reason.clone()) }
+    RunEffect { cause: loss.cause, wait: loss.outage, ..effect.because(loss.reason.clone()) }
 }
 
 pub(super) fn of_window(partition: &str, window: &Window) -> RunEffect {
@@ -249,10 +249,10 @@ fn of_application(application: &ApplicationResult, report: &Report) -> Vec<RunEf
             ApplicationStallKind::Commits => (EffectSubject::Group(name), EffectKind::NoCommits),
             ApplicationStallKind::Writes => (EffectSubject::Topic(name), EffectKind::NoWrites),
         };
-        let own = part(&subject, kind, stall.to_us - stall.from_us, Microseconds);
+        let effect = part(&subject, kind, stall.to_us - stall.from_us, Microseconds);
         parts.push(RunEffect {
             is_permanent: stall.is_permanent,
-            ..own.because(application::period(stall, report))
+            ..effect.because(application::period(stall, report))
         });
     }
     for input in &application.inputs {
@@ -263,8 +263,8 @@ fn of_application(application: &ApplicationResult, report: &Report) -> Vec<RunEf
             Comparison::OutputRemoved => "retention, compaction or an operator has removed output records",
             _ => continue,
         };
-        let own = part(&EffectSubject::Topic(input.topic.clone()), EffectKind::NotChecked, 1, Times);
-        parts.push(own.described("only counts were compared").because(reason.to_owned()));
+        let effect = part(&EffectSubject::Topic(input.topic.clone()), EffectKind::NotChecked, 1, Times);
+        parts.push(effect.described("only counts were compared").because(reason.to_owned()));
     }
     parts
 }
@@ -293,19 +293,19 @@ pub(super) fn of_unsettled(report: &Report) -> Option<RunEffect> {
 
 fn add_topics(report: &Report, parts: &mut Vec<RunEffect>) {
     // If an internal partition has held up a client, it is the reason of that client's effect.
-    for (partition, own) in
+    for (partition, availability) in
         report.cluster.availability.iter().filter(|(partition, _)| !is_internal(partition))
     {
-        for window in &own.windows {
+        for window in &availability.windows {
             parts.push(RunEffect {
                 is_permanent: window.to_us >= report.run.time.end_us && !window.is_resolved_at_end,
                 ..of_window(partition, window)
             });
         }
         // While nothing can be written, there is nothing new to read.
-        if own.windows.iter().all(|window| own.unreadable_us > window.to_us - window.from_us + NOTABLE_US / 2)
+        if availability.windows.iter().all(|window| availability.unreadable_us > window.to_us - window.from_us + NOTABLE_US / 2)
         {
-            parts.push(of_read_outage(partition, own));
+            parts.push(of_read_outage(partition, availability));
         }
     }
     for dropped in &report.clients.dropped_records {
@@ -327,10 +327,10 @@ fn add_topics(report: &Report, parts: &mut Vec<RunEffect>) {
 
 fn add_operations(report: &Report, parts: &mut Vec<RunEffect>) {
     for exit in &report.run.operations.exits {
-        let own = part(&Host(exit.host.clone()), Exit, exit.times_us.len() as u64, Times)
+        let effect = part(&Host(exit.host.clone()), Exit, exit.times_us.len() as u64, Times)
             .because(operations::exit_reason(exit, report));
-        let own = if exit.crash_loop { own.described("in a crash loop") } else { own };
-        parts.push(RunEffect { is_permanent: exit.is_final(), ..own });
+        let effect = if exit.crash_loop { effect.described("in a crash loop") } else { effect };
+        parts.push(RunEffect { is_permanent: exit.is_final(), ..effect });
     }
     for stuck in &report.run.operations.stuck {
         let operation = part(&Deployment, EffectKind::StuckOperation, 1, Times).described(&stuck.description);
@@ -346,8 +346,8 @@ fn add_operations(report: &Report, parts: &mut Vec<RunEffect>) {
         );
     }
     for delay in &report.cluster.delays {
-        let own = part(&Deployment, EffectKind::Delay(delay.kind), delay.duration_us, Microseconds);
-        parts.push(own.described(&delay.description).because(delay.detail.clone()));
+        let effect = part(&Deployment, EffectKind::Delay(delay.kind), delay.duration_us, Microseconds);
+        parts.push(effect.described(&delay.description).because(delay.detail.clone()));
     }
 }
 
@@ -422,10 +422,10 @@ fn of_mirroring(sites: &Mirroring) -> Vec<RunEffect> {
         let time = failover.recovery_time_us;
         let result = time
             .map_or("left clients without service".to_owned(), |us| format!("took {}", rounded_seconds(us)));
-        let own = part(&Deployment, EffectKind::Failover, time.unwrap_or(0), Microseconds)
+        let effect = part(&Deployment, EffectKind::Failover, time.unwrap_or(0), Microseconds)
             .described(format!("the failover to {} {result}", failover.to))
             .because(mirroring::missing(&failover.recovery_point));
-        parts.push(RunEffect { is_permanent: time.is_none(), ..own });
+        parts.push(RunEffect { is_permanent: time.is_none(), ..effect });
         for (id, group) in &failover.groups {
             let again = part(&EffectSubject::Group(id.clone()), Redelivered, group.read_again, Records)
                 .because(format!("it resumed at older offsets on {}", failover.to));

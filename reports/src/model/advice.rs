@@ -33,9 +33,9 @@ impl AdvisedChange {
 
     /// Returns the largest figure of any rerun for the effect with this index, or `None` if the change does not reduce it.
     pub fn largest_remainder(&self, effect: usize) -> Option<u64> {
-        let own = self.reductions.iter().find(|rest| rest.effect == effect)?;
+        let reduction = self.reductions.iter().find(|rest| rest.effect == effect)?;
         let others = self.other_seeds.iter().flat_map(|rerun| &rerun.reductions);
-        Some(others.filter(|rest| rest.effect == effect).map(|rest| rest.size).fold(own.size, u64::max))
+        Some(others.filter(|rest| rest.effect == effect).map(|rest| rest.size).fold(reduction.size, u64::max))
     }
 }
 

@@ -151,8 +151,8 @@ pub struct Distribution {
 impl Distribution {
     /// Computes the statistics of the values. Returns `None` if no seed has a value.
     pub fn of(by_seed: Vec<Option<u64>>) -> Option<Distribution> {
-        let mut known: Vec<u64> = by_seed.iter().flatten().copied().collect();
-        Some(Distribution { quantiles: Quantiles::of(&mut known)?, sum: known.iter().sum(), by_seed })
+        let mut measured: Vec<u64> = by_seed.iter().flatten().copied().collect();
+        Some(Distribution { quantiles: Quantiles::of(&mut measured)?, sum: measured.iter().sum(), by_seed })
     }
 
     /// Returns one statistic.

@@ -88,8 +88,8 @@ impl Writer<'_> {
         for (index, machine) in (0..).zip(&self.recording.machines) {
             events.extend(self.machine(self.process(index), machine));
         }
-        let own = self.recording.partitions.iter().filter(|partition| !partition.name.starts_with("__"));
-        for (thread, partition) in (2..).zip(own) {
+        let user_partitions = self.recording.partitions.iter().filter(|partition| !partition.name.starts_with("__"));
+        for (thread, partition) in (2..).zip(user_partitions) {
             events.extend(self.roles(thread, partition));
             events.extend(self.log_ends(partition));
         }
@@ -105,8 +105,8 @@ impl Writer<'_> {
     }
 
     fn process(&self, machine: u32) -> u32 {
-        let own = self.recording.machines.get(machine as usize).map(|known| &known.name);
-        let index = self.machines.iter().position(|known| Some(&known.name) == own);
+        let name = self.recording.machines.get(machine as usize).map(|entry| &entry.name);
+        let index = self.machines.iter().position(|entry| Some(&entry.name) == name);
         index.map_or(WORLD, |index| WORLD + 1 + index as u32)
     }
 

@@ -126,7 +126,7 @@ fn not_evaluated(alerts: &[&Alert], style: &Style) -> String {
     let mut reasons: Vec<(&str, Vec<&str>)> = Vec::new();
     for alert in alerts {
         let Some(reason) = &alert.reason else { continue };
-        match reasons.iter_mut().find(|(known, _)| known == reason) {
+        match reasons.iter_mut().find(|(listed, _)| listed == reason) {
             Some((_, names)) => names.push(&alert.name),
             None => reasons.push((reason, vec![&alert.name])),
         }
@@ -157,9 +157,9 @@ pub(super) fn of_suite(suite: &SuiteReport, style: &Style) -> String {
     for alert in &first.alerts {
         let in_runs: Vec<_> =
             incidents.iter().filter_map(|(_, results)| results.alert(&alert.name)).collect();
-        if in_runs.iter().any(|own| matches!(own.state, AlertState::Fired | AlertState::Pending)) {
+        if in_runs.iter().any(|in_run| matches!(in_run.state, AlertState::Fired | AlertState::Pending)) {
             active.push(alert.name.as_str());
-        } else if let Some(unevaluated) = in_runs.iter().find(|own| own.state == AlertState::NotEvaluated) {
+        } else if let Some(unevaluated) = in_runs.iter().find(|in_run| in_run.state == AlertState::NotEvaluated) {
             lacking.push(*unevaluated);
         } else {
             silent.push(alert.name.as_str());

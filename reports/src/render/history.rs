@@ -54,12 +54,12 @@ fn section(report: &HistoryReport, count: &AnomalyCount, style: &Style) -> Strin
         Severity::Info => ("info", Tone::Faint, 0),
     };
     let title = format!("{} x {} ({word}): {}", count.count, count.anomaly, count.description);
-    let own = report
+    let anomalies = report
         .anomalies
         .iter()
         .filter(|anomaly| anomaly.anomaly == count.anomaly && anomaly.severity == count.severity);
     let shown = if style.has_details { DETAILED } else { shown };
-    let witnesses: Vec<String> = own.take(shown).map(|anomaly| witness(anomaly, style)).collect();
+    let witnesses: Vec<String> = anomalies.take(shown).map(|anomaly| witness(anomaly, style)).collect();
     format!("\n{}{}", style.wrapped("  ", tone, &title), witnesses.join("\n"))
 }
 

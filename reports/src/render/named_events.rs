@@ -19,10 +19,10 @@ pub(super) fn add(report: &Report, entries: &mut Vec<Entry>) {
         .filter_map(|effect| anomalies_of(effect, report).next())
         .flat_map(|(_, loss)| of_anomaly(loss, report));
     for named in dropped(report).chain(anomalies) {
-        let mut known = entries.iter_mut().filter(|entry| entry.event == named.event).peekable();
-        match known.peek() {
+        let mut existing = entries.iter_mut().filter(|entry| entry.event == named.event).peekable();
+        match existing.peek() {
             Some(_) => {
-                for entry in known {
+                for entry in existing {
                     entry.priority = Priority::Evidence;
                 }
             }
@@ -36,8 +36,8 @@ pub(super) fn add(report: &Report, entries: &mut Vec<Entry>) {
 fn add_operations(report: &Report, entries: &mut Vec<Entry>) {
     let ids = report.run.operations.permanent_faults.iter().map(String::as_str).chain([ProcessExit::PROBE]);
     for fault in ids.filter_map(|id| report.faults.iter().find(|fault| fault.id == id)) {
-        let known = entries.iter_mut().filter(|entry| entry.event == Some(fault.event));
-        for entry in known {
+        let existing = entries.iter_mut().filter(|entry| entry.event == Some(fault.event));
+        for entry in existing {
             entry.priority = Priority::Evidence;
         }
     }
@@ -45,8 +45,8 @@ fn add_operations(report: &Report, entries: &mut Vec<Entry>) {
     for exit in exits.take(EXITS) {
         let Some(&t_us) = exit.times_us.first() else { continue };
         // The exit may also be an event that is responsible for an anomaly.
-        entries.retain(|known| {
-            (known.t_us, known.priority) != (t_us, Priority::Evidence) || known.node != exit.host
+        entries.retain(|existing| {
+            (existing.t_us, existing.priority) != (t_us, Priority::Evidence) || existing.node != exit.host
         });
         entries.push(entry(t_us, None, &exit.host, format!("exits: {}", exit.error)));
     }
@@ -85,7 +85,7 @@ fn of_anomaly(loss: &ReportedAnomaly, report: &Report) -> Vec<Entry> {
     // A loss that is only found in the final logs has a last event at the end of the run.
     let events = || loss.responsible.iter().rev().filter(|step| step.t_us < report.run.time.end_us);
     let election =
-        events().find(|step| report.cluster.failovers.iter().any(|known| known.event == Some(step.event)));
+        events().find(|step| report.cluster.failovers.iter().any(|failover| failover.event == Some(step.event)));
     // The last event of a loss by retention is only the read that skipped the records.
     let last = if loss.cause != Some(CauseKind::Retention) { events().next() } else { None };
     entries.extend(election.into_iter().chain(last).map(responsible));

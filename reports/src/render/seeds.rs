@@ -39,7 +39,7 @@ pub(crate) fn description(effect: &RunEffect, report: &Report) -> String {
 
 /// Returns the size of an effect of the report on each seed that has it.
 pub(super) fn sizes(effect: &RunEffect, report: &Report) -> Vec<u64> {
-    let row = report.effects.iter().position(|own| own == effect);
+    let row = report.effects.iter().position(|listed| listed == effect);
     let mut sizes = vec![effect.size];
     for other in others(report) {
         let parts = other.effects.iter().filter(|part| row_of(part, report) == row);
@@ -86,7 +86,7 @@ fn further_effects(report: &Report) -> Vec<(&RunEffect, Vec<Seed>)> {
     parts.sort_by_key(|(effect, _)| rank(effect));
     let mut effects: Vec<(&RunEffect, Vec<Seed>)> = Vec::new();
     for (part, seed) in parts {
-        match effects.iter_mut().find(|(known, _)| known.is_like(part)) {
+        match effects.iter_mut().find(|(listed, _)| listed.is_like(part)) {
             Some((_, seeds)) if seeds.contains(&seed) => {}
             Some((_, seeds)) => seeds.push(seed),
             None => effects.push((part, vec![seed])),

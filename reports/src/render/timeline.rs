@@ -140,17 +140,17 @@ fn merged(entries: Vec<Entry>) -> Vec<Entry> {
     }
     let mut out: Vec<(Entry, PartitionCount)> = Vec::new();
     for entry in changes {
-        let is_same = |(known, _): &&mut (Entry, PartitionCount)| {
-            matches!(known.priority, Priority::IsrChange | Priority::Election)
-                && known.priority == entry.priority
-                && (known.description == entry.description || entry.priority == Priority::Election)
+        let is_same = |(earlier, _): &&mut (Entry, PartitionCount)| {
+            matches!(earlier.priority, Priority::IsrChange | Priority::Election)
+                && earlier.priority == entry.priority
+                && (earlier.description == entry.description || entry.priority == Priority::Election)
         };
         let internal = usize::from(is_internal(&entry.node));
-        let mut recent = out.iter_mut().rev().take_while(|(known, _)| known.t_us + SAME_TIME >= entry.t_us);
+        let mut recent = out.iter_mut().rev().take_while(|(earlier, _)| earlier.t_us + SAME_TIME >= entry.t_us);
         match recent.find(is_same) {
-            Some((known, count)) => {
-                if known.description != entry.description {
-                    known.description = "new leaders".to_owned();
+            Some((earlier, count)) => {
+                if earlier.description != entry.description {
+                    earlier.description = "new leaders".to_owned();
                 }
                 count.all += 1;
                 count.internal += internal;

@@ -26,15 +26,15 @@ pub(crate) fn violated_by_importance(report: &Report) -> Vec<&Check> {
 /// Returns the violated checks with their rendered witnesses. An event appears only in the first witness that
 /// has it.
 pub(super) fn render_all<'a>(report: &'a Report, style: &Style) -> Vec<(&'a Check, String)> {
-    let mut known = BTreeSet::new();
+    let mut shown_events = BTreeSet::new();
     let mut witnesses = Vec::new();
     for check in violated_by_importance(report) {
         // One cause often violates several checks. Only the first witness and those of `error` checks are
         // shown.
-        let is_shown = check.level == CheckLevel::Error || known.is_empty();
+        let is_shown = check.level == CheckLevel::Error || shown_events.is_empty();
         let text =
-            if is_shown { check.witness.as_ref().map(|witness| lines(witness, &known, style)) } else { None };
-        known.extend(check.witness.iter().flat_map(|witness| &witness.steps).map(|step| step.event));
+            if is_shown { check.witness.as_ref().map(|witness| lines(witness, &shown_events, style)) } else { None };
+        shown_events.extend(check.witness.iter().flat_map(|witness| &witness.steps).map(|step| step.event));
         witnesses.push((check, text.unwrap_or_default()));
     }
     witnesses
@@ -42,8 +42,8 @@ pub(super) fn render_all<'a>(report: &'a Report, style: &Style) -> Vec<(&'a Chec
 
 /// Renders the steps of a witness that are not in `known`, as rows like
 /// `   3115     3.371s  p-0   acked p-0#100 at orders/0@100   epoch 0, hw 101, leo 101`.
-fn lines(witness: &Witness, known: &BTreeSet<u64>, style: &Style) -> String {
-    let steps: Vec<&Step> = witness.steps.iter().filter(|step| !known.contains(&step.event)).collect();
+fn lines(witness: &Witness, shown_events: &BTreeSet<u64>, style: &Style) -> String {
+    let steps: Vec<&Step> = witness.steps.iter().filter(|step| !shown_events.contains(&step.event)).collect();
     let node_width = steps.iter().map(|step| columns(&step.node)).max().unwrap_or(0);
     let event_width = steps.iter().map(|step| step.event.to_string().len()).max().unwrap_or(0).max(5);
     let mut out = String::new();

@@ -81,7 +81,7 @@ pub fn is_known(name: &str) -> bool {
 
 /// Returns Java's name for a config of librdkafka; `name` itself unless they differ.
 pub fn java_name(name: &str) -> &str {
-    JAVA_NAMES.iter().find(|(own, _)| *own == name).map_or(name, |(_, java)| java)
+    JAVA_NAMES.iter().find(|(librdkafka, _)| *librdkafka == name).map_or(name, |(_, java)| java)
 }
 
 /// Converts a value of librdkafka's config `name` to the words and units of its Java equivalent. Fractions of

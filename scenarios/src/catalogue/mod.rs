@@ -162,10 +162,10 @@ impl Configs {
     /// Builds the catalogue from all configs that Kafka documents or the simulator models, each with its
     /// section. Brokers and controllers share one list, as in Kafka. A transform has the configs of a
     /// consumer and a producer.
-    pub fn new(known: impl IntoIterator<Item = (Section, ConfigSpec)>) -> Configs {
+    pub fn new(specs: impl IntoIterator<Item = (Section, ConfigSpec)>) -> Configs {
         let mut all: BTreeMap<Section, BTreeMap<&str, ConfigSpec>> = BTreeMap::new();
         let (documented, modelled): (Vec<_>, Vec<_>) =
-            known.into_iter().partition(|(_, config)| config.effect == Effect::NoEffect);
+            specs.into_iter().partition(|(_, config)| config.effect == Effect::NoEffect);
         // Later entries are more specific and override earlier ones.
         for (section, mut config) in
             documented.into_iter().chain(own::LANGUAGE_CONFIGS.iter().copied()).chain(modelled)

@@ -154,7 +154,7 @@ impl ClientLibrary {
             return config;
         }
         let mut imply = |name: &str, value: String| _ = config.entry(name.to_owned()).or_insert(value);
-        if is_transactional || given.get("enable.idempotence").is_some_and(|it| it == "true") {
+        if is_transactional || given.get("enable.idempotence").is_some_and(|value| value == "true") {
             imply("enable.idempotence", "true".to_owned());
             imply("max.in.flight.requests.per.connection", "5".to_owned());
         }

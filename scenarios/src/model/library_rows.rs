@@ -351,8 +351,8 @@ pub(super) const KAFKA_PYTHON: LibraryRow = LibraryRow {
 impl LibraryRow {
     /// Returns the configs that a scenario can set for a producer or else a consumer, as `name` or `name=value`.
     pub fn configs(&self, is_producer: bool) -> impl Iterator<Item = &'static str> + use<> {
-        let own = if is_producer { self.producer_configs } else { self.consumer_configs };
-        COMMON_CONFIGS.iter().chain(own).copied()
+        let of_role = if is_producer { self.producer_configs } else { self.consumer_configs };
+        COMMON_CONFIGS.iter().chain(of_role).copied()
     }
 
     /// Returns whether a scenario can give this value to a config of a producer, or else of a consumer.

@@ -37,11 +37,11 @@ impl TieredStorage {
     pub fn typical_latency(&self) -> Micros {
         match self.latency {
             Distribution::Uniform { min, max } => Micros(min.0.midpoint(max.0)),
-            Distribution::Constant { value: own }
-            | Distribution::Exponential { mean: own }
-            | Distribution::Normal { mean: own, .. }
-            | Distribution::LogNormal { median: own, .. }
-            | Distribution::Pareto { min: own, .. } => own,
+            Distribution::Constant { value: parameter }
+            | Distribution::Exponential { mean: parameter }
+            | Distribution::Normal { mean: parameter, .. }
+            | Distribution::LogNormal { median: parameter, .. }
+            | Distribution::Pareto { min: parameter, .. } => parameter,
         }
     }
 

@@ -19,8 +19,8 @@ pub(crate) fn print(root: &Node, is_wanted: &dyn Fn(&str) -> bool) -> String {
         }
         for element in tables(&entry.node).into_iter().flatten() {
             let _ = write!(text, "\n[[{}]]\n", key(&entry.key));
-            for own in &element.entries {
-                line(&mut text, &key(&own.key), &own.node);
+            for field in &element.entries {
+                line(&mut text, &key(&field.key), &field.node);
             }
         }
     }
@@ -32,20 +32,20 @@ fn section(text: &mut String, name: &str, table: &Table) {
     let has_header = |node: &Node| name == "chaos" && node.as_table().is_some();
     if name.ends_with(".config") {
         let _ = write!(text, "\n[{name}]\n");
-        for own in configs("", table).iter() {
-            _ = writeln!(text, "{own}");
+        for config_line in configs("", table).iter() {
+            _ = writeln!(text, "{config_line}");
         }
         return;
     }
-    let (own, inline): (Vec<_>, Vec<_>) =
+    let (sections, inline): (Vec<_>, Vec<_>) =
         table.entries.iter().partition(|entry| entry.key == "config" || has_header(&entry.node));
-    if !inline.is_empty() || own.is_empty() {
+    if !inline.is_empty() || sections.is_empty() {
         let _ = write!(text, "\n[{name}]\n");
     }
     for entry in inline.iter() {
         line(text, &key(&entry.key), &entry.node);
     }
-    for entry in own {
+    for entry in sections {
         let name = format!("{name}.{}", key(&entry.key));
         match entry.node.as_table() {
             Some(table) => section(text, &name, table),

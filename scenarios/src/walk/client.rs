@@ -153,7 +153,7 @@ impl Walk<'_> {
             let message = format!("the Java client has no config `{name}`");
             // A table with both a producer and a consumer is checked twice.
             let span = self.config_span(Some(node), name).unwrap_or(node.span);
-            if !self.findings.iter().any(|known| known.message == message && known.start() == span.start) {
+            if !self.findings.iter().any(|finding| finding.message == message && finding.start() == span.start) {
                 self.report_conflict(node, name, &message, help);
             }
         }
@@ -342,13 +342,13 @@ impl Walk<'_> {
     ) -> Option<Vec<Vec<String>>> {
         let mut lists = Vec::new();
         for row in self.list(node, "`subscriptions` has one list of topics for each member")? {
-            let own = self.subscription(row)?;
+            let subscribed = self.subscription(row)?;
             if let Some(other) =
-                own.iter().find(|topic| topics.as_ref().is_some_and(|all| !all.contains(topic)))
+                subscribed.iter().find(|topic| topics.as_ref().is_some_and(|all| !all.contains(topic)))
             {
                 self.bad_value(row.span, format!("`{other}` is not among the group's `topics`"));
             }
-            lists.push(own);
+            lists.push(subscribed);
         }
         Some(lists)
     }

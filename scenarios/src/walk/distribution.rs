@@ -10,7 +10,7 @@ impl Walk<'_> {
         let Val::Table(table) = &node.value else {
             return self.duration(node).map(Distribution::constant);
         };
-        let known: &[(&str, &[&str])] = &[
+        let distributions: &[(&str, &[&str])] = &[
             ("constant", &["value"]),
             ("uniform", &["min", "max"]),
             ("exp", &["mean"]),
@@ -28,9 +28,9 @@ impl Walk<'_> {
             self.not_modelled_yet("the distribution `empirical`", dist.node.span);
             return None;
         }
-        let words: Vec<&str> = known.iter().map(|(word, _)| *word).collect();
+        let words: Vec<&str> = distributions.iter().map(|(word, _)| *word).collect();
         let word = self.word(&dist.node, &words)?;
-        let keys = known.iter().find(|(name, _)| *name == word).map(|(_, keys)| *keys)?;
+        let keys = distributions.iter().find(|(name, _)| *name == word).map(|(_, keys)| *keys)?;
         for entry in table.entries.iter().filter(|entry| entry.key != "dist") {
             if !keys.contains(&entry.key.as_str()) {
                 self.unknown_word(

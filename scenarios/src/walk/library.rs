@@ -83,7 +83,7 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
 /// Checks the faults for the clients of the table with this name, which use these topics.
 fn check_faults(walk: &mut Walk<'_>, scenario: &Scenario, row: &LibraryRow, table: &str, topics: &[String]) {
     let is_own = |client: &str| client.rsplit_once('-').is_some_and(|(prefix, _)| prefix == table);
-    let is_used = |topic: Option<&str>| topics.iter().any(|own| Some(own.as_str()) == topic);
+    let is_used = |topic: Option<&str>| topics.iter().any(|used| Some(used.as_str()) == topic);
     let is_group = scenario.groups.iter().any(|group| group.name() == table);
     for fault in &scenario.faults {
         match &fault.action {

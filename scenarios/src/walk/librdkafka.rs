@@ -58,8 +58,8 @@ impl Walk<'_> {
         {
             let name = written
                 .iter()
-                .map(|(own, ..)| own.as_str())
-                .find(|own| java_name(own) == name)
+                .map(|(property, ..)| property.as_str())
+                .find(|property| java_name(property) == name)
                 .unwrap_or(name);
             let help = "librdkafka refuses to start this client".to_owned();
             self.report_conflict(node, name, &format!("`{name}` {requirement}"), help);

@@ -331,7 +331,7 @@ fn config_without_reader(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table)
     if may_be_combined(scenario) {
         return;
     }
-    for (table, own, other, other_role) in [
+    for (table, role, other, other_role) in [
         ("broker", "broker", "controller", ConfigRole::Controllers),
         ("cluster", "broker", "controller", ConfigRole::Controllers),
         ("controller", "controller", "broker", ConfigRole::Brokers),
@@ -344,7 +344,7 @@ fn config_without_reader(walk: &mut Walk<'_>, scenario: &Scenario, root: &Table)
         for (name, span, _) in
             entries.into_iter().filter(|(name, _, _)| walk.language.configs.role(name) == other_role)
         {
-            let message = format!("`{name}` has no effect on a {own}: only {other}s use it");
+            let message = format!("`{name}` has no effect on a {role}: only {other}s use it");
             let finding = Diagnostic::warning("scn::config_without_reader", message).at(span, "");
             walk.report(finding.help(format!("move it to [{other}.config]")));
         }

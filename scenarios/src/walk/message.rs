@@ -44,11 +44,11 @@ impl Walk<'_> {
     /// Reads the name of an API whose requests can be answered with an error.
     pub(crate) fn rejectable_request(&mut self, node: &Node) -> Option<Message> {
         let api = self.text(node)?;
-        let known = self.language.apis.iter().filter(|(_, key)| self.language.rejectable_apis.contains(key));
-        if let Some((_, key)) = known.clone().find(|(name, _)| *name == api) {
+        let rejectable = self.language.apis.iter().filter(|(_, key)| self.language.rejectable_apis.contains(key));
+        if let Some((_, key)) = rejectable.clone().find(|(name, _)| *name == api) {
             return Some(Message { api, key: *key, is_response: false });
         }
-        let names: Vec<&str> = known.map(|(name, _)| name.as_str()).collect();
+        let names: Vec<&str> = rejectable.map(|(name, _)| name.as_str()).collect();
         let help = format!("use one of {}", names.join(", "));
         let message = format!("`error` cannot answer `{api}` requests");
         self.report(Diagnostic::error("scn::unknown_api", message).at(node.span, "").help(help));
@@ -58,7 +58,7 @@ impl Walk<'_> {
     /// Reads the name of a Kafka error.
     pub(crate) fn kafka_error(&mut self, node: &Node) -> Option<KafkaError> {
         let name = self.text(node)?;
-        if let Some((_, code)) = self.language.errors.iter().find(|(known, _)| *known == name) {
+        if let Some((_, code)) = self.language.errors.iter().find(|(error, _)| *error == name) {
             return Some(KafkaError { name, code: *code });
         }
         let known: Vec<&str> = self.language.errors.iter().map(|(name, _)| name.as_str()).collect();

@@ -252,7 +252,7 @@ pub(super) fn references(walk: &mut Walk<'_>, scenario: &Scenario) {
                 walk.report(Diagnostic::error("scn::unknown_group", message).at(span, "").help(help));
             }
             Reference::Group(group) | Reference::AnyGroup(group)
-                if !scenario.group_ids().any(|known| known == group) =>
+                if !scenario.group_ids().any(|group_id| group_id == group) =>
             {
                 let known: Vec<&str> = scenario.group_ids().chain(share_groups.iter().copied()).collect();
                 walk.unknown_word("scn::unknown_group", "group", group, &known, span);
@@ -399,7 +399,7 @@ fn transactional_ids(scenario: &Scenario) -> impl Iterator<Item = String> {
 }
 
 fn has_transactional_id(scenario: &Scenario, id: &str) -> bool {
-    is_id_of_member(scenario, id) || transactional_ids(scenario).any(|own| own == id)
+    is_id_of_member(scenario, id) || transactional_ids(scenario).any(|declared| declared == id)
 }
 
 /// Returns whether a member of a transform or an instance of a stream application has this transactional id.
@@ -407,7 +407,7 @@ fn is_id_of_member(scenario: &Scenario, id: &str) -> bool {
     let mut streams = scenario.streams.iter().filter(|stream| stream.is_exactly_once());
     streams.any(|stream| is_client(id, &stream.name, stream.instances.max().unwrap_or(0)))
         || scenario.transforms.iter().any(|transform| match &transform.transactional_id {
-            Some(own) => own == id,
+            Some(declared) => declared == id,
             None => is_client(id, &transform.name, transform.members.max().unwrap_or(0)),
         })
 }

@@ -89,8 +89,8 @@ impl Walk<'_> {
     /// Warns about read-only broker configs, which the cluster refuses to alter at run time.
     fn warn_read_only(&mut self, config: &ConfigMap, place: Option<&Node>) {
         let is_read_only = |name: &&String| {
-            let known = self.language.configs.find(Section::Broker, name);
-            known.is_some_and(|config| config.is_read_only)
+            let spec = self.language.configs.find(Section::Broker, name);
+            spec.is_some_and(|config| config.is_read_only)
         };
         let Some(name) = config.keys().find(is_read_only) else { return };
         let message = format!(

@@ -131,14 +131,14 @@ pub(super) fn split(walk: &mut Walk<'_>, mut root: Table) -> Vec<Table> {
         groups: names("group", "id"),
         movable_clients: Vec::new(),
     };
-    let known = &walk.sites.clusters;
-    clusters.iter().enumerate().map(|(index, cluster)| tree_of(&root, cluster, index == 0, known)).collect()
+    let cluster_names = &walk.sites.clusters;
+    clusters.iter().enumerate().map(|(index, cluster)| tree_of(&root, cluster, index == 0, cluster_names)).collect()
 }
 
-fn tree_of(root: &Table, cluster: &Node, is_first: bool, known: &[String]) -> Table {
+fn tree_of(root: &Table, cluster: &Node, is_first: bool, cluster_names: &[String]) -> Table {
     // The first cluster reports an unknown name.
     let is_own = |node: &Node| match text(node, "cluster")
-        .filter(|name| known.iter().any(|cluster| cluster == name))
+        .filter(|name| cluster_names.iter().any(|cluster| cluster == name))
     {
         None => is_first,
         name => name == text(cluster, "name"),
@@ -146,9 +146,9 @@ fn tree_of(root: &Table, cluster: &Node, is_first: bool, known: &[String]) -> Ta
     let entry = |entry: &Entry| {
         let value = match (DIVIDED.iter().find(|(key, _)| *key == entry.key), entry.node.as_array()) {
             (Some((key, id)), Some(items)) => {
-                let own = items.iter().enumerate().filter(|(_, node)| is_own(node));
+                let of_cluster = items.iter().enumerate().filter(|(_, node)| is_own(node));
                 Val::Array(
-                    own.map(|(index, node)| with_default(node, *id, element_name(node, key, index)))
+                    of_cluster.map(|(index, node)| with_default(node, *id, element_name(node, key, index)))
                         .collect(),
                 )
             }
@@ -182,11 +182,11 @@ fn with_default(node: &Node, key: Option<&str>, value: String) -> Node {
 /// Returns the run phases of a further cluster. A phase ends when it is over in every cluster, and its condition is
 /// about the first.
 pub(super) fn run_phases(first: &Scenario) -> Vec<Phase> {
-    let own = |phase: &Phase| match phase.end {
+    let run_phase = |phase: &Phase| match phase.end {
         PhaseEnd::Until { .. } => Phase { end: PhaseEnd::For { length: Micros(0) }, ..phase.clone() },
         _ => phase.clone(),
     };
-    first.phases.iter().filter(|phase| phase.kind == PhaseKind::Run).map(own).collect()
+    first.phases.iter().filter(|phase| phase.kind == PhaseKind::Run).map(run_phase).collect()
 }
 
 /// Adds a further cluster to the scenario of the first, which gives it the settings of the whole run.
@@ -204,8 +204,8 @@ pub(super) fn add_cluster(walk: &mut Walk<'_>, first: &mut Scenario, mut other: 
     other.swarm = first.swarm.clone();
     other.tiered_storage = first.tiered_storage.clone();
     other.network.links.clear();
-    for (own, phase) in other.phases.iter_mut().zip(&first.phases) {
-        own.heal.clone_from(&phase.heal);
+    for (other_phase, phase) in other.phases.iter_mut().zip(&first.phases) {
+        other_phase.heal.clone_from(&phase.heal);
     }
     first.sites.others.push(other);
 }

@@ -25,7 +25,7 @@ impl Walk<'_> {
             existing
                 .extend(topics.iter().map(|topic| (topic.name.clone(), topic.partitions.max().unwrap_or(1))));
             match (self.language.sql.0)(&stream, &existing) {
-                Ok(own) => used.extend(own),
+                Ok(of_stream) => used.extend(of_stream),
                 Err(findings) => {
                     let sql =
                         node.as_table().and_then(|table| table.get("sql")).map_or(node, |entry| &entry.node);
@@ -92,7 +92,7 @@ impl Walk<'_> {
             fixed.push(("enable.auto.commit", "false"));
         }
         for (name, _) in
-            fixed.iter().filter(|(name, own)| config.get(*name).is_some_and(|value| value != own))
+            fixed.iter().filter(|(name, required)| config.get(*name).is_some_and(|value| value != required))
         {
             self.report_conflict(
                 node,

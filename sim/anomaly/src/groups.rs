@@ -114,10 +114,10 @@ impl Progress {
     /// took its position. Returns `None` if the consumer was from an older generation.
     fn ignored_commit(&self, ops: &[Op], reader: &Op, seen: Observation) -> Option<OffsetAtOp> {
         let since = self.seeks.get(&reader.process).map_or(reader, |(_, seek)| &ops[*seek]);
-        let known = self
+        let commits_before = self
             .commits
             .partition_point(|(_, commit)| ops[*commit].completed < since.invoked.or(since.completed));
-        let (offset, commit) = *self.commits[..known].last()?;
+        let (offset, commit) = *self.commits[..commits_before].last()?;
         let is_zombie = since.generation.zip(ops[commit].generation).is_some_and(|(own, other)| own < other);
         if seen.offset? < offset && !is_zombie { Some((offset, commit)) } else { None }
     }

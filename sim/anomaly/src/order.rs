@@ -101,7 +101,7 @@ impl<'a> VersionOrder<'a> {
         for (number, op) in history.ops.iter().enumerate() {
             for seen in history.seen(&op.sends) {
                 let writer = &mut self.record_infos[seen.record].writer;
-                if writer.is_none_or(|known| rank(&history.ops[known.op]) < rank(op)) {
+                if writer.is_none_or(|current| rank(&history.ops[current.op]) < rank(op)) {
                     *writer = Some(Access::sent(number, seen));
                 }
             }

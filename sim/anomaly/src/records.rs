@@ -59,8 +59,8 @@ fn lost_writes(order: &VersionOrder<'_>, findings: &mut Findings<'_>) -> Vec<boo
     let history = order.history;
     let mut farthest = vec![None; history.keys.len()];
     for (record, info) in order.record_infos.iter().enumerate().filter(|(record, _)| order.is_read[*record]) {
-        let known = &mut farthest[history.records[record].key];
-        *known = info.positions.first().map(|(index, _)| (*index, record)).max(*known);
+        let of_key = &mut farthest[history.records[record].key];
+        *of_key = info.positions.first().map(|(index, _)| (*index, record)).max(*of_key);
     }
     // A consumer that seeks beyond a record does not pass it.
     let mut sought = vec![0; history.keys.len()];
@@ -229,7 +229,7 @@ fn only_senders(order: &VersionOrder<'_>) -> AHashMap<Name, Option<Access>> {
     let mut senders = AHashMap::new();
     for writer in order.record_infos.iter().filter_map(|info| info.writer) {
         let value = order.history.records[writer.seen.record].value;
-        senders.entry(value).and_modify(|known| *known = None).or_insert(Some(writer));
+        senders.entry(value).and_modify(|sender| *sender = None).or_insert(Some(writer));
     }
     senders
 }

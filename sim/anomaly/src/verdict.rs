@@ -52,7 +52,7 @@ pub fn check_history(history: &History, name: &str) -> HistoryReport {
 fn inconclusive_reasons(order: &VersionOrder<'_>) -> Vec<String> {
     let history = order.history;
     let is_read = order.record_infos.iter().any(|info| info.reader.is_some());
-    let own = [
+    let reasons = [
         (history.is_truncated, "the history is cut off: its recorder did not write the last line"),
         (!is_read && !history.options.is_jepsen_compatible, "no record was read"),
         (
@@ -64,6 +64,6 @@ fn inconclusive_reasons(order: &VersionOrder<'_>) -> Vec<String> {
             "no offsets are known for a partition that was read, so its order and duplicates cannot be checked",
         ),
     ];
-    let own = own.into_iter().filter(|(applies, _)| *applies).map(|(_, reason)| reason.to_owned());
-    history.inconclusive_reasons.iter().cloned().chain(own).collect()
+    let reasons = reasons.into_iter().filter(|(applies, _)| *applies).map(|(_, reason)| reason.to_owned());
+    history.inconclusive_reasons.iter().cloned().chain(reasons).collect()
 }

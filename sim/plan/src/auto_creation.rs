@@ -11,7 +11,7 @@ impl Plan {
     /// Limit (simulation): clients ask for the automatic creation of a topic only if a `delete_topic` names it.
     /// They therefore never come before the scenario's own CreateTopics, at the start or in a `recreate_topic`.
     pub fn is_created_on_demand(&self, topic: &str) -> bool {
-        let deletes = |operation: &Operation| matches!(operation, Operation::DeleteTopic { topic: own } if own == topic);
+        let deletes = |operation: &Operation| matches!(operation, Operation::DeleteTopic { topic: name } if name == topic);
         self.first_broker_config().auto_create_topics && self.operations().any(deletes)
     }
 
@@ -22,7 +22,7 @@ impl Plan {
 
     /// Returns a topic's number of partitions; `None` if partitions are added or clients re-create the topic.
     pub fn constant_partition_count(&self, topic: &str) -> Option<i32> {
-        let adds = |operation: &Operation| matches!(operation, Operation::AddPartitions { topic: own, .. } if own == topic);
+        let adds = |operation: &Operation| matches!(operation, Operation::AddPartitions { topic: name, .. } if name == topic);
         let is_constant = !self.is_created_on_demand(topic) && !self.operations().any(adds);
         self.topics
             .iter()
@@ -53,7 +53,7 @@ impl Plan {
     pub fn is_recreated_by_clients(&self, topic: &str) -> bool {
         let is_of_member = |member: &PlannedMember| {
             member.transform.as_ref().is_some_and(|transform| transform.to == topic)
-                || member.topics.iter().any(|own| own == topic)
+                || member.topics.iter().any(|name| name == topic)
                     && self.consumer_config_of(member).allow_auto_create_topics
         };
         self.is_created_on_demand(topic)

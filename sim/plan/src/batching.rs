@@ -180,12 +180,12 @@ fn loses_unsynced_data(action: &FaultAction) -> bool {
 /// Returns the time of a round trip on the slowest link, in microseconds. The rare outliers of a log-normal latency
 /// do not add up over several.
 fn round_trip_us(plan: &Plan) -> u64 {
-    let own = plan.infrastructure.network.links.iter().filter_map(|link| link.latency.as_ref());
+    let of_links = plan.infrastructure.network.links.iter().filter_map(|link| link.latency.as_ref());
     let highest = |latency: &Distribution| match latency {
         Distribution::LogNormal { p99, .. } => p99.0,
         _ => usual_range(latency).1,
     };
-    own.chain([&plan.infrastructure.network.latency])
+    of_links.chain([&plan.infrastructure.network.latency])
         .map(highest)
         .fold(0, u64::max)
         .saturating_mul(MESSAGES_PER_ROUND)

@@ -90,7 +90,7 @@ impl Plan {
         let hosts_before = hosts.len() as u32;
         hosts.extend(nodes.hosts);
         let [standby, observers] = [nodes.standby, nodes.observers]
-            .map(|own| own.iter().map(|host| HostId(hosts_before + host.0)).collect::<Vec<_>>());
+            .map(|ids| ids.iter().map(|host| HostId(hosts_before + host.0)).collect::<Vec<_>>());
         let brokers =
             hosts.iter().filter(|h| matches!(h.kind, HostKind::Node { is_broker: true, .. })).count();
         let brokers = (brokers - standby.len()) as u32;
@@ -320,8 +320,8 @@ pub(super) fn broker_host(
     mut config: ConfigMap,
 ) -> Result<PlannedHost, PlanError> {
     let id = scenario.cluster.first_broker_id + index;
-    for own in scenario.broker_overrides.iter().filter(|own| own.brokers.contains(&id)) {
-        config.extend(own.config.clone());
+    for overrides in scenario.broker_overrides.iter().filter(|overrides| overrides.brokers.contains(&id)) {
+        config.extend(overrides.config.clone());
     }
     let rack = scenario.cluster.racks.iter().find(|(_, members)| members.contains(&id));
     let kind = HostKind::Node { node_id: NodeId(id as i32), is_broker: true, is_controller };

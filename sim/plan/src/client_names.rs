@@ -62,7 +62,7 @@ impl ClientNames {
             return Some("socket.timeout.ms");
         }
         UNUSUAL.iter().find(|(name, _)| *name == java)?;
-        JAVA_NAMES.iter().find(|(_, name)| *name == java).map(|(own, _)| *own)
+        JAVA_NAMES.iter().find(|(_, name)| *name == java).map(|(librdkafka, _)| *librdkafka)
     }
 
     /// Returns the name of the config for how long a request waits for its response.

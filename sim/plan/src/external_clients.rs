@@ -118,13 +118,13 @@ impl Plan {
             self.faults.iter().flat_map(|fault| named_clients(&fault.action, members)).collect();
         let mut assigned = Vec::new();
         for (group, id) in named {
-            let known = self.client(&id).filter(|host| !self.is_spare(*host));
+            let earlier_host = self.client(&id).filter(|host| !self.is_spare(*host));
             let Some(served) = &mut self.served else { break };
-            let host = known.or(served.spare.first().copied()).ok_or_else(|| NoSpareHost(id.clone()))?;
+            let host = earlier_host.or(served.spare.first().copied()).ok_or_else(|| NoSpareHost(id.clone()))?;
             served.spare.retain(|spare| *spare != host);
             let member = group.map(|group| (group, host)).filter(|member| !served.members.contains(member));
             served.members.extend(member);
-            if known.is_none() {
+            if earlier_host.is_none() {
                 let planned = &mut self.hosts[host.0 as usize];
                 planned.name = id.clone();
                 planned.kind = HostKind::Client { name: id.clone() };
@@ -142,8 +142,8 @@ fn named_clients(action: &FaultAction, members: &[(&str, &str)]) -> Vec<(Option<
         target.walk(&mut |part| match part {
             Target::Client(id) => named.push((None, id.clone())),
             Target::Members(group) => {
-                let own = members.iter().filter(|(of, _)| of == group);
-                named.extend(own.map(|(_, id)| (Some(group.clone()), (*id).to_owned())));
+                let of_group = members.iter().filter(|(of, _)| of == group);
+                named.extend(of_group.map(|(_, id)| (Some(group.clone()), (*id).to_owned())));
             }
             _ => {}
         });

@@ -561,7 +561,7 @@ impl Plan {
 
     /// Returns the id of the group, of whatever kind, that has a member on this host.
     pub fn group_of(&self, host: HostId) -> Option<&String> {
-        self.all_members().find(|(_, own, _)| *own == host).map(|(id, ..)| id)
+        self.all_members().find(|(_, member_host, _)| *member_host == host).map(|(id, ..)| id)
     }
 
     /// Returns the `client.id` of each client that sets one.

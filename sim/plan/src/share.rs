@@ -77,7 +77,7 @@ impl PlannedShareMember {
 impl PlannedShareGroup {
     /// Returns whether any member subscribes to a topic.
     pub fn subscribes_to(&self, topic: &str) -> bool {
-        self.members.iter().flat_map(|member| &member.topics).any(|own| own == topic)
+        self.members.iter().flat_map(|member| &member.topics).any(|subscribed| subscribed == topic)
     }
 
     /// Returns `share.auto.offset.reset`.
@@ -158,10 +158,10 @@ impl Plan {
     pub(super) fn add_share_groups(&mut self, scenario: &Scenario) -> Result<(), PlanError> {
         for table in &scenario.share_groups {
             table.topics.iter().try_for_each(|topic| known_topic(scenario, &table.id, topic))?;
-            let (of_group, own): (ConfigMap, ConfigMap) =
+            let (of_group, of_client): (ConfigMap, ConfigMap) =
                 table.config.clone().into_iter().partition(|(name, _)| ShareGroup::is_group_config(name));
             let work = work(table, self)?;
-            let config = parse_configs(&table.id, own)?;
+            let config = parse_configs(&table.id, of_client)?;
             let name = table.name();
             let group = self.share_groups.entry(table.id.clone()).or_default();
             group.config.extend(of_group);
@@ -235,7 +235,7 @@ impl Plan {
         for (end, beyond) in [("min", std::cmp::Ordering::Less), ("max", std::cmp::Ordering::Greater)] {
             let key = format!("group.share.{end}.{rest}");
             let given = controller.and_then(|host| host.config.get(&key)).map(String::as_str);
-            let bound = given.or(ConfigDef::find("broker", &key).map(|known| known.default));
+            let bound = given.or(ConfigDef::find("broker", &key).map(|definition| definition.default));
             if let Some(bound) =
                 bound.and_then(|text| text.parse().ok()).filter(|bound| value.cmp(bound) == beyond)
             {

@@ -152,7 +152,7 @@ impl Plan {
 
     /// Returns whether MirrorMaker writes to this topic: it is a copy, or one of MirrorMaker's own.
     pub fn is_written_by_mirror(&self, topic: &str) -> bool {
-        let is_own = topic.starts_with("__") || self.topics.iter().any(|own| own.name == topic);
+        let is_own = topic.starts_with("__") || self.topics.iter().any(|planned| planned.name == topic);
         self.has_other_clusters() && (!is_own || self.multi_cluster.copies.iter().any(|copy| copy == topic))
     }
 
@@ -160,7 +160,7 @@ impl Plan {
     pub(super) fn add_sites(&mut self, scenario: &Scenario) -> Result<(), PlanError> {
         let scenarios = std::iter::once(scenario).chain(&scenario.sites.others);
         let all = scenarios
-            .map(|own| Site { name: own.cluster.name.clone().unwrap_or_default(), ..Site::default() });
+            .map(|of_cluster| Site { name: of_cluster.cluster.name.clone().unwrap_or_default(), ..Site::default() });
         let mut sites = Sites { all: all.collect(), others: Vec::new(), mirrors: Vec::new() };
         for mirror in &scenario.sites.mirrors {
             self.add_mirror(mirror, &mut sites)?;
@@ -193,7 +193,7 @@ impl Plan {
     pub(super) fn check_topics(&self) -> Result<(), PlanError> {
         let reads = self.subscriptions().filter(|(_, topic)| !self.multi_cluster.copies.contains(topic));
         for (host, topic) in reads.chain(self.written_topics()) {
-            if self.topics.iter().all(|own| own.name != *topic)
+            if self.topics.iter().all(|planned| planned.name != *topic)
                 && !self.multi_cluster.moved_clients.contains(&host)
             {
                 return Err(PlanError::UnknownTopic {
@@ -289,7 +289,7 @@ impl Sites {
                 flows.filter(|flow| flow.is_exactly_once).map(|flow| flow.producer.transaction_timeout);
             let reads_copy = |host| {
                 plan.subscriptions()
-                    .any(|(own, topic)| own == host && plan.multi_cluster.copies.contains(topic))
+                    .any(|(reader, topic)| reader == host && plan.multi_cluster.copies.contains(topic))
             };
             let readers = plan.consumer_configs().filter(|(host, _)| reads_copy(*host));
             let wait =
@@ -305,9 +305,9 @@ impl Sites {
     fn connect(&mut self, plans: &mut [Plan], scenario: &Scenario) {
         let all = plans[plans.len() - 1].hosts.clone();
         for (plan, site) in plans.iter_mut().zip(&mut self.all) {
-            let own = (plan.multi_cluster.hosts_before..plan.hosts.len() as u32).map(HostId);
+            let cluster_hosts = (plan.multi_cluster.hosts_before..plan.hosts.len() as u32).map(HostId);
             site.hosts
-                .extend(own.filter(|host| self.mirrors.iter().all(|mirror| !mirror.nodes.contains(host))));
+                .extend(cluster_hosts.filter(|host| self.mirrors.iter().all(|mirror| !mirror.nodes.contains(host))));
             for host in &all[plan.hosts.len()..] {
                 push_client(&mut plan.hosts, host.name.clone());
                 plan.multi_cluster.hosts_after += 1;

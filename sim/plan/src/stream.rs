@@ -136,7 +136,7 @@ impl PlannedMember {
     fn streams(&self, topic: &str) -> bool {
         self.stream.as_ref().is_some_and(|stream| {
             let global = stream.global.iter().flat_map(|global| &global.topics);
-            self.topics.iter().chain(&stream.writes).chain(global).any(|own| own == topic)
+            self.topics.iter().chain(&stream.writes).chain(global).any(|name| name == topic)
         })
     }
 
@@ -321,9 +321,9 @@ impl StreamPlanner<'_> {
                 .iter()
                 .find(|query| query.into == id)
                 .and_then(|query| planned(query.from));
-            let own = topology.script.relations.get(id).and_then(|relation| relation.replicas);
+            let declared = topology.script.relations.get(id).and_then(|relation| relation.replicas);
             let name = topic.name.to_string();
-            let wanted = own.or(source.map(|source| source.replication_factor)).unwrap_or(replicas);
+            let wanted = declared.or(source.map(|source| source.replication_factor)).unwrap_or(replicas);
             if wanted == 0 || wanted > self.brokers {
                 return Err(PlanError::ReplicationFactor { topic: name, wanted, brokers: self.brokers });
             }

@@ -75,16 +75,16 @@ impl Plan {
     /// Returns the highest usual latency of any link, without faults.
     pub fn max_latency(&self) -> Duration {
         let network = &self.infrastructure.network;
-        let own = network.links.iter().filter_map(|link| link.latency.as_ref());
-        let slowest = own.chain([&network.latency]).map(|latency| usual_range(latency).1).max();
+        let of_links = network.links.iter().filter_map(|link| link.latency.as_ref());
+        let slowest = of_links.chain([&network.latency]).map(|latency| usual_range(latency).1).max();
         Duration::from_micros(slowest.unwrap_or(0))
     }
 
     /// Returns whether some link loses so many packets that a session can expire without a fault.
     pub fn has_lossy_network(&self) -> bool {
         let network = &self.infrastructure.network;
-        let own = network.links.iter().filter_map(|link| link.loss_ppm);
-        own.chain([network.loss_ppm]).any(|ppm| ppm > HARMLESS_LOSS_PPM)
+        let of_links = network.links.iter().filter_map(|link| link.loss_ppm);
+        of_links.chain([network.loss_ppm]).any(|ppm| ppm > HARMLESS_LOSS_PPM)
     }
 
     /// Returns the members of `[[group]]` tables that can take 10 s or more for a poll. In the background 3 s suffice:

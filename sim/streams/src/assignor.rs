@@ -95,9 +95,9 @@ impl InstanceTasks {
         let mut moving = Vec::new();
         for task in &self.active {
             match holder(task).map(|n| &mut threads[n].active) {
-                Some(own) if own.len() < quota + usize::from(extra > 0) => {
-                    extra -= usize::from(own.len() == quota);
-                    own.insert(*task);
+                Some(assigned) if assigned.len() < quota + usize::from(extra > 0) => {
+                    extra -= usize::from(assigned.len() == quota);
+                    assigned.insert(*task);
                 }
                 _ => moving.push(*task),
             }

@@ -143,9 +143,9 @@ pub(crate) fn to_text(value: &Value, kind: &Type) -> String {
             format!("{{{}}}", list(&mut in_hash_order(value).into_iter().map(entry), ", "))
         }
         (Value::Row(all), Type::Struct(fields)) => {
-            let known = fields.iter().zip(all.iter()).filter(|(_, inner)| !inner.is_null());
+            let non_null = fields.iter().zip(all.iter()).filter(|(_, inner)| !inner.is_null());
             let mut texts =
-                known.map(|(field, inner)| format!("{}={}", field.name, to_text(inner, &field.kind)));
+                non_null.map(|(field, inner)| format!("{}={}", field.name, to_text(inner, &field.kind)));
             format!("Struct{{{}}}", list(&mut texts, ","))
         }
         _ => value.to_string(),

@@ -230,9 +230,9 @@ impl Fields {
                 let name = take_while(text, usize::MAX, |byte| {
                     byte.is_ascii_alphanumeric() || b"+-:/_".contains(&byte)
                 });
-                let known =
+                let alias =
                     ABBREVIATIONS.iter().find(|(winter, summer, _)| [*winter, *summer].contains(&name));
-                self.zone = zone(known.map_or(name, |(.., zone)| zone));
+                self.zone = zone(alias.map_or(name, |(.., zone)| zone));
             }
         }
         Some(())

@@ -198,12 +198,12 @@ impl Topology {
     pub fn partitions(&self, existing: impl Fn(&str) -> Option<u32>) -> Result<Vec<u32>, (TopicId, String)> {
         let mut counts: Vec<u32> = Vec::new();
         for (id, topic) in self.topics.iter().enumerate() {
-            let own = self
+            let declared = self
                 .script
                 .relations
                 .get(id)
                 .and_then(|relation| existing(&relation.topic).or(relation.partitions));
-            let count = own.or(topic.partitioned_like.map(|partitioned_like| counts[partitioned_like]));
+            let count = declared.or(topic.partitioned_like.map(|partitioned_like| counts[partitioned_like]));
             counts.push(count.ok_or_else(|| (id, format!("topic {} does not exist", topic.name)))?);
         }
         for subtopology in &self.subtopologies {
@@ -335,7 +335,7 @@ impl Builder {
         joins
             .iter()
             .enumerate()
-            .fold(source, |left, (n, join)| self.of_join(n, |own| own.join_stream(left, join)))
+            .fold(source, |left, (n, join)| self.of_join(n, |builder| builder.join_stream(left, join)))
     }
 
     fn join_stream(&mut self, left: Flow, join: &Join) -> Flow {
@@ -381,7 +381,7 @@ impl Builder {
         let mut left = self.table(from, "left");
         let mut stores = Vec::new();
         for (n, join) in joins.iter().enumerate() {
-            left = self.of_join(n, |own| own.join_table(left, join, n + 1 == joins.len()));
+            left = self.of_join(n, |builder| builder.join_table(left, join, n + 1 == joins.len()));
             stores.push(left.1);
         }
         (left.0, stores)

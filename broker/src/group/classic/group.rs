@@ -302,7 +302,7 @@ impl ClassicGroup {
     pub(super) fn common_protocols(&self) -> Vec<Arc<str>> {
         let Some(first) = self.members.values().next() else { return Vec::new() };
         let is_common = |name: &Arc<str>| {
-            self.members.values().all(|member| member.protocols.iter().any(|(known, _)| known == name))
+            self.members.values().all(|member| member.protocols.iter().any(|(protocol, _)| protocol == name))
         };
         first.protocols.iter().map(|(name, _)| name.clone()).filter(is_common).collect()
     }

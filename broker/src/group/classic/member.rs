@@ -58,8 +58,8 @@ impl Member {
 
     /// Returns the member's metadata for a protocol, or empty bytes if it does not support that protocol.
     pub fn metadata(&self, protocol: &str) -> Bytes {
-        let known = self.protocols.iter().find(|(name, _)| **name == *protocol);
-        known.map(|(_, metadata)| metadata.clone()).unwrap_or_default()
+        let supported = self.protocols.iter().find(|(name, _)| **name == *protocol);
+        supported.map(|(_, metadata)| metadata.clone()).unwrap_or_default()
     }
 
     /// Returns the member's persisted form, with its metadata for `protocol` and the assignment `assignment`.

@@ -67,13 +67,13 @@ impl<'a> ClassicJoin<'a> {
         assignment_by_topic_id(topics.map(|topic| (topic.topic.as_str(), &topic.partitions[..])), image)
     }
 
-    fn updated(&self, known: &Subscription) -> Subscription {
+    fn updated(&self, previous: &Subscription) -> Subscription {
         let request = self.request;
-        let known = known.clone();
+        let previous = previous.clone();
         let protocols = request.protocols.iter();
         Subscription {
-            instance_id: request.group_instance_id.as_deref().map(Arc::from).or(known.instance_id),
-            rack_id: self.subscription.rack_id.as_deref().map(Arc::from).or(known.rack_id),
+            instance_id: request.group_instance_id.as_deref().map(Arc::from).or(previous.instance_id),
+            rack_id: self.subscription.rack_id.as_deref().map(Arc::from).or(previous.rack_id),
             client_id: Arc::from(self.client_id),
             topics: self.subscription.topics.iter().map(|topic| Arc::from(topic.as_str())).collect(),
             regex: Arc::default(),
@@ -81,7 +81,7 @@ impl<'a> ClassicJoin<'a> {
                 -1 => request.session_timeout_ms,
                 given => given,
             },
-            assignor: known.assignor,
+            assignor: previous.assignor,
             classic: Some(ClassicMetadata {
                 session_timeout_ms: request.session_timeout_ms,
                 protocols: protocols.map(|p| (Arc::from(p.name.as_str()), p.metadata.clone())).collect(),
@@ -96,8 +96,8 @@ pub fn assignment_by_topic_id<'a>(
     topics: impl Iterator<Item = (&'a str, &'a [i32])>,
     image: &MetadataImage,
 ) -> Assignment {
-    let known = topics.filter_map(|(topic, numbers)| Some((image.topic_by_name(topic)?.id, numbers)));
-    known.flat_map(|(id, numbers)| numbers.iter().map(move |number| (id, *number))).collect()
+    let existing = topics.filter_map(|(topic, numbers)| Some((image.topic_by_name(topic)?.id, numbers)));
+    existing.flat_map(|(id, numbers)| numbers.iter().map(move |number| (id, *number))).collect()
 }
 
 /// Encodes an assignment for a classic member, in the version of the member's subscription `metadata`
@@ -124,7 +124,7 @@ impl ConsumerGroup {
     pub fn supports_protocols(&self, request: &JoinGroupRequest) -> bool {
         let is_known = |name: &str| {
             let mut classic = self.members.values().filter_map(|member| member.subscription.classic.as_ref());
-            classic.all(|member| member.protocols.iter().any(|(known, _)| **known == *name))
+            classic.all(|member| member.protocols.iter().any(|(protocol, _)| **protocol == *name))
         };
         &*request.protocol_type == CONSUMER && request.protocols.iter().any(|p| is_known(&p.name))
     }
@@ -139,7 +139,7 @@ impl ConsumerGroup {
     pub fn admit_classic(&self, join: &ClassicJoin<'_>) -> Result<Vec<ConsumerRecord>, ErrorCode> {
         let is_new_member = join.request.member_id.is_empty();
         let mut records = Vec::new();
-        let known = match join.request.group_instance_id.as_deref() {
+        let existing = match join.request.group_instance_id.as_deref() {
             None => self.members.get(&join.member),
             Some(instance) => match self.static_member(instance) {
                 Some((before, member)) if is_new_member => {
@@ -150,7 +150,7 @@ impl ConsumerGroup {
                 _ => Some(self.validate_member(&join.member, Some(instance))?),
             },
         };
-        let before = known.map(|known| &known.subscription);
+        let before = existing.map(|existing| &existing.subscription);
         let now = join.updated(before.unwrap_or(&Subscription::default()));
         records.extend(self.update(&join.member, before, now)?);
         Ok(records)

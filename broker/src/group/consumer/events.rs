@@ -103,10 +103,10 @@ fn members<'a>(
     image: &MetadataImage,
 ) -> Observation {
     let member = |member: &Arc<str>| {
-        let current = group.members.get(member).map(|known| &known.current);
+        let current = group.members.get(member).map(|state| &state.current);
         MemberSnapshot {
             member: member.clone(),
-            instance: group.members.get(member).and_then(|known| known.subscription.instance_id.clone()),
+            instance: group.members.get(member).and_then(|state| state.subscription.instance_id.clone()),
             epoch: current.map(|current| current.epoch),
             partitions: current.map(|current| logs(current.held(), image)).unwrap_or_default(),
         }

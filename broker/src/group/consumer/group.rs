@@ -63,8 +63,8 @@ impl ConsumerGroup {
             }
             ConsumerRecord::Member { member, value: Some(value) } => {
                 self.count_subscription(value, true);
-                let known = self.members.entry(member.clone()).or_default();
-                let before = std::mem::replace(&mut known.subscription, value.clone());
+                let state = self.members.entry(member.clone()).or_default();
+                let before = std::mem::replace(&mut state.subscription, value.clone());
                 self.count_subscription(&before, false);
             }
             ConsumerRecord::Member { member, value: None } => {
@@ -83,8 +83,8 @@ impl ConsumerGroup {
                     self.members.entry(member.clone()).or_default();
                 }
                 let value = value.clone().unwrap_or_default();
-                let Some(known) = self.members.get_mut(member) else { return };
-                let before = std::mem::replace(&mut known.current, value.clone());
+                let Some(state) = self.members.get_mut(member) else { return };
+                let before = std::mem::replace(&mut state.current, value.clone());
                 self.update_held(&before, &value, defects);
             }
             ConsumerRecord::Regex { regex, value: Some(value) } => {

@@ -83,21 +83,21 @@ impl<'a> MemberHeartbeat<'a> {
     }
 
     /// Returns the `known` subscription, updated with the fields that this heartbeat sets.
-    fn updated(&self, known: &Subscription) -> Subscription {
+    fn updated(&self, previous: &Subscription) -> Subscription {
         let request = self.request;
-        let known = known.clone();
+        let previous = previous.clone();
         let topics = request.subscribed_topic_names.as_ref();
         Subscription {
-            instance_id: request.instance_id.as_ref().map(name).or(known.instance_id),
-            rack_id: request.rack_id.as_ref().map(name).or(known.rack_id),
+            instance_id: request.instance_id.as_ref().map(name).or(previous.instance_id),
+            rack_id: request.rack_id.as_ref().map(name).or(previous.rack_id),
             client_id: Arc::from(self.client_id),
-            topics: topics.map_or(known.topics, |topics| topics.iter().map(|topic| name(topic)).collect()),
-            regex: request.subscribed_topic_regex.as_ref().map_or(known.regex, name),
+            topics: topics.map_or(previous.topics, |topics| topics.iter().map(|topic| name(topic)).collect()),
+            regex: request.subscribed_topic_regex.as_ref().map_or(previous.regex, name),
             rebalance_timeout_ms: match request.rebalance_timeout_ms {
-                -1 => known.rebalance_timeout_ms,
+                -1 => previous.rebalance_timeout_ms,
                 given => given,
             },
-            assignor: request.server_assignor.as_ref().map(name).or(known.assignor),
+            assignor: request.server_assignor.as_ref().map(name).or(previous.assignor),
             classic: None,
         }
     }
@@ -139,7 +139,7 @@ impl ConsumerGroup {
         if is_joining && is_held {
             return Err(ErrorCode::UnreleasedInstanceId);
         }
-        let known = match static_member.filter(|(id, _)| **id != heartbeat.member) {
+        let existing = match static_member.filter(|(id, _)| **id != heartbeat.member) {
             Some(_) if !is_joining => return Err(ErrorCode::FencedInstanceId),
             Some((id, before)) => {
                 records = self.replace_static_member(id, before, &heartbeat.member);
@@ -147,14 +147,14 @@ impl ConsumerGroup {
             }
             None => self.members.get(&heartbeat.member),
         };
-        match known {
+        match existing {
             None if !is_joining => return Err(ErrorCode::UnknownMemberId),
-            Some(known) if records.is_empty() && !(is_joining && may_rejoin) => {
-                check_epoch(&known.current, heartbeat)?;
+            Some(existing) if records.is_empty() && !(is_joining && may_rejoin) => {
+                check_epoch(&existing.current, heartbeat)?;
             }
             _ => {}
         }
-        let wanted = known.map(|known| &known.subscription);
+        let wanted = existing.map(|existing| &existing.subscription);
         let updated = heartbeat.updated(wanted.unwrap_or(&Subscription::default()));
         records.extend(self.update(&heartbeat.member, wanted, updated)?);
         Ok(records)
@@ -208,9 +208,9 @@ impl ConsumerGroup {
 
     /// Returns the record that starts a new group epoch if the members' preferred assignor is no longer
     /// `before`.
-    pub fn check_preferred_assignor(&self, before: &str, known: &[String]) -> Vec<ConsumerRecord> {
+    pub fn check_preferred_assignor(&self, before: &str, assignors: &[String]) -> Vec<ConsumerRecord> {
         let epoch = ConsumerRecord::Group { value: Some(self.fresh_epoch(self.epoch.metadata_hash)) };
-        if self.assignor(known) == before { Vec::new() } else { vec![epoch] }
+        if self.assignor(assignors) == before { Vec::new() } else { vec![epoch] }
     }
 
     fn next_epoch(&self) -> ConsumerRecord {
@@ -280,8 +280,8 @@ impl ConsumerGroup {
         let mut records = Vec::new();
         let mut has_changed = false;
         for pattern in self.patterns() {
-            let known = self.regexes.get(pattern);
-            if !known.is_none_or(is_due) {
+            let previous = self.regexes.get(pattern);
+            if !previous.is_none_or(is_due) {
                 continue;
             }
             let Ok(regex) = compile(pattern) else {
@@ -293,7 +293,7 @@ impl ConsumerGroup {
                 .filter(|topic| regex.is_match(topic) && is_visible(topic))
                 .cloned()
                 .collect();
-            has_changed |= known.is_none_or(|known| known.topics != topics);
+            has_changed |= previous.is_none_or(|previous| previous.topics != topics);
             let value = ResolvedRegex { topics, version: image.applied_offset, timestamp_ms: now_ms };
             records.push(ConsumerRecord::Regex { regex: pattern.clone(), value: Some(value) });
         }
@@ -322,7 +322,7 @@ impl ConsumerGroup {
     pub fn assign(
         &self,
         image: &MetadataImage,
-        known: &[String],
+        assignors: &[String],
         interval: Duration,
         timing: ProcessTiming,
         now: Instant,
@@ -343,7 +343,7 @@ impl ConsumerGroup {
             let existing = || self.topics_of(subscription).filter_map(topic).collect();
             wanted.entry((&subscription.topics, &subscription.regex)).or_insert_with(existing);
         }
-        let assignor = self.assignor(known);
+        let assignor = self.assignor(assignors);
         let mut members: Vec<_> = self.members.iter().collect();
         // `uniform` follows a hash table of member ids. Those of classic members begin with a name, so their order is
         // not random. `range` sorts them in Kafka too.
@@ -368,13 +368,13 @@ impl ConsumerGroup {
     }
 
     /// Returns the assignor that most members request, or the first of `known` if none requests one.
-    pub fn assignor<'a>(&'a self, known: &'a [String]) -> &'a str {
+    pub fn assignor<'a>(&'a self, assignors: &'a [String]) -> &'a str {
         let mut votes: VecMap<&str, usize> = VecMap::new();
         for wanted in self.members.values().filter_map(|member| member.subscription.assignor.as_deref()) {
             *votes.entry(wanted).or_default() += 1;
         }
         let best = votes.into_iter().max_by_key(|(name, count)| (*count, std::cmp::Reverse(*name)));
-        best.map(|(name, _)| name).or(known.first().map(String::as_str)).unwrap_or("uniform")
+        best.map(|(name, _)| name).or(assignors.first().map(String::as_str)).unwrap_or("uniform")
     }
 }
 

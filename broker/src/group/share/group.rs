@@ -188,7 +188,7 @@ impl ShareGroup {
     pub(super) fn reconcile(&self, id: &Arc<str>, image: &MetadataImage) -> Option<ShareRecord> {
         let ShareMember { subscription, current } = self.members.get(id)?;
         let is_subscribed = |(topic, _): &&(TopicId, i32)| {
-            image.topic(topic).is_some_and(|known| subscription.topics.contains(&known.name))
+            image.topic(topic).is_some_and(|registered| subscription.topics.contains(&registered.name))
         };
         let partitions: Assignment = self
             .targets

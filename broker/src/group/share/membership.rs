@@ -80,7 +80,7 @@ pub(in crate::group) fn heartbeat(
     let result = check_enabled(context.image).and_then(|()| {
         check_request(request)?;
         let partition = groups.coordinator_partition(id, context.image)?;
-        let known = admit(groups, partition, request)?;
+        let existing = admit(groups, partition, request)?;
         if request.member_epoch == LEAVE_EPOCH {
             remove_member(groups, members, (partition, id), member, context)?;
             let member_id = Some(member.clone());
@@ -89,7 +89,7 @@ pub(in crate::group) fn heartbeat(
                 ShareGroupHeartbeatResponse { member_id, member_epoch: LEAVE_EPOCH, ..Default::default() },
             ));
         }
-        let updated = update_member(groups, partition, request, known, client, context);
+        let updated = update_member(groups, partition, request, existing, client, context);
         members.schedule_share_timeout(groups, id, member, context);
         Ok((partition, updated?))
     });
@@ -120,11 +120,11 @@ fn admit(
         return if may_create { Ok(None) } else { Err(ErrorCode::GroupIdNotFound) };
     };
     match group.members.get(&request.member_id) {
-        Some(known)
-            if [JOIN_EPOCH, LEAVE_EPOCH, known.current.epoch, known.current.previous_epoch]
+        Some(existing)
+            if [JOIN_EPOCH, LEAVE_EPOCH, existing.current.epoch, existing.current.previous_epoch]
                 .contains(&epoch) =>
         {
-            Ok(Some(known.clone()))
+            Ok(Some(existing.clone()))
         }
         Some(_) => Err(ErrorCode::FencedMemberEpoch),
         None if epoch != JOIN_EPOCH => Err(ErrorCode::UnknownMemberId),
@@ -140,7 +140,7 @@ fn update_member(
     groups: &mut Groups,
     partition: i32,
     request: &ShareGroupHeartbeatRequest,
-    known: Option<ShareMember>,
+    existing: Option<ShareMember>,
     client: &str,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<ShareGroupHeartbeatResponse, ErrorCode> {
@@ -149,7 +149,7 @@ fn update_member(
     let image = context.image;
     let now = context.now;
     let at = (partition, id);
-    let before = known.unwrap_or_default();
+    let before = existing.unwrap_or_default();
     let subscription = ShareSubscription {
         rack_id: request.rack_id.clone().or(before.subscription.rack_id.clone()),
         client_id: client.into(),

@@ -72,12 +72,12 @@ pub(in crate::group) fn describe(
     for (group, topic) in
         described.iter().flat_map(|group| group.topics.iter().map(move |topic| (group, topic)))
     {
-        let known = topic
+        let existing = topic
             .partitions
             .iter()
             .filter(|partition| context.image.partition(&topic.topic_id, partition.partition).is_some());
         keys.extend(
-            known.map(|partition| ShareKey::new(&group.group_id, topic.topic_id, partition.partition)),
+            existing.map(|partition| ShareKey::new(&group.group_id, topic.topic_id, partition.partition)),
         );
     }
     groups.read_share_state(Purpose::DescribeOffsets(to, described), keys, context);
@@ -144,12 +144,12 @@ pub(in crate::group) fn alter(
             let topic = topic_id(name, to.api_key, context);
             named.extend(topic.ok().filter(|id| !id.is_nil()));
             let partitions = offsets.iter().map(|&(partition, start_offset)| {
-                let known = topic.and_then(|id| {
+                let existing = topic.and_then(|id| {
                     image.partition(&id, partition).map(|_| id).ok_or(ErrorCode::UnknownTopicOrPartition)
                 });
                 let initialize = StateOperation::Initialize { state_epoch, start_offset };
-                calls.extend(known.map(|topic| (ShareKey::new(id, topic, partition), initialize)));
-                PartitionResult { partition, error_code: code(&known) }
+                calls.extend(existing.map(|topic| (ShareKey::new(id, topic, partition), initialize)));
+                PartitionResult { partition, error_code: code(&existing) }
             });
             AlteredTopic {
                 topic_name: name.clone(),
@@ -204,13 +204,13 @@ pub(in crate::group) fn delete(
     let id = &request.group_id;
     let image = context.image;
     let started = check_empty(groups, id, image).and_then(|partition| {
-        let known = groups.share_group(partition, id).ok_or(ErrorCode::GroupIdNotFound)?.known.topics();
+        let topic_ids = groups.share_group(partition, id).ok_or(ErrorCode::GroupIdNotFound)?.known.topics();
         let topics: Vec<_> = request
             .topics
             .iter()
             .map(|NamedTopic { topic_name }| {
                 let topic = topic_id(topic_name, to.api_key, context)
-                    .and_then(|topic| known.get(&topic).copied().ok_or(ErrorCode::UnknownTopicOrPartition));
+                    .and_then(|topic| topic_ids.get(&topic).copied().ok_or(ErrorCode::UnknownTopicOrPartition));
                 DeletedTopic {
                     topic_name: topic_name.clone(),
                     topic_id: topic.unwrap_or_default(),

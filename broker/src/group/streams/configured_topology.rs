@@ -128,11 +128,11 @@ impl<'a> PartitionCounts<'a> {
         while !open.is_empty() {
             let before = open.len();
             open.retain(|(subtopology, sink)| {
-                let own = subtopology
+                let sources = subtopology
                     .repartition_source_topics
                     .iter()
                     .map(|topic| self.decided.get(&&topic.name).copied());
-                let most = own
+                let most = sources
                     .chain(subtopology.source_topics.iter().map(|name| self.existing(name)))
                     .flatten()
                     .max();
@@ -163,8 +163,8 @@ impl<'a> PartitionCounts<'a> {
             indexes.iter().map(|index| all.get(*index as usize).ok_or(TopologyError::Invalid)).collect()
         }
         let sources = at(&subtopology.source_topics, &group.source_topics)?;
-        let own = at(&subtopology.repartition_source_topics, &group.repartition_source_topics)?;
-        let fixed = own.iter().filter(|topic| topic.partitions != 0).map(|topic| &topic.name);
+        let repartition_topics = at(&subtopology.repartition_source_topics, &group.repartition_source_topics)?;
+        let fixed = repartition_topics.iter().filter(|topic| topic.partitions != 0).map(|topic| &topic.name);
         let given: Vec<_> = sources.into_iter().chain(fixed).collect();
         let counts: VecSet<i32> = given.iter().filter_map(|name| self.count(name)).collect();
         if counts.len() > 1 {
@@ -173,9 +173,9 @@ impl<'a> PartitionCounts<'a> {
                 listed(given.into_iter())
             )));
         }
-        let largest = own.iter().filter_map(|topic| self.count(&topic.name)).max();
+        let largest = repartition_topics.iter().filter_map(|topic| self.count(&topic.name)).max();
         let count = counts.first().copied().or(largest);
-        self.decided.extend(own.into_iter().filter_map(|topic| Some((&topic.name, count?))));
+        self.decided.extend(repartition_topics.into_iter().filter_map(|topic| Some((&topic.name, count?))));
         Ok(())
     }
 

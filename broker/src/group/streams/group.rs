@@ -62,8 +62,8 @@ impl StreamsGroup {
                 self.members.entry(member).or_default().current = value;
             }
             StreamsRecord::Current { member, value: None } => {
-                if let Some(known) = self.members.get_mut(&member) {
-                    known.current = CurrentTasks::default();
+                if let Some(state) = self.members.get_mut(&member) {
+                    state.current = CurrentTasks::default();
                 }
             }
         }
@@ -216,12 +216,12 @@ impl StreamsGroup {
         is_all: bool,
     ) -> Observation {
         let members = members.map(|member| {
-            let current = self.members.get(member).map(|known| &known.current);
+            let current = self.members.get(member).map(|state| &state.current);
             let read = self
                 .input_partitions(current.into_iter().flat_map(|current| current.assignment_epochs.keys()));
             MemberSnapshot {
                 member: member.clone(),
-                instance: self.members.get(member).and_then(|known| known.metadata.instance_id.clone()),
+                instance: self.members.get(member).and_then(|state| state.metadata.instance_id.clone()),
                 epoch: current.map(|current| current.epoch),
                 partitions: read
                     .into_iter()

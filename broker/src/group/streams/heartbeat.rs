@@ -99,24 +99,24 @@ impl MemberHeartbeat<'_> {
     }
 
     /// Returns the `known` member metadata, updated with the fields that this heartbeat sets.
-    fn updated(&self, known: MemberMetadata) -> MemberMetadata {
+    fn updated(&self, previous: MemberMetadata) -> MemberMetadata {
         let request = self.request;
-        let mut client_tags = request.client_tags.clone().unwrap_or(known.client_tags);
+        let mut client_tags = request.client_tags.clone().unwrap_or(previous.client_tags);
         sort(&mut client_tags);
         MemberMetadata {
-            instance_id: request.instance_id.clone().or(known.instance_id),
-            rack_id: request.rack_id.clone().or(known.rack_id),
+            instance_id: request.instance_id.clone().or(previous.instance_id),
+            rack_id: request.rack_id.clone().or(previous.rack_id),
             client_id: Arc::from(self.client_id),
             rebalance_timeout_ms: match request.rebalance_timeout_ms {
-                -1 => known.rebalance_timeout_ms,
+                -1 => previous.rebalance_timeout_ms,
                 given => given,
             },
-            topology_epoch: request.topology.as_ref().map_or(known.topology_epoch, |own| own.epoch),
-            process_id: request.process_id.clone().unwrap_or(known.process_id),
+            topology_epoch: request.topology.as_ref().map_or(previous.topology_epoch, |topology| topology.epoch),
+            process_id: request.process_id.clone().unwrap_or(previous.process_id),
             user_endpoint: match &request.user_endpoint {
                 Some(endpoint) => Some(endpoint.clone()),
                 None if self.is_joining() => None,
-                None => known.user_endpoint,
+                None => previous.user_endpoint,
             },
             client_tags,
         }
@@ -169,7 +169,7 @@ impl StreamsGroup {
     ) -> Result<(Vec<StreamsRecord>, ConfiguredTopology), ErrorCode> {
         let member = heartbeat.request.member_id.clone();
         let mut records = Vec::new();
-        let before = self.resolve_member(heartbeat, &mut records)?.map(|known| &known.metadata);
+        let before = self.resolve_member(heartbeat, &mut records)?.map(|existing| &existing.metadata);
         let topology = self.resolve_topology(heartbeat.request.topology.as_ref(), &mut records)?;
         let configured = ConfiguredTopology::new(topology, image)?;
         heartbeat.check_tasks(&configured)?;
@@ -204,23 +204,23 @@ impl StreamsGroup {
         let id = &heartbeat.request.member_id;
         let instance = heartbeat.request.instance_id.as_deref();
         if !heartbeat.is_joining() {
-            let known = self.validate_member(id, instance)?;
-            return heartbeat.check_epoch(&known.current).map(|()| Some(known));
+            let existing = self.validate_member(id, instance)?;
+            return heartbeat.check_epoch(&existing.current).map(|()| Some(existing));
         }
-        let Some((before, known)) = instance.and_then(|instance| self.static_member(instance)) else {
+        let Some((before, existing)) = instance.and_then(|instance| self.static_member(instance)) else {
             return Ok(self.members.get(id));
         };
-        if known.current.epoch != LEAVE_STATIC_EPOCH {
+        if existing.current.epoch != LEAVE_STATIC_EPOCH {
             return Err(ErrorCode::UnreleasedInstanceId);
         }
-        let current = CurrentTasks { epoch: JOIN_EPOCH, previous_epoch: JOIN_EPOCH, ..known.current.clone() };
+        let current = CurrentTasks { epoch: JOIN_EPOCH, previous_epoch: JOIN_EPOCH, ..existing.current.clone() };
         records.extend(member_tombstones(before));
         records.extend([
-            StreamsRecord::Member { member: id.clone(), value: Some(known.metadata.clone()) },
+            StreamsRecord::Member { member: id.clone(), value: Some(existing.metadata.clone()) },
             StreamsRecord::Target { member: id.clone(), value: self.targets.get(before).cloned() },
             StreamsRecord::Current { member: id.clone(), value: Some(current) },
         ]);
-        Ok(Some(known))
+        Ok(Some(existing))
     }
 
     /// Returns the group's topology, which is the first one that a member sent. A later member must send the
@@ -236,11 +236,11 @@ impl StreamsGroup {
             (topology.epoch, subtopologies)
         };
         match (&self.topology, received) {
-            (Some(own), None) => Ok(own),
-            (Some(own), Some(received))
-                if received.epoch < own.epoch || subtopologies(received) == subtopologies(own) =>
+            (Some(stored), None) => Ok(stored),
+            (Some(stored), Some(received))
+                if received.epoch < stored.epoch || subtopologies(received) == subtopologies(stored) =>
             {
-                Ok(own)
+                Ok(stored)
             }
             (None, Some(received)) => {
                 records.push(StreamsRecord::Topology { value: Some(received.clone()) });
@@ -264,7 +264,7 @@ impl StreamsGroup {
         match instance.map(|instance| self.static_member(instance)) {
             None => self.members.get(id).ok_or(ErrorCode::UnknownMemberId),
             Some(None) => Err(ErrorCode::UnknownMemberId),
-            Some(Some((known, member))) if **known == *id => Ok(member),
+            Some(Some((holder, member))) if **holder == *id => Ok(member),
             Some(Some(_)) => Err(ErrorCode::FencedInstanceId),
         }
     }
@@ -315,12 +315,12 @@ impl StreamsGroup {
 
     /// Returns the tombstones that delete the group.
     pub fn tombstones(&self) -> Vec<StreamsRecord> {
-        let own = [
+        let group_tombstones = [
             StreamsRecord::TargetEpoch { value: None },
             StreamsRecord::Topology { value: None },
             StreamsRecord::Group { value: None },
         ];
-        self.members.keys().flat_map(member_tombstones).chain(own).collect()
+        self.members.keys().flat_map(member_tombstones).chain(group_tombstones).collect()
     }
 }
 

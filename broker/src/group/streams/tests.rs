@@ -162,10 +162,10 @@ fn a_task_is_revoked_before_it_is_reassigned_and_keeps_its_stores() {
 #[test]
 fn a_member_that_reports_other_tasks_is_sent_its_assignment_again() {
     let mut app = App::counting(0);
-    let own = assignment(&[0, 1], &[]);
-    assert_eq!(app.epoch_and_tasks("a", 0, None), (2, Some(own.clone())));
-    assert_eq!(app.epoch_and_tasks("a", 2, Some(TaskAssignment::default())), (2, Some(own.clone())));
-    assert_eq!(app.epoch_and_tasks("a", 2, Some(own)), (2, None));
+    let both_tasks = assignment(&[0, 1], &[]);
+    assert_eq!(app.epoch_and_tasks("a", 0, None), (2, Some(both_tasks.clone())));
+    assert_eq!(app.epoch_and_tasks("a", 2, Some(TaskAssignment::default())), (2, Some(both_tasks.clone())));
+    assert_eq!(app.epoch_and_tasks("a", 2, Some(both_tasks)), (2, None));
 }
 
 #[test]
@@ -234,7 +234,7 @@ fn the_seed_decides_which_process_gets_a_new_task() {
     let all: Vec<_> = tasks(&[0]).into_iter().map(|task| (task, true)).collect();
     let assigned = &TaskAssignment::default();
     let members = ["a", "b", "c"].map(|process| MemberSpec { process, assigned, offsets: &[] });
-    let owner = |timing| assign(&all, &members, 0, timing).iter().position(|own| !own.active.is_empty());
+    let owner = |timing| assign(&all, &members, 0, timing).iter().position(|tasks| !tasks.active.is_empty());
     assert_eq!(owner(ProcessTiming::REGULAR), Some(0));
     let seen: VecSet<_> = (0..20).filter_map(|seed| owner(ProcessTiming::started(seed))).collect();
     assert_eq!(seen.len(), 3);

@@ -52,9 +52,9 @@ impl Extents {
     /// Returns the offset range recorded for a compacted segment, if one matches its name and current
     /// content.
     pub fn of(&self, segment: &Segment) -> Option<Extent> {
-        let own =
+        let lines =
             self.0.iter().rev().filter(|(name, _)| *name == (segment.name.generation, segment.base_offset));
-        own.map(|(_, extent)| *extent)
+        lines.map(|(_, extent)| *extent)
             .find(|extent| extent.digest == segment.digest() && extent.end >= segment.next_offset())
     }
 
@@ -70,10 +70,10 @@ impl Extents {
 }
 
 fn parse_line(line: &str) -> Option<((u64, Offset), Extent)> {
-    let [own, base, end, generation, digest] = line.split(' ').collect::<Vec<_>>()[..] else { return None };
+    let [segment_generation, base, end, generation, digest] = line.split(' ').collect::<Vec<_>>()[..] else { return None };
     let extent =
         Extent { end: end.parse().ok()?, generation: generation.parse().ok()?, digest: digest.parse().ok()? };
-    Some(((own.parse().ok()?, base.parse().ok()?), extent))
+    Some(((segment_generation.parse().ok()?, base.parse().ok()?), extent))
 }
 
 /// Atomically replaces the `cleaned-segments` file: version 0, then one line per compacted segment with the

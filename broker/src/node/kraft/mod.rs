@@ -270,8 +270,8 @@ impl ControlPlane for KRaftPlane {
     /// A broker has started once it has seen itself unfenced. Before that, it could report existing topics as
     /// unknown.
     fn has_started(&self, broker: &BrokerRole) -> bool {
-        let own = self.link.as_ref().and_then(|link| broker.image.broker(link.node_id));
-        own.is_some_and(|own| !own.fenced && own.broker_epoch == broker.broker_epoch)
+        let registration = self.link.as_ref().and_then(|link| broker.image.broker(link.node_id));
+        registration.is_some_and(|registration| !registration.fenced && registration.broker_epoch == broker.broker_epoch)
     }
 
     /// Voters are looked up in the metadata log or the config, and brokers in ZooKeeper mode by the driver.

@@ -169,9 +169,9 @@ impl ControlRequests {
     /// Rejects a request for an earlier registration of this broker (KIP-380), or from a deposed controller.
     /// A broker that is not migrating rejects any of a KRaft controller. Returns the error with its name.
     fn check(&mut self, header: Header) -> Result<(), (ErrorCode, &'static str)> {
-        let own =
+        let registered_epoch =
             if header.is_kraft { self.broker_epochs.quorum } else { Some(self.broker_epochs.zookeeper) };
-        let broker_epoch = own.ok_or((ErrorCode::UnknownServerError, "UNKNOWN_SERVER_ERROR"))?;
+        let broker_epoch = registered_epoch.ok_or((ErrorCode::UnknownServerError, "UNKNOWN_SERVER_ERROR"))?;
         if header.broker_epoch < broker_epoch {
             return Err((ErrorCode::StaleBrokerEpoch, "STALE_BROKER_EPOCH"));
         }

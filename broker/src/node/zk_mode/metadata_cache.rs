@@ -50,10 +50,10 @@ fn update_topic(image: &mut MetadataImage, update: &UpdateMetadataTopic, delta: 
     let id = update.topic_id;
     let is_deleted = |state: &UpdateMetadataPartition| state.leader == LEADER_DURING_DELETE;
     // A broker that was not registered during a deletion learns only of the next topic with that name.
-    if let Some(known) = image.topic_id(name)
-        && (known != id || update.partition_states.iter().any(is_deleted))
+    if let Some(cached_id) = image.topic_id(name)
+        && (cached_id != id || update.partition_states.iter().any(is_deleted))
     {
-        remove_topic(image, known, delta);
+        remove_topic(image, cached_id, delta);
     }
     for state in update.partition_states.iter().filter(|state| !is_deleted(state)) {
         if image.topic_ids.insert(name.clone(), id).is_none() {

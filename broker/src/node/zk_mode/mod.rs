@@ -301,10 +301,10 @@ impl ControlPlane for ZooKeeperPlane {
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        let own = earliest(self.session.next_deadline(), self.lifecycle.next_deadline());
+        let deadline = earliest(self.session.next_deadline(), self.lifecycle.next_deadline());
         let quorum = self.quorum.as_ref().and_then(QuorumLink::next_deadline);
-        let own = earliest(own, earliest(self.requests.next_deadline(), quorum));
-        earliest(own, earliest(self.controller.next_deadline(), self.admin.next_deadline()))
+        let deadline = earliest(deadline, earliest(self.requests.next_deadline(), quorum));
+        earliest(deadline, earliest(self.controller.next_deadline(), self.admin.next_deadline()))
     }
 
     /// The session's pings are not skipped.

@@ -108,8 +108,8 @@ fn truncate_diverged(
 ) -> Result<(), LogError> {
     let log_end = log.log_end_offset();
     let to = match log.end_offset_for_epoch(leader.epoch) {
-        Some(own) if own.epoch == leader.epoch => own.end_offset.min(leader.end_offset),
-        Some(own) => own.end_offset,
+        Some(local) if local.epoch == leader.epoch => local.end_offset.min(leader.end_offset),
+        Some(local) => local.end_offset,
         None => leader.end_offset,
     };
     log.truncate_to(to.min(log_end), TruncationReason::DivergingEpoch, disk, out)

@@ -69,9 +69,9 @@ impl ReplicaManager {
     /// Returns when [`ReplicaManager::handle_timer`] must next be called.
     pub fn next_deadline(&self) -> Option<Instant> {
         let writes = earliest(self.produces.next_deadline(), self.deletes.next_deadline());
-        let own = earliest(self.timers.next_deadline(), self.cleaner.next_deadline());
-        let own = earliest(own, earliest(self.moves.next_deadline(), self.assignments.next_deadline()));
-        earliest(earliest(own, self.remote_deadline()), earliest(writes, self.reads.next_deadline()))
+        let deadline = earliest(self.timers.next_deadline(), self.cleaner.next_deadline());
+        let deadline = earliest(deadline, earliest(self.moves.next_deadline(), self.assignments.next_deadline()));
+        earliest(earliest(deadline, self.remote_deadline()), earliest(writes, self.reads.next_deadline()))
     }
 
     fn remote_deadline(&self) -> Option<Instant> {

@@ -85,8 +85,8 @@ impl DelayedLookups {
         if reads.is_empty() {
             return offsets::list_offsets(partitions, to, request, &reads, scope);
         }
-        let own = u64::try_from(request.timeout_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
-        let deadline = scope.now + own.unwrap_or(partitions.config().remote_list_offsets_timeout);
+        let timeout = u64::try_from(request.timeout_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
+        let deadline = scope.now + timeout.unwrap_or(partitions.config().remote_list_offsets_timeout);
         self.0.park((to, request, reads), deadline);
     }
 

@@ -49,7 +49,7 @@ impl Stored {
 
     /// Fails if a newer leader or a newer initialization has replaced the writer of a change.
     fn check_epochs(&self, change: &PartitionState) -> Result<(), ErrorCode> {
-        let is_fenced = |own, stored| own != NO_EPOCH && own < stored;
+        let is_fenced = |requested, stored| requested != NO_EPOCH && requested < stored;
         if is_fenced(change.leader_epoch, self.current.leader_epoch) {
             return Err(ErrorCode::FencedLeaderEpoch);
         }

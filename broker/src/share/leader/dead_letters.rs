@@ -66,7 +66,7 @@ impl Destination {
         let mut bytes = HEADER_BYTES;
         for offset in span.first..=span.last {
             let (record_key, value) =
-                contents.next_if(|(own, _)| *own == offset).map(|(_, content)| content).unwrap_or_default();
+                contents.next_if(|(content_offset, _)| *content_offset == offset).map(|(_, content)| content).unwrap_or_default();
             let headers = headers(key, offset, discarded, context);
             let texts = headers.iter().map(|(name, value)| name.len() + value.len());
             let size =

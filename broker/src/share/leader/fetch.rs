@@ -190,9 +190,9 @@ fn acquire(
     let mut acquired = window.acquire(offset, &spans, acquisition);
     if acquisition.config.is_read_committed && !spans.is_empty() {
         let is_aborted = |header: &&BatchHeader| {
-            let mut own = transactions.iter().filter(|aborted| aborted.producer_id == header.producer_id);
+            let mut of_producer = transactions.iter().filter(|aborted| aborted.producer_id == header.producer_id);
             !header.is_control()
-                && own
+                && of_producer
                     .any(|aborted| (aborted.first_offset..=aborted.last_offset).contains(&header.base_offset))
         };
         let aborted: Vec<_> =

@@ -182,7 +182,7 @@ impl SharePartitions {
         context: &mut LeaderContext<'_>,
     ) -> Result<Option<&Window>, ErrorCode> {
         let leader_epoch = context.leader(&key.partition)?.leader_epoch();
-        if self.loaded.get(key).is_none_or(|known| known.is_abandoned) {
+        if self.loaded.get(key).is_none_or(|loaded| loaded.is_abandoned) {
             let load = self.next_id();
             self.loaded.insert(
                 key.clone(),

@@ -46,7 +46,7 @@ impl Term {
         }
         let Written { done, conflicts } = self.write_states(changes).await?;
         for id in conflicts {
-            let cached = self.context.leadership(&id).map_or(0, |it| it.partition_epoch);
+            let cached = self.context.leadership(&id).map_or(0, |leadership| leadership.partition_epoch);
             self.abandon_write(id.clone(), cached.wrapping_add(1));
             errors.insert(id, Some(ErrorCode::InvalidUpdateVersion));
         }

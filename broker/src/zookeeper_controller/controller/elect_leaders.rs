@@ -33,7 +33,7 @@ impl Term {
             let needed = self.context.select(|id, _| self.check_election(id, strategy).is_ok());
             checked.extend(needed.into_iter().map(|id| (id, Ok(()))));
         }
-        let needed: Vec<_> = checked.iter().filter(|(_, it)| it.is_ok()).map(|(id, _)| id.clone()).collect();
+        let needed: Vec<_> = checked.iter().filter(|(_, result)| result.is_ok()).map(|(id, _)| id.clone()).collect();
         let elected: VecSet<_> = self.elect(&needed, strategy).await?.into_iter().collect();
         let mut topics: VecMap<_, Vec<PartitionResult>> = VecMap::new();
         for (id, checked) in checked {
@@ -46,7 +46,7 @@ impl Term {
             topics
                 .entry(id.topic)
                 .or_default()
-                .push(result.with_error_code(error.map_or(NO_ERROR, |it| it.code())));
+                .push(result.with_error_code(error.map_or(NO_ERROR, |error| error.code())));
         }
         let topics = topics.into_iter().map(|(topic, results)| {
             let name = TopicName(StrBytes::from_string(topic.to_string()));
@@ -86,7 +86,7 @@ impl Term {
         });
         let tolerated =
             ids.len() * usize::try_from(self.host.settings.leader_imbalance_percentage).unwrap_or(0);
-        ids.retain(|id| context.leadership(id).is_some_and(|it| it.state.leader != broker));
+        ids.retain(|id| context.leadership(id).is_some_and(|leadership| leadership.state.leader != broker));
         let is_imbalanced = ids.len() * 100 > tolerated;
         ids.retain(|id| {
             let elect = |current| leaders::elect(context, id, current, Strategy::Preferred);

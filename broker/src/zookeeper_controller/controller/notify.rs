@@ -62,7 +62,7 @@ impl Term {
             offline_replicas: replicas
                 .iter()
                 .copied()
-                .filter(|it| !self.context.is_online(id, *it))
+                .filter(|replica| !self.context.is_online(id, *replica))
                 .collect(),
         };
         if self.context.is_being_deleted(&id.topic) {

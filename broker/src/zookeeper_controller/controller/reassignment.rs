@@ -102,7 +102,7 @@ impl Term {
             let is_requested = request.topics.as_ref().is_none_or(|requested| {
                 requested
                     .iter()
-                    .any(|it| *it.name.as_str() == *id.topic && it.partition_indexes.contains(&id.partition))
+                    .any(|topic| *topic.name.as_str() == *id.topic && topic.partition_indexes.contains(&id.partition))
             });
             if is_requested && partition.assignment.is_reassigning() {
                 topics.entry(&id.topic).or_default().push(ongoing(id.partition, &partition.assignment));
@@ -117,7 +117,7 @@ impl Term {
 
     /// Returns whether any partition of a topic is being reassigned.
     pub(super) fn is_reassigning(&self, topic: &str) -> bool {
-        self.context.partitions.iter().any(|(id, it)| *id.topic == *topic && it.assignment.is_reassigning())
+        self.context.partitions.iter().any(|(id, partition)| *id.topic == *topic && partition.assignment.is_reassigning())
     }
 
     /// Continues the reassignments that have a target replica on one of `brokers`, or all.
@@ -143,7 +143,7 @@ impl Term {
     }
 
     fn reassignment_of(&self, id: &TopicPartition) -> Option<Assignment> {
-        Some(&self.context.partitions.get(id)?.assignment).filter(|it| it.is_reassigning()).cloned()
+        Some(&self.context.partitions.get(id)?.assignment).filter(|assignment| assignment.is_reassigning()).cloned()
     }
 
     async fn is_in_sync(&self, id: &TopicPartition, assignment: &Assignment) -> Handled<bool> {
@@ -174,7 +174,7 @@ impl Term {
         let target = Assignment::stable(without(&assignment.replicas, &assignment.removing));
         self.context.update(id, |partition| partition.assignment = target.clone());
         let leader = self.context.leadership(id).map(|leadership| leadership.state.leader);
-        if leader.is_some_and(|it| target.replicas.contains(&it) && self.context.is_online(id, it)) {
+        if leader.is_some_and(|leader| target.replicas.contains(&leader) && self.context.is_online(id, leader)) {
             self.raise_leader_epoch(id, &target).await?;
         } else {
             self.elect(std::slice::from_ref(id), Strategy::Reassign).await?;

@@ -57,7 +57,7 @@ impl Term {
         watch: bool,
     ) -> Handled<Vec<Option<(T, Stat)>>> {
         let decode = |(data, stat): (Bytes, Stat)| Some((znodes::decode(&data)?, stat));
-        Ok(self.host.zk.all_data(paths, watch).await?.into_iter().map(|it| it.and_then(decode)).collect())
+        Ok(self.host.zk.all_data(paths, watch).await?.into_iter().map(|data| data.and_then(decode)).collect())
     }
 
     /// Reads and watches the names of a znode's children.
@@ -129,7 +129,7 @@ impl Term {
             match result {
                 Ok(OpResult::DataSet(Stat { version: partition_epoch, .. })) => {
                     self.context
-                        .update(&id, |it| it.leadership = Some(Leadership { state, partition_epoch }));
+                        .update(&id, |partition| partition.leadership = Some(Leadership { state, partition_epoch }));
                     written.done.push(id);
                 }
                 Err(KeeperError::BadVersion) => written.conflicts.push(id),
@@ -156,13 +156,13 @@ impl Term {
         let parents = states.iter().map(|(id, _)| create(znodes::partition(id), Bytes::new())).collect();
         self.write_all(parents).await?;
         let ops =
-            states.iter().map(|(id, it)| create(znodes::partition_state(id), znodes::encode(&it.state)));
+            states.iter().map(|(id, leadership)| create(znodes::partition_state(id), znodes::encode(&leadership.state)));
         let ops = ops.collect();
         let results = self.write_all(ops).await?;
         let mut created = Vec::new();
         for ((id, leadership), result) in states.into_iter().zip(results) {
             if result.is_ok() {
-                self.context.update(&id, |it| it.leadership = Some(leadership));
+                self.context.update(&id, |partition| partition.leadership = Some(leadership));
                 created.push(id);
             } else {
                 self.abandon_write(id, 0);

@@ -99,17 +99,17 @@ impl Leadership {
         let read = self.zk.all_data(vec![CONTROLLER_EPOCH.to_owned(), CONTROLLER.to_owned()], false).await;
         let Ok([Some((epoch, stat)), controller]) = read.as_deref() else { return Ok(false) };
         let Some(epoch) = znodes::decode::<i32>(epoch) else { return Ok(false) };
-        let own = ControllerInfo {
+        let claim = ControllerInfo {
             brokerid: self.progress.kraft_controller_id,
             kraft_controller_epoch: self.quorum_epoch(),
         };
         match controller.as_ref().and_then(|(data, stat)| Some((znodes::decode(data)?, stat.czxid))) {
-            Some((current, created)) if own == current => {
+            Some((current, created)) if claim == current => {
                 self.controller_epoch = epoch;
                 self.controller_epoch_version = stat.version;
                 return Ok(created == stat.mzxid);
             }
-            Some((current, _)) if current.kraft_controller_epoch >= own.kraft_controller_epoch => {
+            Some((current, _)) if current.kraft_controller_epoch >= claim.kraft_controller_epoch => {
                 return Err(Failure::Replaced);
             }
             _ => {}
@@ -121,7 +121,7 @@ impl Leadership {
         let mut ops = vec![Op::SetData { path, data, version: stat.version }];
         let delete = |version| Op::Delete { path: CONTROLLER.to_owned(), version };
         ops.extend(controller.as_ref().map(|(_, stat)| delete(stat.version)));
-        ops.push(create(CONTROLLER, znodes::encode(&own)));
+        ops.push(create(CONTROLLER, znodes::encode(&claim)));
         Ok(matches!(self.zk.call(Request::Multi(ops)).await, Ok(Response::Multi(Ok(_)))))
     }
 

@@ -76,7 +76,7 @@ impl Term {
         let mut reported = Vec::new();
         loop {
             let is_missing =
-                |id: &NodeId| !self.image.broker(*id).is_some_and(|it| it.is_migrating_zk_broker);
+                |id: &NodeId| !self.image.broker(*id).is_some_and(|broker| broker.is_migrating_zk_broker);
             match reader::missing_brokers(&self.zk, is_missing).await {
                 Some(missing) if missing.is_empty() => return,
                 Some(missing) if missing != reported => {

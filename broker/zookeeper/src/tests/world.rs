@@ -248,8 +248,8 @@ impl World {
     fn execute(&mut self, id: usize, out: Effects) {
         let incarnation = self.hosts[id].incarnation;
         let pending = self.hosts[id].disk.pending_syncs();
-        let known = std::mem::replace(&mut self.hosts[id].syncs, pending.clone());
-        for token in pending.into_iter().filter(|token| !known.contains(token)) {
+        let previous = std::mem::replace(&mut self.hosts[id].syncs, pending.clone());
+        for token in pending.into_iter().filter(|token| !previous.contains(token)) {
             self.schedule(Event::Sync(id, incarnation, token));
         }
         for effect in out.list {

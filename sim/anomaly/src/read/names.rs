@@ -34,8 +34,8 @@ impl Interner {
         let text = item.text().or(item.is_nil().then_some("null"));
         let text = text
             .ok_or("keys, values and clients must be integers or strings; write a hash of anything else")?;
-        if let Some(known) = self.texts.get(text) {
-            return Ok(Name::Text(*known));
+        if let Some(index) = self.texts.get(text) {
+            return Ok(Name::Text(*index));
         }
         self.texts.insert(text.to_owned(), self.history.texts.len());
         self.history.texts.push(text.to_owned());
@@ -147,8 +147,8 @@ impl Interner {
             _ => return Err("an offset must be a non-negative integer; write null if it is unknown"),
         };
         let value = self.name(value)?;
-        if let Some(known) = self.observations[key].get(&(value, offset)) {
-            return Ok(*known);
+        if let Some(index) = self.observations[key].get(&(value, offset)) {
+            return Ok(*index);
         }
         let History { records, observations, .. } = &mut self.history;
         let record = *self.records[key].entry(value).or_insert_with(|| {

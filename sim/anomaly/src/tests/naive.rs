@@ -149,7 +149,7 @@ impl Naive {
     }
 
     fn sequences(&self, key: char, counts: &mut Counts) {
-        let own = |list: &[Seen]| -> Vec<Record> {
+        let of_key = |list: &[Seen]| -> Vec<Record> {
             list.iter().map(|seen| seen.0).filter(|record| record.0 == key).collect()
         };
         let mut step = |skip: Option<&'static str>, back, from: Option<Record>, to: Option<&Record>| {
@@ -160,8 +160,8 @@ impl Naive {
             count(counts, back, delta < 1);
         };
         for op in &self.0 {
-            let reads = own(&op.reads);
-            let sends = own(&op.sends);
+            let reads = of_key(&op.reads);
+            let sends = of_key(&op.sends);
             for two in reads.windows(2) {
                 step(Some("int-poll-skip"), "int-nonmonotonic-poll", Some(two[0]), two.last());
             }
@@ -170,9 +170,9 @@ impl Naive {
             }
             let before =
                 || self.0.iter().rev().filter(|other| other.process == op.process && other.start < op.start);
-            let read = before().filter(|op| op.outcome == "ok").find_map(|op| own(&op.reads).pop());
+            let read = before().filter(|op| op.outcome == "ok").find_map(|op| of_key(&op.reads).pop());
             step(Some("poll-skip"), "nonmonotonic-poll", read, reads.first());
-            let sent = before().filter(|op| op.outcome != "fail").find_map(|op| own(&op.sends).pop());
+            let sent = before().filter(|op| op.outcome != "fail").find_map(|op| of_key(&op.sends).pop());
             let first_send = if op.outcome != "fail" { sends.first() } else { None };
             step(None, "nonmonotonic-send", sent, first_send);
         }
@@ -196,8 +196,8 @@ impl Naive {
         for via in 0..reach.len() {
             let onwards = reach[via].clone();
             for row in reach.iter_mut().filter(|row| row[via]) {
-                for (own, other) in row.iter_mut().zip(&onwards) {
-                    *own |= other;
+                for (reachable, other) in row.iter_mut().zip(&onwards) {
+                    *reachable |= other;
                 }
             }
         }

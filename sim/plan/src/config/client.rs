@@ -277,7 +277,7 @@ impl ProducerConfig {
         if self.partitioner_ignore_keys {
             return None;
         }
-        self.partitioner.map_or(Some(KeyHash::Murmur2), |own| own.hash)
+        self.partitioner.map_or(Some(KeyHash::Murmur2), |partitioner| partitioner.hash)
     }
 }
 
@@ -468,7 +468,7 @@ pub(super) fn group_protocol(name: &str, value: &str) -> Result<GroupProtocol, C
 fn remote_assignor(name: &str, value: &str) -> Result<Option<String>, ConfigError> {
     match value.trim() {
         "null" | "" => Ok(None),
-        known @ ("uniform" | "range") => Ok(Some(known.to_owned())),
+        assignor @ ("uniform" | "range") => Ok(Some(assignor.to_owned())),
         _ => Err(invalid(name, value, "uniform, range or null")),
     }
 }

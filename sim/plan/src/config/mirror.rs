@@ -217,11 +217,11 @@ fn client_config<T: FromConfigMap>(
     let overrides = prefixes.into_iter().flat_map(|prefix| {
         values.iter().filter_map(move |(name, value)| Some((name.strip_prefix(prefix)?, value.as_str())))
     });
-    let mut own = ConfigMap::new();
-    own.extend(
+    let mut configs = ConfigMap::new();
+    configs.extend(
         defaults.iter().copied().chain(overrides).map(|(name, value)| (name.to_owned(), value.to_owned())),
     );
-    T::from_config_map(&own)
+    T::from_config_map(&configs)
         .map_err(|error| ConfigError { name: format!("{}{}", prefixes[0], error.name), ..error })
 }
 

@@ -233,9 +233,9 @@ impl NewCluster<'_> {
                 let host = self.successor(original.host);
                 let config = without_bootstrap_list(&original.config)?;
                 let topics = self.with_copies(&original.topics);
-                let own = self.plan.share_groups.entry(id.clone()).or_default();
-                own.config.clone_from(&group.config);
-                own.members.push(PlannedShareMember { host, topics, config, work: original.work.clone() });
+                let standby_group = self.plan.share_groups.entry(id.clone()).or_default();
+                standby_group.config.clone_from(&group.config);
+                standby_group.members.push(PlannedShareMember { host, topics, config, work: original.work.clone() });
             }
         }
         Ok(())

@@ -52,15 +52,15 @@ fn distinct(all: &[Value], is_kept: impl Fn(&Value) -> bool) -> Value {
 }
 
 fn sorted(all: &[Value], direction: &str) -> Option<Value> {
-    let mut known: Vec<_> = all.iter().filter(|element| !element.is_null()).cloned().collect();
-    known.sort_unstable();
+    let mut sorted: Vec<_> = all.iter().filter(|element| !element.is_null()).cloned().collect();
+    sorted.sort_unstable();
     match direction.to_uppercase().as_str() {
         "ASC" | "ASCENDING" => {}
-        "DESC" | "DESCENDING" => known.reverse(),
+        "DESC" | "DESCENDING" => sorted.reverse(),
         _ => return None,
     }
-    known.resize(all.len(), Value::Null);
-    Some(Value::row(known))
+    sorted.resize(all.len(), Value::Null);
+    Some(Value::row(sorted))
 }
 
 fn cube(all: &[Value]) -> Option<Value> {

@@ -63,7 +63,7 @@ fn concatenate(a: &Arguments<'_>) -> Option<String> {
     };
     let mut merged = Vec::<(_, String)>::new();
     for (name, field) in objects.into_iter().flatten() {
-        match merged.iter_mut().find(|(known, _)| *known == name) {
+        match merged.iter_mut().find(|(key, _)| *key == name) {
             Some((_, old)) => *old = compact(field),
             None => merged.push((name, compact(field))),
         }

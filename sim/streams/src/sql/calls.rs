@@ -27,10 +27,10 @@ impl Scope<'_, '_> {
             return self.aggregate(function, name, nodes, span);
         }
         let Some(function) = Function::all().find(|function| function.header.name == name.text) else {
-            let known = Function::all()
+            let functions = Function::all()
                 .map(|function| function.header.name)
                 .chain(AGGREGATES.iter().map(|function| function.header.name));
-            let help = Some(suggest(&name.text, known)).filter(|help| help.ends_with('?'));
+            let help = Some(suggest(&name.text, functions)).filter(|help| help.ends_with('?'));
             let help =
                 help.unwrap_or_else(|| "docs/reference/sql-functions.md lists the functions".to_owned());
             return self.error(name.span, format!("unknown function `{}`", name.written), help);
@@ -147,8 +147,8 @@ impl Scope<'_, '_> {
     fn lambda(&mut self, names: &[Name], kinds: impl Iterator<Item = Type>, body: &Node) -> Option<Typed> {
         let outer = self.variables.len();
         for (name, kind) in names.iter().zip(kinds) {
-            let mut known = self.variables.iter().chain(self.fields.iter().map(|field| &field.column));
-            if known.any(|function| function.name == name.text) {
+            let mut columns = self.variables.iter().chain(self.fields.iter().map(|field| &field.column));
+            if columns.any(|function| function.name == name.text) {
                 self.compiler.error(
                     name.span,
                     format!("`{}` is already a column or a parameter", name.written),
@@ -215,12 +215,12 @@ impl Scope<'_, '_> {
         let definitions = ["X", "Y"].map(str::to_owned).into_iter().zip(arguments).collect();
         let outside = std::mem::replace(&mut self.definitions, definitions);
         let calls = self.aggregate_calls.len();
-        let known = self.aggregates.as_ref()?.len();
+        let count_before = self.aggregates.as_ref()?.len();
         let result = self.bind(&node);
         self.definitions = outside;
         self.aggregate_calls.truncate(calls);
-        for (_, own) in &mut self.aggregates.as_mut()?[known..] {
-            *own = span;
+        for (_, aggregate_span) in &mut self.aggregates.as_mut()?[count_before..] {
+            *aggregate_span = span;
         }
         result
     }
@@ -263,7 +263,7 @@ impl Scope<'_, '_> {
         }
         let wanted = (aggregate, arguments.pop().map_or(EVERY_ROW, |argument| argument.expr));
         let all = self.aggregates.as_mut()?;
-        let n = all.iter().position(|(known, _)| *known == wanted).unwrap_or(all.len());
+        let n = all.iter().position(|(aggregate, _)| *aggregate == wanted).unwrap_or(all.len());
         if n == all.len() {
             all.push((wanted, span));
         }

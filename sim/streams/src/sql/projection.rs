@@ -128,9 +128,9 @@ impl Scope<'_, '_> {
                 with_role(Role::Key).chain(bounds).chain(with_role(Role::Value)).collect()
             });
         };
-        let keys = new_key.iter().map(|KeyPart { column: own, forms }| match forms[0] {
+        let keys = new_key.iter().map(|KeyPart { column: key_column, forms }| match forms[0] {
             Expr::Column(n) => column(&n),
-            _ => (own.name.clone(), Typed { expr: forms[0].clone(), kind: own.kind.clone(), span }),
+            _ => (key_column.name.clone(), Typed { expr: forms[0].clone(), kind: key_column.kind.clone(), span }),
         });
         // The old key becomes the last value columns of its relation.
         let mut others = Vec::new();

@@ -23,7 +23,7 @@ struct Properties<'a>(&'a CreateHeader);
 
 impl<'a> Properties<'a> {
     fn get(&self, name: &str) -> Option<&'a Spanned<String>> {
-        self.0.properties.iter().find(|(known, _)| known.text == name).map(|(_, value)| value)
+        self.0.properties.iter().find(|(property, _)| property.text == name).map(|(_, value)| value)
     }
 
     /// Parses a property if it is given. The error of `parse` is the help.
@@ -249,7 +249,7 @@ impl Compiler<'_> {
         is_declared: bool,
     ) {
         for (n, (name, _)) in head.properties.iter().enumerate() {
-            if !PROPERTIES.split(' ').any(|known| known == name.text) {
+            if !PROPERTIES.split(' ').any(|property| property == name.text) {
                 self.error(
                     name.span,
                     format!("unknown property `{}`", name.written),

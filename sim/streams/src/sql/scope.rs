@@ -154,7 +154,7 @@ impl<'a, 'b> Scope<'a, 'b> {
         Name { text: name, written, .. }: &Name,
         span: Span,
     ) -> Option<Typed> {
-        if let Some((_, typed)) = self.definitions.iter().find(|(known, _)| of.is_none() && known == name) {
+        if let Some((_, typed)) = self.definitions.iter().find(|(defined, _)| of.is_none() && defined == name) {
             return Some(Typed { span, ..typed.clone() });
         }
         if let Some(n) = self.variables.iter().position(|variable| of.is_none() && variable.name == *name) {
@@ -163,7 +163,7 @@ impl<'a, 'b> Scope<'a, 'b> {
         let candidates = self.fields_of(of)?;
         let found: Vec<_> =
             candidates.iter().copied().filter(|n| self.fields[*n].column.name == *name).collect();
-        let bound = WINDOW_BOUNDS.into_iter().find(|(known, _)| known == name && self.has_windows);
+        let bound = WINDOW_BOUNDS.into_iter().find(|(bound_name, _)| bound_name == name && self.has_windows);
         match (&found[..], bound) {
             (&[n], _) => Some(self.field(n, span)),
             (&[n, ..], _) => {

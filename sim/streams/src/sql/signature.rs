@@ -22,7 +22,7 @@ pub(super) struct Parameter {
 impl Parameter {
     /// Returns whether the parameter's type has this name.
     pub fn is(&self, name: &str) -> bool {
-        matches!(&self.kind, TypeName::Named(own, _) if own.text == name)
+        matches!(&self.kind, TypeName::Named(type_name, _) if type_name.text == name)
     }
 
     fn parse(parser: &mut Parser<'_>) -> Parsed<Parameter> {
@@ -143,7 +143,7 @@ impl Variables {
                 (_, Some(kind), _) => kind.clone(),
                 (name, None, _) => Type::NAMED
                     .into_iter()
-                    .find(|(known, _)| *known == name)
+                    .find(|(type_name, _)| *type_name == name)
                     .map_or(Type::Null, |(_, kind)| kind),
             },
         }

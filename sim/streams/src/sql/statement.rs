@@ -22,7 +22,7 @@ impl Compiler<'_> {
             Statement::Select((select, span)) => return self.bare_select(select, *span),
             Statement::Set(name, value) => return self.set(name, value),
             Statement::CreateType(name, kind) => {
-                let is_known = Type::NAMED.iter().any(|(known, _)| *known == name.text)
+                let is_known = Type::NAMED.iter().any(|(type_name, _)| *type_name == name.text)
                     || self.types.iter().any(|declared| declared.name == name.text);
                 self.check(name.span, [(is_known, "this type already exists", "rename this one")]);
                 let kind = self.resolve_type(kind);
@@ -60,15 +60,15 @@ impl Compiler<'_> {
                 }
             },
             TypeName::Named(name, _) => {
-                let known: Vec<_> = Type::NAMED
+                let types: Vec<_> = Type::NAMED
                     .map(|(name, kind)| Column::new(name, kind))
                     .into_iter()
                     .chain(self.types.clone())
                     .collect();
-                let Some(found) = known.iter().find(|candidate| candidate.name == name.text) else {
+                let Some(found) = types.iter().find(|candidate| candidate.name == name.text) else {
                     let help = suggest(
                         &name.text,
-                        known
+                        types
                             .iter()
                             .map(|candidate| candidate.name.as_str())
                             .chain(["DECIMAL", "ARRAY", "MAP", "STRUCT"]),
@@ -87,7 +87,7 @@ impl Compiler<'_> {
     ) -> Option<Type> {
         let mut all = Vec::<Column>::new();
         for (name, kind) in fields {
-            if all.iter().any(|known| known.name == name.text) {
+            if all.iter().any(|field| field.name == name.text) {
                 self.error(name.span, format!("duplicate field `{}`", name.written), "rename this one");
                 return None;
             }
@@ -112,8 +112,8 @@ impl Compiler<'_> {
             relations.push(implied.clone());
             return Some(relations.len() - 1);
         }
-        let known = relations.iter().chain(self.implied.iter().filter(is_free));
-        let help = suggest(&name.text, known.map(|relation| relation.name.as_str()));
+        let candidates = relations.iter().chain(self.implied.iter().filter(is_free));
+        let help = suggest(&name.text, candidates.map(|relation| relation.name.as_str()));
         self.error(name.span, format!("unknown stream or table `{}`", name.written), help);
         None
     }

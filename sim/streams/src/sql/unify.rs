@@ -16,7 +16,7 @@ pub(super) fn unify(target: &Type, kind: &Type, written: Option<&Expr>) -> Optio
     let literal = if let Some(Expr::Literal(value)) = written { Some(value) } else { None };
     let is_scalar = |kind: &Type| kind.is_number() || *kind == Type::Boolean;
     match (target, kind, literal.and_then(|value| value.text())) {
-        (Type::Null, known, _) | (known, Type::Null, _) => Some(known.clone()),
+        (Type::Null, other, _) | (other, Type::Null, _) => Some(other.clone()),
         _ if literal.is_some_and(|value| value.is_null()) => Some(target.clone()),
         (Type::Array(target), Type::Array(kind), _) => {
             Some(Type::Array(unify_all(target, kind, parts.iter())?.into()))
@@ -47,8 +47,8 @@ fn unify_all<'a>(target: &Type, kind: &Type, parts: impl Iterator<Item = &'a Exp
 fn unify_fields(target: &[Column], fields: &[Column], parts: &[Expr]) -> Option<Type> {
     let mut all = target.to_vec();
     for (n, field) in fields.iter().enumerate() {
-        match all.iter_mut().find(|known| known.name == field.name) {
-            Some(known) => known.kind = unify(&known.kind, &field.kind, parts.get(n))?,
+        match all.iter_mut().find(|existing| existing.name == field.name) {
+            Some(existing) => existing.kind = unify(&existing.kind, &field.kind, parts.get(n))?,
             None => all.push(field.clone()),
         }
     }

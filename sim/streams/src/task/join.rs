@@ -80,7 +80,7 @@ fn unmatched_key(timestamp: Millis, side: usize, key: &Key) -> Key {
 impl StreamJoin<'_> {
     pub fn process(&self, context: &mut ProcessorContext<'_>, record: Record) {
         let at = record.timestamp;
-        let own = self.stores[self.side];
+        let this_store = self.stores[self.side];
         let time = context.advance_stream_time(self.stores[0], at);
         if record.key.value.is_null() || record.value.is_null() {
             return self.emit_unmatched(self.side, record, context);
@@ -93,8 +93,8 @@ impl StreamJoin<'_> {
         if !self.emit_matches(&record, context) && self.join.is_outer[self.side] {
             self.buffer_unmatched(&record, time, context);
         }
-        let number = context.store(own).windows(&record.key, at, at).len() as i64;
-        context.write(own, Record { key: record.key.with_window((at, number)), ..record });
+        let number = context.store(this_store).windows(&record.key, at, at).len() as i64;
+        context.write(this_store, Record { key: record.key.with_window((at, number)), ..record });
     }
 
     /// Returns how many milliseconds after a record of this join side a matching record may be.

@@ -92,7 +92,7 @@ impl Task {
     /// Differs from ksqlDB: windows beyond their retention are returned too.
     pub fn query(&self, topology: &Topology, pull: &PullQuery) -> Vec<Value> {
         let Ok(store) = topology.queried_store(pull) else { return Vec::new() };
-        let writes_store = |node: &Node| matches!(node.step, Processor::Materialize { store: own, .. } | Processor::Aggregate { store: own, .. } if own == store);
+        let writes_store = |node: &Node| matches!(node.step, Processor::Materialize { store: written, .. } | Processor::Aggregate { store: written, .. } if written == store);
         let (Some(rows), Some(node)) =
             (self.stores.get(&store), topology.nodes.iter().position(writes_store))
         else {

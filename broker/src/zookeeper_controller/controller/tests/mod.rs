@@ -50,13 +50,13 @@ fn proposal(cluster: &Cluster, isr: &[i32]) -> AlterPartitionRequest {
 
 fn error_of(response: Response) -> Option<ErrorCode> {
     ErrorCode::try_from_code(match response {
-        Response::AlterPartition(it) => {
-            it.topics.first().map_or(it.error_code, |it| it.partitions[0].error_code)
+        Response::AlterPartition(body) => {
+            body.topics.first().map_or(body.error_code, |body| body.partitions[0].error_code)
         }
-        Response::AlterPartitionReassignments(it) => it.responses[0].partitions[0].error_code,
-        Response::ElectLeaders(it) => it.replica_election_results[0].partition_result[0].error_code,
-        Response::ControlledShutdown(it) => it.error_code,
-        Response::AllocateProducerIds(it) => it.error_code,
+        Response::AlterPartitionReassignments(body) => body.responses[0].partitions[0].error_code,
+        Response::ElectLeaders(body) => body.replica_election_results[0].partition_result[0].error_code,
+        Response::ControlledShutdown(body) => body.error_code,
+        Response::AllocateProducerIds(body) => body.error_code,
         other => panic!("unexpected response {other:?}"),
     })
 }
@@ -96,7 +96,7 @@ fn assignment(cluster: &Cluster) -> TopicAssignment {
 fn received(cluster: &mut Cluster, broker: i32) -> Vec<&'static str> {
     let name = |request| match request {
         Request::LeaderAndIsr(_) => "LeaderAndIsr",
-        Request::StopReplica(it) if it.topic_states[0].partition_states[0].delete_partition => "Delete",
+        Request::StopReplica(body) if body.topic_states[0].partition_states[0].delete_partition => "Delete",
         Request::StopReplica(_) => "StopReplica",
         _ => "UpdateMetadata",
     };

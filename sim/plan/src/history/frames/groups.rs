@@ -163,18 +163,18 @@ fn fetched(
     response: &OffsetFetchResponse,
     topics: &TopicNames,
 ) -> Vec<ExternalEvent> {
-    let known = |offset: Offset| (offset >= 0).then_some(offset);
+    let committed = |offset: Offset| (offset >= 0).then_some(offset);
     let single = response.topics.iter().filter(|_| response.error_code == 0).flat_map(|topic| {
         topic.partitions.iter().filter(|answer| answer.error_code == 0).filter_map(|answer| {
             let partition = topics.partition(&topic.name, TopicId::nil(), answer.partition_index)?;
-            Some((partition, known(answer.committed_offset)))
+            Some((partition, committed(answer.committed_offset)))
         })
     });
     let several = response.groups.iter().filter(|group| group.error_code == 0).map(|group| {
         let offsets = group.topics.iter().flat_map(|topic| {
             topic.partitions.iter().filter(|answer| answer.error_code == 0).filter_map(|answer| {
                 let partition = topics.partition(&topic.name, topic.topic_id, answer.partition_index)?;
-                Some((partition, known(answer.committed_offset)))
+                Some((partition, committed(answer.committed_offset)))
             })
         });
         (group.group_id.as_str(), offsets.into_iter().collect::<Vec<_>>())

@@ -252,8 +252,8 @@ impl FrameDecoder {
 
     /// Returns the events of a host whose process has ended, which closes its connections.
     pub fn on_stopped(&mut self, host: HostId) -> Vec<ExternalEvent> {
-        let own = self.connections.keys().filter(|(of, _)| *of == host).map(|(_, id)| *id);
-        let own: Vec<ConnectionId> = own.collect();
-        own.into_iter().flat_map(|id| self.on_closed_by_client(host, id)).collect()
+        let connections = self.connections.keys().filter(|(of, _)| *of == host).map(|(_, id)| *id);
+        let connections: Vec<ConnectionId> = connections.collect();
+        connections.into_iter().flat_map(|id| self.on_closed_by_client(host, id)).collect()
     }
 }

@@ -23,8 +23,8 @@ const COMPARISONS: [(&str, [Ordering; 2]); 7] = [
 
 impl Parser<'_> {
     pub(in crate::sql) fn expression(&mut self) -> Parsed<Node> {
-        self.nested(|own| {
-            own.chain(&[("OR", Operator::Or)], |own| own.chain(&[("AND", Operator::And)], Self::negation))
+        self.nested(|parser| {
+            parser.chain(&[("OR", Operator::Or)], |parser| parser.chain(&[("AND", Operator::And)], Self::negation))
         })
     }
 
@@ -52,7 +52,7 @@ impl Parser<'_> {
 
     fn negation(&mut self) -> Parsed<Node> {
         let start = self.span();
-        match self.after("NOT", |own| own.nested(Self::negation))? {
+        match self.after("NOT", |parser| parser.nested(Self::negation))? {
             Some(inner) => self.node(start, Form::Operator(Operator::Not), vec![inner]),
             None => self.predicate(),
         }
@@ -91,9 +91,9 @@ impl Parser<'_> {
 
     fn like(&mut self) -> Parsed<(Operator, Vec<Node>)> {
         let pattern = self.value()?;
-        let escape = self.after("ESCAPE", |own| {
-            let error = own.error("ESCAPE takes one character");
-            own.string()?.parse().map_err(|_| error)
+        let escape = self.after("ESCAPE", |parser| {
+            let error = parser.error("ESCAPE takes one character");
+            parser.string()?.parse().map_err(|_| error)
         })?;
         Ok((Operator::Like(escape), vec![pattern]))
     }
@@ -112,8 +112,8 @@ impl Parser<'_> {
 
     fn sum(&mut self) -> Parsed<Node> {
         use Operator::Arithmetic;
-        self.chain(&[("+", Arithmetic('+')), ("-", Arithmetic('-'))], |own| {
-            own.chain(&[("*", Arithmetic('*')), ("/", Arithmetic('/')), ("%", Arithmetic('%'))], Self::signed)
+        self.chain(&[("+", Arithmetic('+')), ("-", Arithmetic('-'))], |parser| {
+            parser.chain(&[("*", Arithmetic('*')), ("/", Arithmetic('/')), ("%", Arithmetic('%'))], Self::signed)
         })
     }
 
@@ -183,11 +183,11 @@ impl Parser<'_> {
         } else if self.eat("ARRAY [") {
             Ok((Form::Array, self.list_until("]", Self::expression)?))
         } else if self.eat("MAP (") {
-            let entries = self.list_until(")", |own| Ok([own.expression()?, own.assigned()?]))?;
+            let entries = self.list_until(")", |parser| Ok([parser.expression()?, parser.assigned()?]))?;
             Ok((Form::Operator(Operator::Map), entries.into_iter().flatten().collect()))
         } else if self.eat("STRUCT (") {
             let (names, fields) =
-                self.list_until(")", |own| Ok((own.name()?, own.assigned()?)))?.into_iter().unzip();
+                self.list_until(")", |parser| Ok((parser.name()?, parser.assigned()?)))?.into_iter().unzip();
             Ok((Form::Struct(names), fields))
         } else {
             let name = self.name()?;
@@ -225,9 +225,9 @@ impl Parser<'_> {
 
     fn argument(&mut self) -> Parsed<Node> {
         let start = self.span();
-        let parameters = self.attempt(|own| {
-            let names = if own.peek_is("(") { own.bracketed(Self::name)? } else { vec![own.name()?] };
-            own.expect("=>").map(|()| names)
+        let parameters = self.attempt(|parser| {
+            let names = if parser.peek_is("(") { parser.bracketed(Self::name)? } else { vec![parser.name()?] };
+            parser.expect("=>").map(|()| names)
         });
         let body = self.expression()?;
         match parameters {

@@ -144,23 +144,23 @@ impl<'a> Parser<'a> {
     }
 
     pub fn type_name(&mut self) -> Parsed<TypeName> {
-        self.nested(|own| {
-            if own.eat("ARRAY <") {
-                let element = Box::new(own.type_name()?);
-                own.expect(">").map(|()| TypeName::Array(element))
-            } else if own.eat("MAP <") {
-                let key = Box::new(own.type_name()?);
-                own.expect(",")?;
-                let value = Box::new(own.type_name()?);
-                own.expect(">").map(|()| TypeName::Map(key, value))
-            } else if own.eat("STRUCT <") {
-                own.list_until(">", |own| Ok((own.name()?, own.type_name()?))).map(TypeName::Struct)
+        self.nested(|parser| {
+            if parser.eat("ARRAY <") {
+                let element = Box::new(parser.type_name()?);
+                parser.expect(">").map(|()| TypeName::Array(element))
+            } else if parser.eat("MAP <") {
+                let key = Box::new(parser.type_name()?);
+                parser.expect(",")?;
+                let value = Box::new(parser.type_name()?);
+                parser.expect(">").map(|()| TypeName::Map(key, value))
+            } else if parser.eat("STRUCT <") {
+                parser.list_until(">", |parser| Ok((parser.name()?, parser.type_name()?))).map(TypeName::Struct)
             } else {
-                let name = own.name()?;
-                let has_parameters = !own.eat("( STRING )") && own.peek_is("(");
+                let name = parser.name()?;
+                let has_parameters = !parser.eat("( STRING )") && parser.peek_is("(");
                 Ok(TypeName::Named(
                     name,
-                    if has_parameters { own.bracketed(Self::whole_number)? } else { Vec::new() },
+                    if has_parameters { parser.bracketed(Self::whole_number)? } else { Vec::new() },
                 ))
             }
         })

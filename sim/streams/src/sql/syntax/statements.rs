@@ -74,7 +74,7 @@ impl Parser<'_> {
         let name = self.name()?;
         self.created = Some(name.text.clone());
         let columns = if self.peek_is("(") { Some(self.bracketed(Self::column)?) } else { None };
-        let properties = self.after("WITH", |own| own.bracketed(Self::property))?.unwrap_or_default();
+        let properties = self.after("WITH", |parser| parser.bracketed(Self::property))?.unwrap_or_default();
         let head = CreateHeader { name, is_table, is_read_only, properties };
         match columns {
             Some(columns) => Ok(Statement::Declare(head, columns)),
@@ -109,24 +109,24 @@ impl Parser<'_> {
 
     fn select(&mut self) -> Parsed<Select> {
         self.expect("SELECT")?;
-        let items = self.spanned(|own| own.list(Self::item))?;
+        let items = self.spanned(|parser| parser.list(Self::item))?;
         self.expect("FROM")?;
         Ok(Select {
             items,
             from: self.source()?,
             joins: std::iter::from_fn(|| self.join().transpose()).collect::<Parsed<_>>()?,
-            windows: self.after("WINDOW", |own| own.spanned(Self::windows))?,
+            windows: self.after("WINDOW", |parser| parser.spanned(Self::windows))?,
             filter: self.after("WHERE", Self::expression)?,
             group_by: self.after("GROUP BY", Self::key)?.unwrap_or_default(),
             partition_by: self.after("PARTITION BY", Self::key)?.unwrap_or_default(),
             having: self.after("HAVING", Self::expression)?,
-            emit: self.after("EMIT", |own| own.spanned(|own| own.either("FINAL", "CHANGES")))?,
+            emit: self.after("EMIT", |parser| parser.spanned(|parser| parser.either("FINAL", "CHANGES")))?,
         })
     }
 
     /// Reads the expressions of a new key, which may be in brackets.
     fn key(&mut self) -> Parsed<Vec<Node>> {
-        self.attempt(|own| own.list(Self::value)).map_or_else(
+        self.attempt(|parser| parser.list(Self::value)).map_or_else(
             || if self.peek_is("(") { self.bracketed(Self::value) } else { self.list(Self::value) },
             Ok,
         )
@@ -214,7 +214,7 @@ impl Parser<'_> {
             return self.expected("TUMBLING, HOPPING, SLIDING or SESSION");
         };
         let retention = self.after(", RETENTION", Self::duration)?;
-        let grace = self.after(",", |own| own.duration_after("GRACE PERIOD"))?;
+        let grace = self.after(",", |parser| parser.duration_after("GRACE PERIOD"))?;
         self.expect(")").map(|()| WindowClause { windows, retention, grace })
     }
 
