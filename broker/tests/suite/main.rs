@@ -10,8 +10,8 @@
 //! | `replica_scripts.rs`, run by `replica_world/` | scripted tests of one broker's partitions |
 //! | `replica_model.rs`, run by `replica_cluster/` | randomized replication among three brokers |
 //! | `raft_model/` | randomized tests of the metadata quorum |
-//! | `storage/` | compaction, retention and timestamps, compared with Kafka 4.4.0 (`tests/storage/`) |
-//! | `share/` | share groups, compared with Kafka 4.4.0 (`tests/share/`) and under failures |
+//! | `storage/` | compaction, retention and timestamps, compared with Kafka 4.4.0 |
+//! | `share/` | share groups, compared with Kafka 4.4.0 and under failures |
 //! | `tiered/` | tiered storage, compared with measurements of Kafka 4.4.0 |
 //! | `log_model.rs` | a partition log compared with a list of batches |
 //! | `record_bytes/` | the encoding of the nodes' internal records |

@@ -14,8 +14,8 @@
 //! | `offsets t/0 latest [epoch=..] [version=..]`, `end-of-epoch t/0 2` | ListOffsets, OffsetForLeaderEpoch |
 //! | `leader t/0 [records=a,b at=4 in=2] [hw=..] [diverging=1@4] [error=..] [start=..] [session=7] [call=-1] [from=..]` | the leader responds to the last fetch |
 //! | `leader disconnects` | the last fetch gets no response |
-//! | `controller t/0 isr=1,2 version=5 [epoch=..]` / `error=..` / `controller times out` | the controller responds to the last AlterPartition |
-//! | `controller is 8`, `controller is gone` | another controller is active, or none |
+//! | `controller t/0 isr=1,2 version=5 [epoch=..]` / `error=..` / `controller timeout` | the controller responds to the last AlterPartition |
+//! | `active-controller 8`, `active-controller none` | another controller is active, or none |
 //! | `wait 500` | milliseconds pass, timers fire |
 //! | `close` | the client's connection closes |
 //! | `synced`, `shutdown`, `crash`, `power loss` | the disk completes its syncs; the broker stops and boots again |
@@ -78,13 +78,13 @@ impl World {
             ("end-of-epoch", _) => self.end_of_epoch(&args, &mut out),
             ("leader", Some("disconnects")) => self.leader(Err(CallError::Disconnected), &args, &mut out),
             ("leader", _) => self.leader(Ok(self.fetch_response(&args)), &args, &mut out),
-            ("controller", Some("times")) => self.controller(Err(CallError::TimedOut), &mut out),
+            ("controller", Some("timeout")) => self.controller(Err(CallError::TimedOut), &mut out),
             ("controller", Some("refuses")) => {
                 let response = AlterPartitionResponse::default().with_error_code(args.error());
                 self.controller(Ok(response.into()), &mut out);
             }
-            ("controller", Some("is")) => {
-                let id = args.positional[2].parse().ok().map(NodeId);
+            ("active-controller", Some(id)) => {
+                let id = id.parse().ok().map(NodeId);
                 self.with(&mut out, |b, scope| b.set_controller(id, scope.now, scope.out));
             }
             ("controller", _) => self.controller(Ok(self.alter_partition_response(&args)), &mut out),

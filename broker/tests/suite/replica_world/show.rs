@@ -77,7 +77,7 @@ fn fetched(response: &FetchResponse) -> String {
         error => {
             let id = data.current_leader.leader_id.0;
             let epoch = data.current_leader.leader_epoch;
-            let reported = response.node_endpoints.iter().find(|known| known.node_id.0 == id);
+            let reported = response.node_endpoints.iter().find(|endpoint| endpoint.node_id.0 == id);
             let reported = reported.map(|reported| format!("{}:{}", reported.host, reported.port));
             format!("{}{}", code(error), leader(id, epoch, reported))
         }
@@ -96,7 +96,7 @@ fn reply(to: &ReplyTo, response: &Response, image: &MetadataImage) -> String {
                     let offset = offset.map_or(String::new(), |offset| format!(" at {offset}"));
                     let id = data.current_leader.leader_id.0;
                     let epoch = data.current_leader.leader_epoch;
-                    let reported = body.node_endpoints.iter().find(|known| known.node_id.0 == id);
+                    let reported = body.node_endpoints.iter().find(|endpoint| endpoint.node_id.0 == id);
                     let reported = reported.map(|reported| format!("{}:{}", reported.host, reported.port));
                     format!("{}{offset}{}", code(error), leader(id, epoch, reported))
                 }

@@ -1,6 +1,7 @@
 //! Share groups on whole nodes. `recorded.rs` replays sequences that were recorded on Kafka 4.4.0. The tests here cover
 //! failures and the passage of time, which those and `sim/interop/run kafka` leave out.
 
+mod group;
 mod queue;
 mod recorded;
 

@@ -1,257 +1,339 @@
-//! Each file in `tests/share/` records what Kafka 4.4.0 responded to a sequence of requests, and what it stored. The same
-//! sequence runs against whole nodes, and must match the file. The files number the brokers from 1.
+//! Sequences of requests, with what Apache Kafka 4.4.0 responded and what it stored in `__share_group_state`. Each ran
+//! twice on 2026-12-26, with the same responses.
+//!
+//! Each member sends ShareFetch v2 and ShareAcknowledge v2 on its own connection. `3-5 x2` is an acquired range with
+//! delivery count 2, and `sent` lists the record batches in the response.
 
-use kafkasim_broker::ids::{NodeId, Offset};
-use kafkasim_broker::log::{BatchBuilder, batches};
-use kafkasim_broker::share::ShareStateRecord;
-use kafkasim_broker::testing::text;
-use kafkasim_broker::wire::messages::elect_leaders_request::TopicPartitions;
-use kafkasim_broker::wire::messages::{ElectLeadersRequest, EndTxnRequest, InitProducerIdRequest, TopicName};
-use kafkasim_broker::wire::share::{FetchedPartition, StateBatch};
+use kafkasim_broker::ids::NodeId;
+use kafkasim_broker::time::Duration;
 
-use super::queue::{FIRST, Queue, SECOND, call, error_name, range, ranges};
-use crate::conformance::samples::delete_records;
-use crate::harness::net;
+use super::group::ShareGroup;
+use super::{DEAD_LETTERS, EARLIEST};
 
-struct Script {
-    queue: Queue,
-    /// The id and epoch of the transactional producer.
-    producer: (i64, i16),
-}
-
-fn numbers(text: &str) -> Vec<i64> {
-    text.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok()).collect()
-}
-
-fn number_after(label: &str, text: &str) -> Option<i64> {
-    numbers(text.split_once(label)?.1).first().copied()
-}
-
-/// Returns the backticked `name=value` pairs of a text.
-fn configs(text: &str) -> Vec<(&str, &str)> {
-    text.split('`').skip(1).step_by(2).filter_map(|config| config.split_once('=')).collect()
-}
-
-impl Script {
-    /// Sets up the cluster of a file. `section` may have further group configs.
-    fn new(file: &str, section: &str) -> Script {
-        let line = |start: &str| file.lines().find(|line| line.starts_with(start)).unwrap();
-        let (topics, group) = line("Topic").split_once("Group `g`").unwrap();
-        let own = section.lines().find(|line| line.starts_with("A new topic")).unwrap_or_default();
-        let replicas: &[i32] = if topics.contains("replicas [2,3]") { &[1, 2] } else { &[0] };
-        let mut queue = Queue::new(&configs(line("Broker:")), &configs(group), [replicas, &[0]]);
-        queue.configure(&configs(own));
-        if topics.contains("`dlq.t`") {
-            queue.create("dlq.t", &[0], &configs(topics));
-        }
-        Script { queue, producer: (-1, -1) }
-    }
-
-    /// Executes a step and describes its result. `expected` tells only how many records to write, and what to describe.
-    fn execute(&mut self, step: &str, expected: &str) -> String {
-        let queue = &mut self.queue;
-        queue.cluster.run_for(SECOND / 100);
-        match step.split([' ', ':', ',']).next().unwrap() {
-            "write" | "X" => self.write(step, expected),
-            "wait" => {
-                queue.cluster.run_for(SECOND.mul_f64(step.split(' ').nth(1).unwrap().parse().unwrap()));
-                String::new()
-            }
-            "describe" => queue.offsets(),
-            "set" => queue.configure(&configs(step)).replace("NONE", "ok"),
-            "read" => {
-                let letters = queue.dead_letters();
-                format!("{} records; {}", letters.len(), letters.join("; "))
-            }
-            "DeleteRecords" => {
-                let deleted = call!(queue, FIRST, DeleteRecords, delete_records("t", numbers(step)[0]));
-                format!("log start {}", deleted.topics[0].partitions[0].low_watermark)
-            }
-            "reassign" => {
-                self.move_leader(&numbers(step).iter().map(|id| *id as i32 - 1).collect::<Vec<_>>())
-            }
-            member => self.act(member, step, expected),
-        }
-    }
-
-    fn end_offset(&mut self) -> Offset {
-        self.queue
-            .cluster
-            .call(self.queue.leader, net::list_end_offset("t"))
-            .and_then(net::listed_offset)
-            .unwrap()
-    }
-
-    fn write(&mut self, step: &str, expected: &str) -> String {
-        let first = self.end_offset();
-        let mut batch = BatchBuilder::new();
-        if step.starts_with("X begins") {
-            let request = InitProducerIdRequest::default()
-                .with_transactional_id(Some(text("X").into()))
-                .with_transaction_timeout_ms(60_000);
-            // The first attempt finds the coordinator without producer ids.
-            let mut attempts = (0..3).map(|_| {
-                self.queue.cluster.run_for(SECOND / 10);
-                call!(self.queue, FIRST, InitProducerId, request.clone())
-            });
-            self.producer = attempts
-                .find(|response| response.error_code == 0)
-                .map(|response| (response.producer_id.0, response.producer_epoch))
-                .unwrap();
-            batch = batch.producer(self.producer.0, self.producer.1, 0).transactional();
-        } else if step.starts_with('X') {
-            let request = EndTxnRequest::default()
-                .with_transactional_id(text("X").into())
-                .with_committed(step == "X commits");
-            call!(
-                self.queue,
-                FIRST,
-                EndTxn,
-                request.with_producer_id(self.producer.0.into()).with_producer_epoch(self.producer.1)
-            );
-            self.queue.cluster.run_for(SECOND / 10);
-            return format!("marker at {}", self.end_offset() - 1);
-        }
-        let sizes = if step.contains("batches of") { Some(numbers(step)) } else { None };
-        match (sizes, numbers(expected)) {
-            (Some(sizes), _) => {
-                for _ in 0..sizes[0] {
-                    self.queue.write(sizes[1], BatchBuilder::new());
-                }
-            }
-            (None, offsets) => _ = self.queue.write(offsets[offsets.len() - 1] - offsets[0] + 1, batch),
-        }
-        let last = self.end_offset() - 1;
-        format!("offset{} {}", if first == last { "" } else { "s" }, range(first, last))
-    }
-
-    fn move_leader(&mut self, replicas: &[i32]) -> String {
-        let queue = &mut self.queue;
-        queue.cluster.call(FIRST, net::reassign("t", replicas));
-        let partition = TopicPartitions::default().with_topic(TopicName(text("t"))).with_partitions(vec![0]);
-        call!(
-            queue,
-            FIRST,
-            ElectLeaders,
-            ElectLeadersRequest::default().with_topic_partitions(Some(vec![partition]))
-        );
-        queue.cluster.run_for(SECOND);
-        let state = &call!(queue, FIRST, Metadata, net::metadata("t")).topics[0].partitions[0];
-        queue.leader = NodeId(state.leader_id.0);
-        format!("leader {}, epoch {}", state.leader_id.0 + 1, state.leader_epoch)
-    }
-
-    /// Executes a step of a member.
-    fn act(&mut self, member: &str, step: &str, expected: &str) -> String {
-        let queue = &mut self.queue;
-        let epoch = number_after("epoch ", step).map(|epoch| epoch as i32);
-        if let Some((_, rest)) = step.split_once("closes its session (epoch -1)") {
-            return queue.acknowledge_in(member, Some(-1), rest.trim_start_matches(" with "));
-        } else if let Some((_, acknowledgements)) = step.split_once(": ") {
-            return queue.acknowledge_in(member, epoch, acknowledgements);
-        } else if step.contains("leaves the group") {
-            return format!("member epoch {}", queue.heartbeat(member, -1).member_epoch);
-        }
-        let mut result = String::new();
-        if step.contains("fetches") {
-            queue.session(member).epoch = epoch.unwrap_or(queue.session(member).epoch);
-            let max_records = number_after("MaxRecords", step).unwrap_or(500) as i32;
-            let fetched = queue.fetch_up_to(member, max_records, step.contains("record-limit"));
-            if step.ends_with("then accepts") {
-                for acquired in &fetched.acquired_records {
-                    assert_eq!(
-                        queue.acknowledge(
-                            member,
-                            &format!("ACCEPT {}", range(acquired.first_offset, acquired.last_offset))
-                        ),
-                        "NONE"
-                    );
-                }
-            }
-            result = describe_fetch(&fetched, expected.contains("sent"));
-        }
-        if step.ends_with("closes its connection") {
-            queue.disconnect(member);
-        }
-        result
-    }
-}
-
-fn describe_fetch(fetched: &FetchedPartition, with_batches: bool) -> String {
-    let sent = batches(fetched.records.clone()).map(|batch| {
-        let header = batch.unwrap().header;
-        range(header.base_offset, header.last_offset()) + if header.is_control() { " (marker)" } else { "" }
-    });
-    let acquired = ranges(&fetched.acquired_records);
-    let (leader, epoch) = fetched.current_leader;
-    match fetched.error_code {
-        0 if acquired.is_empty() => "nothing".to_owned(),
-        0 if with_batches => format!("{acquired}; sent: {}", sent.into_iter().collect::<Vec<_>>().join(", ")),
-        0 => acquired,
-        code => format!("{}, current leader {}, epoch {epoch}", error_name(code), leader + 1),
-    }
-}
-
-fn describe_record(record: &ShareStateRecord) -> String {
-    let (kind, leader_epoch, start, count, batches) = match record {
-        ShareStateRecord::Snapshot { value: Some(snapshot), .. } => (
-            format!("snapshot, state epoch {}", snapshot.state_epoch),
-            snapshot.leader_epoch,
-            snapshot.start_offset,
-            snapshot.complete_count.0,
-            &snapshot.batches,
-        ),
-        ShareStateRecord::Update { value: Some(update), .. } => (
-            "update".to_owned(),
-            update.leader_epoch,
-            update.start_offset,
-            update.complete_count.0,
-            &update.batches,
-        ),
-        tombstone => panic!("{tombstone:?}"),
-    };
-    let each = |batch: &StateBatch| {
-        format!(
-            "{} {} x{}",
-            range(batch.first_offset, batch.last_offset),
-            format!("{:?}", batch.state).to_uppercase(),
-            batch.delivery_count
-        )
-    };
-    let batches = if batches.is_empty() {
-        "-".to_owned()
-    } else {
-        batches.iter().map(each).collect::<Vec<_>>().join(", ")
-    };
-    format!("| {kind} | {leader_epoch} | {start} | {count} | {batches} |")
-}
-
-fn compare(name: &str, file: &str) {
-    for section in file.split("\n## ").filter(|section| section.contains("| step |")) {
-        let mut script = Script::new(file, section);
-        for paragraph in section.split("\n\n") {
-            let rows = paragraph.lines().skip(2);
-            if paragraph.starts_with("| step") {
-                for row in rows {
-                    let cells: Vec<_> = row.split('|').map(str::trim).collect();
-                    let expected = cells[3].split("; accepted in all").next().unwrap();
-                    assert_eq!(script.execute(cells[2], expected), expected, "{name}: {row}");
-                }
-            } else if paragraph.starts_with("| kind") {
-                let stored: Vec<_> = script.queue.stored().iter().map(describe_record).collect();
-                assert_eq!(stored, rows.into_iter().collect::<Vec<_>>(), "{name}");
-            }
-        }
-    }
-}
-
+/// In the default mode MaxRecords is rounded up to the end of a producer batch, on redelivery too. In record-limit
+/// mode it is exact. Either way the whole producer batch is sent.
 #[test]
-fn responses_and_stored_records_match_kafkas() {
-    let files: Vec<_> =
-        std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/share")).unwrap().collect();
-    assert!(files.len() >= 10);
-    for file in files {
-        let path = file.unwrap().path();
-        compare(&path.to_string_lossy(), &std::fs::read_to_string(&path).unwrap());
-    }
+fn batch_optimised_and_record_limit_members_share_a_partition() {
+    let mut group = ShareGroup::new(&[EARLIEST], &[0]);
+    assert_eq!(group.write(100), 0..=99);
+    assert_eq!(group.write(100), 100..=199);
+    assert_eq!(group.write(100), 200..=299);
+    assert_eq!(group.fetch_up_to("A", 10), "0-99 x1; sent: 0-99");
+    assert_eq!(group.fetch_with_record_limit("B", 10), "100-109 x1; sent: 100-199");
+    assert_eq!(group.fetch_with_record_limit("B", 10), "110-119 x1; sent: 100-199");
+    assert_eq!(group.fetch_up_to("C", 10), "120-199 x1; sent: 100-199");
+    assert_eq!(group.acknowledge("A", "ACCEPT 0-99"), "NONE");
+    assert_eq!(group.fetch_up_to("A", 10), "200-299 x1; sent: 200-299");
+    assert_eq!(group.acknowledge("A", "RELEASE 200-209, ACCEPT 210-299"), "NONE");
+    assert_eq!(group.fetch_with_record_limit("B", 4), "200-203 x2; sent: 200-299");
+    assert_eq!(group.fetch_up_to("C", 2), "204-209 x2; sent: 200-299");
+    assert_eq!(group.offsets(), "start 100, lag 110");
+    group.assert_stored(&[
+        "snapshot state-epoch=2 leader-epoch=0 start=-1 complete=-1 []",
+        "update leader-epoch=0 start=0 complete=100 [0-99 ACKNOWLEDGED x1]",
+        "update leader-epoch=0 start=100 complete=90 [200-209 AVAILABLE x1, 210-299 ACKNOWLEDGED x1]",
+    ]);
+}
+
+/// The acknowledgement is answered once ARCHIVING is stored. The broker then writes the dead letter and stores
+/// ARCHIVED. Key and value are copied only on request; the original headers and timestamp never are.
+///
+/// Each dead letter has the time of its own writing and exactly six headers, all text: `__dlq.errors.topic`,
+/// `.partition`, `.offset`, `.group`, `.delivery.count` and `.message`. In one of the two runs on Kafka, "1
+/// ARCHIVING" was stored before "0 ARCHIVED", with start offset 0: the dead-letter write runs beside later
+/// requests.
+#[test]
+fn rejected_and_exhausted_records_go_to_the_dead_letter_topic_in_two_steps() {
+    let mut group = ShareGroup::new(&[EARLIEST, DEAD_LETTERS, ("share.delivery.count.limit", "2")], &[0]);
+    group.create_dead_letter_topic();
+    assert_eq!(group.write(4), 0..=3);
+    assert_eq!(group.fetch("A"), "0-3 x1; sent: 0-3");
+    assert_eq!(group.acknowledge("A", "REJECT 0, RELEASE 1, ACCEPT 2"), "NONE");
+    assert_eq!(group.fetch("A"), "1 x2; sent: 0-3");
+    assert_eq!(group.acknowledge("A", "RELEASE 1"), "NONE");
+    group.wait(Duration::from_millis(1_500));
+    assert_eq!(
+        group.dead_letters(),
+        [
+            "(offset 0, count 1, key null, value null, rejected)",
+            "(offset 1, count 2, key null, value null, limit reached)"
+        ]
+    );
+    assert_eq!(group.offsets(), "start 1, lag 1");
+    assert_eq!(group.configure(&[("errors.deadletterqueue.copy.record.enable", "true")]), "NONE");
+    assert_eq!(group.acknowledge("A", "REJECT 3"), "NONE");
+    group.wait(Duration::from_millis(1_500));
+    assert_eq!(
+        group.dead_letters(),
+        [
+            "(offset 0, count 1, key null, value null, rejected)",
+            "(offset 1, count 2, key null, value null, limit reached)",
+            "(offset 3, count 1, key k3, value v3, rejected)"
+        ]
+    );
+    assert_eq!(group.offsets(), "start 3, lag 0");
+    group.assert_stored(&[
+        "snapshot state-epoch=2 leader-epoch=0 start=-1 complete=-1 []",
+        "update leader-epoch=0 start=0 complete=1 [0 ARCHIVING x1, 1 AVAILABLE x1, 2 ACKNOWLEDGED x1]",
+        "update leader-epoch=0 start=0 complete=2 [0 ARCHIVED x1]",
+        "update leader-epoch=0 start=1 complete=1 [1 ARCHIVING x2]",
+        "update leader-epoch=0 start=1 complete=2 [1 ARCHIVED x2]",
+        "update leader-epoch=0 start=3 complete=0 [3 ARCHIVING x1]",
+        "update leader-epoch=0 start=3 complete=1 [3 ARCHIVED x1]",
+    ]);
+}
+
+/// While the record is in flight, only its holder can acknowledge it. Once the start offset has passed it, any
+/// acknowledgement of any type is answered NONE and changes nothing. A lock is identified by the member alone: a
+/// member that has acquired the record again can settle it.
+#[test]
+fn a_late_acknowledgement_fails_until_another_member_has_finished_the_record() {
+    let mut group = ShareGroup::new(&[EARLIEST, ("share.record.lock.duration.ms", "3000")], &[0]);
+    assert_eq!(group.write(5), 0..=4);
+    assert_eq!(group.fetch("A"), "0-4 x1; sent: 0-4");
+    assert_eq!(group.fetch("B"), "nothing");
+    group.wait(Duration::from_secs(3));
+    assert_eq!(group.acknowledge("A", "ACCEPT 0-4"), "INVALID_RECORD_STATE");
+    assert_eq!(group.fetch("B"), "0-4 x2; sent: 0-4");
+    assert_eq!(group.acknowledge("A", "ACCEPT 0-4"), "INVALID_RECORD_STATE");
+    assert_eq!(group.acknowledge("A", "RENEW 0-4"), "INVALID_RECORD_STATE");
+    assert_eq!(group.acknowledge("B", "ACCEPT 0-4"), "NONE");
+    assert_eq!(group.acknowledge("A", "ACCEPT 0-4"), "NONE");
+    assert_eq!(group.acknowledge("A", "RENEW 0-4"), "NONE");
+    assert_eq!(group.acknowledge("A", "RELEASE 0-4"), "NONE");
+    assert_eq!(group.acknowledge("A", "REJECT 0-4"), "NONE");
+    assert_eq!(group.fetch("B"), "nothing");
+    assert_eq!(group.offsets(), "start 0, lag 0");
+    assert_eq!(group.write(2), 5..=6);
+    assert_eq!(group.fetch("A"), "5-6 x1; sent: 5-6");
+    group.wait(Duration::from_millis(3_500));
+    assert_eq!(group.fetch("A"), "5-6 x2; sent: 5-6");
+    assert_eq!(group.acknowledge("A", "ACCEPT 5-6"), "NONE");
+    assert_eq!(group.acknowledge("A", "ACCEPT 7"), "INVALID_RECORD_STATE");
+    assert_eq!(group.offsets(), "start 5, lag 0");
+    group.assert_stored(&[
+        "snapshot state-epoch=2 leader-epoch=0 start=-1 complete=-1 []",
+        "update leader-epoch=0 start=0 complete=0 [0-4 AVAILABLE x1]",
+        "update leader-epoch=0 start=0 complete=5 [0-4 ACKNOWLEDGED x2]",
+        "update leader-epoch=0 start=5 complete=0 [5-6 AVAILABLE x1]",
+        "update leader-epoch=0 start=5 complete=2 [5-6 ACKNOWLEDGED x2]",
+    ]);
+}
+
+/// In two of the acknowledgements one of two ranges is valid, and neither is applied.
+#[test]
+fn one_bad_range_fails_the_whole_partition() {
+    let mut group = ShareGroup::new(&[EARLIEST, ("share.record.lock.duration.ms", "4000")], &[0]);
+    assert_eq!(group.write(3), 0..=2);
+    assert_eq!(group.fetch("A"), "0-2 x1; sent: 0-2");
+    group.wait(Duration::from_millis(2_500));
+    assert_eq!(group.write(3), 3..=5);
+    assert_eq!(group.fetch("A"), "3-5 x1; sent: 3-5");
+    group.wait(Duration::from_secs(2));
+    assert_eq!(group.acknowledge("A", "ACCEPT 0-2, ACCEPT 3-5"), "INVALID_RECORD_STATE");
+    assert_eq!(group.acknowledge("A", "ACCEPT 3-4"), "NONE");
+    assert_eq!(group.acknowledge("A", "ACCEPT 4-5"), "INVALID_RECORD_STATE");
+    assert_eq!(group.acknowledge_in_epoch("B", 0, "ACCEPT 5"), "top-level INVALID_SHARE_SESSION_EPOCH");
+    assert_eq!(group.fetch("B"), "0-2 x2; sent: 0-2");
+    assert_eq!(group.acknowledge("B", "ACCEPT 0-2, ACCEPT 5"), "INVALID_RECORD_STATE");
+    group.wait(Duration::from_millis(2_500));
+    assert_eq!(group.fetch("B"), "5 x2; sent: 3-5");
+    assert_eq!(group.acknowledge("B", "ACCEPT 0-2, ACCEPT 5"), "NONE");
+    assert_eq!(group.offsets(), "start 0, lag 0");
+}
+
+/// The start offset that the leader chooses is not stored. When the last session of the group leaves the broker,
+/// the leader forgets it and later chooses the new log end: offsets 2-4 are never delivered. After the first
+/// acknowledgement the position is durable.
+#[test]
+fn latest_is_resolved_again_until_the_first_state_write() {
+    let mut group = ShareGroup::new(&[("share.auto.offset.reset", "latest")], &[0]);
+    assert_eq!(group.write(2), 0..=1);
+    assert_eq!(group.fetch("A"), "nothing");
+    assert_eq!(group.offsets(), "start -1, no lag");
+    assert_eq!(group.close_session("A", ""), "NONE");
+    group.disconnect("A");
+    assert_eq!(group.write(3), 2..=4);
+    assert_eq!(group.fetch("A"), "nothing");
+    assert_eq!(group.write(1), 5..=5);
+    assert_eq!(group.fetch("A"), "5 x1; sent: 5");
+    assert_eq!(group.offsets(), "start -1, no lag");
+    assert_eq!(group.acknowledge("A", "ACCEPT 5"), "NONE");
+    assert_eq!(group.offsets(), "start 5, lag 0");
+    assert_eq!(group.close_session("A", ""), "NONE");
+    group.disconnect("A");
+    assert_eq!(group.write(2), 6..=7);
+    assert_eq!(group.fetch("A"), "6-7 x1; sent: 6-7");
+    group.assert_stored(&[
+        "snapshot state-epoch=2 leader-epoch=0 start=-1 complete=-1 []",
+        "update leader-epoch=0 start=5 complete=1 [5 ACKNOWLEDGED x1]",
+    ]);
+}
+
+/// Offset 1 is held on its third delivery, 3 and 5 on their first. The new leader hands them out at once, with the
+/// same counts again. The old leader answers an acknowledgement with UNKNOWN_TOPIC_OR_PARTITION, not
+/// NOT_LEADER_OR_FOLLOWER.
+///
+/// Also measured, and not tested here: if the leader is killed instead, an acknowledgement in the old session fails
+/// with SHARE_SESSION_NOT_FOUND, and a new session acquires the same records. The stored leader epoch is 1 if a
+/// follower takes over, and 2 if the only replica restarts.
+#[test]
+fn a_new_leader_forgets_acquisitions_and_keeps_stored_delivery_counts() {
+    let mut group = ShareGroup::new(&[EARLIEST], &[1, 2]);
+    assert_eq!(group.write(6), 0..=5);
+    assert_eq!(group.fetch("A"), "0-5 x1; sent: 0-5");
+    assert_eq!(group.acknowledge("A", "ACCEPT 0, RELEASE 1, REJECT 2, ACCEPT 4"), "NONE");
+    assert_eq!(group.fetch("A"), "1 x2; sent: 0-5");
+    assert_eq!(group.acknowledge("A", "RELEASE 1"), "NONE");
+    assert_eq!(group.fetch("A"), "1 x3; sent: 0-5");
+    assert_eq!(group.move_leader(&[2, 1]), (NodeId(2), 1));
+    assert_eq!(group.acknowledge("A", "ACCEPT 3"), "UNKNOWN_TOPIC_OR_PARTITION");
+    assert_eq!(group.fetch("A"), "NOT_LEADER_OR_FOLLOWER, current leader 2, epoch 1");
+    assert_eq!(group.fetch("B"), "1 x3, 3 x1, 5 x1; sent: 0-5");
+    assert_eq!(group.offsets(), "start 1, lag 3");
+    group.assert_stored(&["snapshot state-epoch=2 leader-epoch=0 start=-1 complete=-1 []", "update leader-epoch=0 start=0 complete=3 [0 ACKNOWLEDGED x1, 1 AVAILABLE x1, 2 ARCHIVED x1, 4 ACKNOWLEDGED x1]", "update leader-epoch=0 start=1 complete=2 [1 AVAILABLE x2]", "update leader-epoch=1 start=1 complete=2 []"]);
+}
+
+/// Leaving the group releases nothing. Closing the connection or the session does, and the attempt counts. Opening
+/// a new session in place of a live one keeps the locks.
+#[test]
+fn locks_belong_to_the_share_session_and_not_to_group_membership() {
+    let mut group = ShareGroup::new(&[EARLIEST], &[0]);
+    assert_eq!(group.write(4), 0..=3);
+    assert_eq!(group.fetch("A"), "0-3 x1; sent: 0-3");
+    assert_eq!(group.fetch("B"), "nothing");
+    assert_eq!(group.acknowledge("A", "ACCEPT 0"), "NONE");
+    assert_eq!(group.leave("A"), -1);
+    assert_eq!(group.fetch("B"), "nothing");
+    assert_eq!(group.acknowledge("A", "ACCEPT 1"), "NONE");
+    group.disconnect("A");
+    group.wait(Duration::from_secs(1));
+    assert_eq!(group.fetch("B"), "2-3 x2; sent: 0-3");
+    assert_eq!(group.acknowledge_in_epoch("A", 3, "ACCEPT 2-3"), "top-level SHARE_SESSION_NOT_FOUND");
+    assert_eq!(group.acknowledge_in_epoch("B", 9, "ACCEPT 2"), "top-level INVALID_SHARE_SESSION_EPOCH");
+    assert_eq!(group.fetch_in_new_session("B"), "nothing");
+    assert_eq!(group.close_session("B", "ACCEPT 2"), "NONE");
+    group.wait(Duration::from_secs(1));
+    assert_eq!(group.fetch("A"), "3 x3; sent: 0-3");
+    group.assert_stored(&[
+        "snapshot state-epoch=2 leader-epoch=0 start=-1 complete=-1 []",
+        "update leader-epoch=0 start=0 complete=1 [0 ACKNOWLEDGED x1]",
+        "update leader-epoch=0 start=1 complete=1 [1 ACKNOWLEDGED x1]",
+        "update leader-epoch=0 start=2 complete=0 [2-3 AVAILABLE x1]",
+        "update leader-epoch=0 start=2 complete=1 [2 ACKNOWLEDGED x2]",
+        "update leader-epoch=0 start=3 complete=0 [3 AVAILABLE x2]",
+    ]);
+}
+
+/// The limit on record locks is the distance from the start offset to the highest acquired offset, accepted records
+/// included. It is checked before an acquisition and overshot to the end of a producer batch. A record inside the
+/// window can still be redelivered.
+#[test]
+fn one_held_record_stops_the_partition() {
+    let mut group = ShareGroup::new(&[EARLIEST, ("share.partition.max.record.locks", "100")], &[0]);
+    assert_eq!(group.write_batches(8, 30), 0..=239);
+    assert_eq!(group.fetch_up_to("A", 30), "0-29 x1; sent: 0-29");
+    assert_eq!(group.acknowledge("A", "ACCEPT 1-29"), "NONE");
+    assert_eq!(group.fetch_up_to("B", 30), "30-59 x1; sent: 30-59");
+    assert_eq!(group.acknowledge("B", "ACCEPT 30-59"), "NONE");
+    assert_eq!(group.fetch_up_to("B", 30), "60-89 x1; sent: 60-89");
+    assert_eq!(group.acknowledge("B", "ACCEPT 60-89"), "NONE");
+    assert_eq!(group.fetch_up_to("B", 30), "90-119 x1; sent: 90-119");
+    assert_eq!(group.acknowledge("B", "ACCEPT 90-119"), "NONE");
+    assert_eq!(group.fetch_up_to("B", 30), "nothing");
+    assert_eq!(group.fetch_up_to("B", 30), "nothing");
+    assert_eq!(group.offsets(), "start 0, lag 121");
+    assert_eq!(group.acknowledge("A", "RELEASE 0"), "NONE");
+    assert_eq!(group.fetch_up_to("B", 30), "0 x2; sent: 0-29");
+    assert_eq!(group.acknowledge("B", "ACCEPT 0"), "NONE");
+    assert_eq!(group.offsets(), "start 0, lag 120");
+    assert_eq!(group.fetch("B"), "120-239 x1; sent: 120-149, 150-179, 180-209, 210-239");
+    assert_eq!(group.offsets(), "start 0, lag 120");
+}
+
+/// The consumer dies (its connection closes) whenever it receives offset 7. From the fourth delivery the broker
+/// halves the acquisition, and the last delivery is of one record. Only offset 7 is lost, but nine healthy records
+/// were on their last attempt too.
+#[test]
+fn a_poison_record_is_isolated_by_smaller_acquisitions() {
+    let mut group = ShareGroup::new(&[EARLIEST], &[0]);
+    assert_eq!(group.write(20), 0..=19);
+    assert_eq!(group.fetch_and_disconnect("A"), "0-19 x1");
+    assert_eq!(group.fetch_and_disconnect("A"), "0-19 x2");
+    assert_eq!(group.fetch_and_disconnect("A"), "0-19 x3");
+    assert_eq!(group.fetch_and_disconnect("A"), "0-9 x4");
+    assert_eq!(group.fetch_and_accept("A"), "0 x5");
+    assert_eq!(group.fetch_and_accept("A"), "1 x5");
+    assert_eq!(group.fetch_and_accept("A"), "2 x5");
+    assert_eq!(group.fetch_and_accept("A"), "3 x5");
+    assert_eq!(group.fetch_and_accept("A"), "4 x5");
+    assert_eq!(group.fetch_and_accept("A"), "5 x5");
+    assert_eq!(group.fetch_and_accept("A"), "6 x5");
+    assert_eq!(group.fetch_and_disconnect("A"), "7 x5");
+    assert_eq!(group.fetch_and_accept("A"), "8 x5");
+    assert_eq!(group.fetch_and_accept("A"), "9 x5");
+    assert_eq!(group.fetch_and_accept("A"), "10-14 x4");
+    assert_eq!(group.fetch_and_accept("A"), "15-19 x4");
+    assert_eq!(group.fetch("A"), "nothing");
+    assert_eq!(group.offsets(), "start 15, lag 0");
+}
+
+/// Aborted records are sent but not acquired, and are never written to the state topic. Markers are acquired like
+/// records and count as lag until a member acknowledges them as GAP. Lag is measured from the high watermark, so it
+/// includes the open transaction.
+#[test]
+fn the_broker_archives_aborted_records_and_the_client_acknowledges_markers_as_gaps() {
+    let mut group = ShareGroup::new(&[EARLIEST, ("share.isolation.level", "read_committed")], &[0]);
+    assert_eq!(group.write(1), 0..=0);
+    assert_eq!(group.write_in_transaction(2), 1..=2);
+    assert_eq!(group.abort(), 3);
+    assert_eq!(group.write_in_transaction(2), 4..=5);
+    assert_eq!(group.write(1), 6..=6);
+    assert_eq!(group.fetch("A"), "0 x1, 3 x1; sent: 0, 1-2, 3 (marker)");
+    assert_eq!(group.acknowledge("A", "ACCEPT 0, GAP 3"), "NONE");
+    assert_eq!(group.fetch("A"), "nothing");
+    assert_eq!(group.offsets(), "start 0, lag 3");
+    assert_eq!(group.commit(), 7);
+    assert_eq!(group.fetch("A"), "4-7 x1; sent: 4-5, 6, 7 (marker)");
+    assert_eq!(group.acknowledge("A", "ACCEPT 4-6"), "NONE");
+    assert_eq!(group.offsets(), "start 4, lag 1");
+    assert_eq!(group.acknowledge("A", "GAP 7"), "NONE");
+    assert_eq!(group.offsets(), "start 7, lag 0");
+    group.assert_stored(&[
+        "snapshot state-epoch=2 leader-epoch=0 start=-1 complete=-1 []",
+        "update leader-epoch=0 start=0 complete=4 [0 ACKNOWLEDGED x1, 3 ARCHIVED x1]",
+        "update leader-epoch=0 start=4 complete=3 [4-6 ACKNOWLEDGED x1]",
+        "update leader-epoch=0 start=7 complete=1 [7 ARCHIVED x1]",
+    ]);
+}
+
+/// The leader notices only at the next fetch, which returns nothing and no error. The lag is stale until the next
+/// state write. While records are still in flight, the next acquisition starts at the base of the producer batch,
+/// so the deleted offsets 8 and 9 are delivered.
+///
+/// If A accepts all of 0-3 in its first acknowledgement, nothing is in flight at the deletion, and the second fetch
+/// after it acquires 10-11 only.
+#[test]
+fn delete_records_passes_the_start_offset() {
+    let mut group = ShareGroup::new(&[EARLIEST], &[0]);
+    assert_eq!(group.write(4), 0..=3);
+    assert_eq!(group.write(4), 4..=7);
+    assert_eq!(group.write(4), 8..=11);
+    assert_eq!(group.fetch_up_to("A", 4), "0-3 x1; sent: 0-3");
+    assert_eq!(group.acknowledge("A", "ACCEPT 0, RELEASE 1"), "NONE");
+    assert_eq!(group.offsets(), "start 0, lag 11");
+    assert_eq!(group.delete_records(10), 10);
+    assert_eq!(group.offsets(), "start 0, lag 11");
+    assert_eq!(group.fetch("B"), "nothing");
+    assert_eq!(group.fetch("B"), "8-11 x1; sent: 8-11");
+    assert_eq!(group.acknowledge("A", "ACCEPT 2, RELEASE 3"), "NONE");
+    assert_eq!(group.offsets(), "start 0, lag 11");
+    assert_eq!(group.acknowledge("B", "ACCEPT 10-11"), "NONE");
+    assert_eq!(group.fetch("B"), "nothing");
+    assert_eq!(group.offsets(), "start 10, lag 0");
+    group.assert_stored(&[
+        "snapshot state-epoch=2 leader-epoch=0 start=-1 complete=-1 []",
+        "update leader-epoch=0 start=0 complete=1 [0 ACKNOWLEDGED x1, 1 AVAILABLE x1]",
+        "update leader-epoch=0 start=10 complete=2 [10-11 ACKNOWLEDGED x1]",
+    ]);
 }
