@@ -104,7 +104,7 @@ pub use error::PlanError;
 pub use external_clients::{NoSpareHost, ServedHosts};
 pub use fault::{FaultScope, PlannedFault, PlannedPoint, PlannedTrigger};
 pub use hosts::{HostId, HostKind, MetadataQuorum, NodeMode};
-pub use misconfiguration::{Fix, Misconfiguration};
+pub use misconfiguration::{Misconfiguration, Suggestion, Suggestion as Fix};
 pub use model::{
     ChaosLimits, Infrastructure, Plan, PlanSource, PlannedChecks, PlannedConsumer, PlannedDisk, PlannedHost,
     PlannedLink, PlannedMember, PlannedNetwork, PlannedPhase, PlannedProducer, PlannedTopic,

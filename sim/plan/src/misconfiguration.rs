@@ -5,13 +5,13 @@
 pub struct Misconfiguration {
     /// The config with its value, and why it prevents progress.
     pub reason: String,
-    /// The change that allows progress.
-    pub fix: Fix,
+    /// The change that should allow progress.
+    pub fix: Suggestion,
 }
 
-/// The remedy for a [`Misconfiguration`].
+/// A change that should correct a [`Misconfiguration`], and that was not run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Fix {
+pub enum Suggestion {
     /// The name and the new value of a client config.
     Client(&'static str, String),
     /// The name and the new value of a broker config.
@@ -23,7 +23,7 @@ pub enum Fix {
 impl Misconfiguration {
     /// Creates a misconfiguration that a new value of a client config fixes.
     pub fn of_client(reason: String, name: &'static str, value: impl ToString) -> Self {
-        Misconfiguration { reason, fix: Fix::Client(name, value.to_string()) }
+        Misconfiguration { reason, fix: Suggestion::Client(name, value.to_string()) }
     }
 
     /// Creates the misconfiguration of a group that has `auto.offset.reset=none` and no committed offsets.
@@ -33,6 +33,6 @@ impl Misconfiguration {
 
     /// Creates a misconfiguration that no config is known to fix.
     pub fn without_fix(reason: impl Into<String>) -> Self {
-        Misconfiguration { reason: reason.into(), fix: Fix::Unknown }
+        Misconfiguration { reason: reason.into(), fix: Suggestion::Unknown }
     }
 }

@@ -33,7 +33,7 @@ use streams::reference::DifferenceCause;
 use super::editor::Setting::{self, *};
 use super::editor::Value::{self, AtLeast, AtMost, Is};
 use crate::checks::Cause;
-use crate::plan::{Fix, PlannedMember, PlannedProducer};
+use crate::plan::{PlannedMember, PlannedProducer, Suggestion};
 use crate::run::RunOutcome;
 
 pub(super) type Options<'a> = Vec<Vec<Setting<'a>>>;
@@ -455,11 +455,11 @@ impl<'a> Table<'a> {
     fn of_stall(&self, reason: &'a StallCause) -> Options<'a> {
         match reason {
             StallCause::Setting(setting) => match &setting.fix {
-                Fix::Client(name, value) => {
+                Suggestion::Client(name, value) => {
                     any([Clients(scenarios::catalogue::librdkafka::java_name(name), Is(value))])
                 }
-                Fix::Broker(name, value) => any([Brokers(name, Is(value))]),
-                Fix::Unknown => Vec::new(),
+                Suggestion::Broker(name, value) => any([Brokers(name, Is(value))]),
+                Suggestion::Unknown => Vec::new(),
             },
             StallCause::Fenced(fencing) if matches!(fencing.by, FencedBy::Producer(_)) => {
                 any([OwnTransactionalIds])
