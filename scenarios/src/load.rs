@@ -218,7 +218,10 @@ fn variant_errors(
         let is_new = |finding: &Diagnostic, seen: &[Diagnostic]| !seen.contains(finding);
         for finding in found {
             // Warnings about a variant are reported when it is run.
-            if finding.severity == Severity::Error && is_new(&finding, reported) && is_new(&finding, &findings) {
+            if finding.severity == Severity::Error
+                && is_new(&finding, reported)
+                && is_new(&finding, &findings)
+            {
                 findings.push(finding);
             }
         }

@@ -184,10 +184,10 @@ fn new_value(
     let mut list: Vec<_> =
         split_list(old.map_or(spec.default, String::as_str)).filter(|item| *item != "null").collect();
     for item in split_list(value) {
-        match operation {
-            Operation::Subtract => list.retain(|existing| *existing != item),
-            _ if list.contains(&item) => {}
-            _ => list.push(item),
+        if matches!(operation, Operation::Subtract) {
+            list.retain(|existing| *existing != item);
+        } else if !list.contains(&item) {
+            list.push(item);
         }
     }
     Ok(Some(list.join(",")))

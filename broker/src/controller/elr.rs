@@ -127,7 +127,7 @@ mod tests {
         let id = Uuid::from_u128(5);
         let mut p = registration(&[1, 2], &[1], Some(1));
         p.elr = nodes(&[2]);
-        let partitions = [(0, registration(&[1, 2], &[1], Some(1))), (1, p)].into_iter().collect();
+        let partitions = [(0, registration(&[1, 2], &[1], Some(1))), (1, p)].into();
         image.topics.insert(id, TopicImage { name: "t".into(), id, partitions });
         let context = ControllerContext {
             image: &image,

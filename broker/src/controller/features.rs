@@ -183,7 +183,10 @@ impl Update<'_> {
         }
         let supported = self.context.settings.release.supported_levels(self.name);
         if !supported.contains(self.level) {
-            return Err(format!("The controller only supports versions {}-{}.", supported.min, supported.max));
+            return Err(format!(
+                "The controller only supports versions {}-{}.",
+                supported.min, supported.max
+            ));
         }
         for broker in self.context.image.brokers.values() {
             let levels =

@@ -34,13 +34,13 @@ pub(super) fn assign(
     for directory in &request.directories {
         let topics = directory.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|requested| {
-                let key = (topic.topic_id, requested.partition_index);
-                let error = check_replica(context.image, key, broker.id).err();
+                let number = requested.partition_index;
+                let error = check_replica(context.image, topic.topic_id, number, broker.id).err();
                 if error.is_none() {
-                    assigned.insert(key, directory.id);
+                    assigned.insert((topic.topic_id, number), directory.id);
                 }
                 PartitionData::default()
-                    .with_partition_index(key.1)
+                    .with_partition_index(number)
                     .with_error_code(error.map_or(NO_ERROR, |error| error.code()))
             });
             TopicData::default().with_topic_id(topic.topic_id).with_partitions(partitions.collect())
@@ -60,7 +60,8 @@ pub(super) fn assign(
 
 fn check_replica(
     image: &MetadataImage,
-    (topic, number): (TopicId, i32),
+    topic: TopicId,
+    number: i32,
     broker: NodeId,
 ) -> Result<(), ErrorCode> {
     image.topic(&topic).ok_or(ErrorCode::UnknownTopicId)?;

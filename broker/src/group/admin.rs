@@ -175,7 +175,7 @@ fn delete_group(
 ) -> Result<(), ErrorCode> {
     let partition = groups.coordinator_partition(id, context.image)?;
     if groups.share_group(partition, id).is_some() {
-        return super::share::offsets::delete_group(groups, (partition, &id.into()), operation, context);
+        return super::share::offsets::delete_group(groups, partition, &id.into(), operation, context);
     }
     let summary = groups.summary(id, context.image).ok_or(ErrorCode::GroupIdNotFound)?;
     if !summary.is_empty {

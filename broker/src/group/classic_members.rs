@@ -93,16 +93,8 @@ pub(super) fn join_consumer_group(
         "" => members.generate_classic_id(request.group_instance_id.as_deref().unwrap_or(client)),
         given => Arc::from(given),
     };
-    let joined = process_classic_join(
-        groups,
-        members,
-        coordinator_partition,
-        &member,
-        to.api_version,
-        request,
-        client,
-        context,
-    );
+    let requester = JoinRequester { member: &member, client, version: to.api_version };
+    let joined = process_classic_join(groups, members, coordinator_partition, requester, request, context);
     let error = joined.as_ref().err().copied();
     let (generation, protocol) = joined.unwrap_or_default();
     let response = JoinGroupResponse::default()
@@ -113,6 +105,15 @@ pub(super) fn join_consumer_group(
     respond(groups, coordinator_partition, to, response.into(), error, join_failed, context);
 }
 
+/// The sender of a JoinGroup request.
+struct JoinRequester<'a> {
+    /// The member id of the request, or a new one.
+    member: &'a Arc<str>,
+    client: &'a str,
+    /// The API version of the request.
+    version: i16,
+}
+
 /// Adds or updates a classic member and returns the generation and assignor name for its JoinGroup response.
 /// Fails with GROUP_MAX_SIZE_REACHED, INCONSISTENT_GROUP_PROTOCOL (no assignor in common with the other
 /// members), MEMBER_ID_REQUIRED, or an error from [`ClassicJoin::new`] or the group.
@@ -120,12 +121,11 @@ fn process_classic_join(
     groups: &mut Groups,
     members: &mut Members,
     coordinator_partition: i32,
-    member: &Arc<str>,
-    version: i16,
+    requester: JoinRequester<'_>,
     request: &JoinGroupRequest,
-    client: &str,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<(i32, Arc<str>), ErrorCode> {
+    let JoinRequester { member, client, version } = requester;
     let id: Arc<str> = Arc::from(request.group_id.as_str());
     let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     if !group.members.contains_key(member) && groups.is_full(group) {

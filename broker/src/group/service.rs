@@ -321,13 +321,7 @@ impl GroupCoordinator {
                 streams_membership::remove_member(groups, members, coordinator_partition, id, member, context)
             }
             None if groups.share_group(coordinator_partition, id).is_some() => {
-                share::membership::remove_member(
-                    groups,
-                    members,
-                    (coordinator_partition, id),
-                    member,
-                    context,
-                )
+                share::membership::remove_member(groups, members, coordinator_partition, id, member, context)
             }
             None => migration::remove_consumers(
                 groups,

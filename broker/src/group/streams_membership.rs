@@ -141,7 +141,10 @@ fn process_streams_heartbeat(
         stale.map(|topology| {
             Status::new(
                 Status::STALE_TOPOLOGY,
-                format!("The member's topology epoch is behind the group's topology epoch {}.", topology.epoch),
+                format!(
+                    "The member's topology epoch is behind the group's topology epoch {}.",
+                    topology.epoch
+                ),
             )
         }),
         delay,
@@ -198,7 +201,8 @@ fn admit_member(
     let group =
         groups.streams_group(coordinator_partition, id).or(new_group).ok_or(ErrorCode::GroupIdNotFound)?;
     let static_member = request.instance_id.as_ref().and_then(|instance| group.static_member(instance));
-    let before = static_member.map(|(_, existing)| existing).or(group.members.get(&request.member_id)).cloned();
+    let before =
+        static_member.map(|(_, existing)| existing).or(group.members.get(&request.member_id)).cloned();
     let is_full = group.members.len() >= groups.config.group_streams_max_size as usize;
     if request.member_epoch == JOIN_EPOCH && before.is_none() && is_full {
         return Err(ErrorCode::GroupMaxSizeReached);

@@ -183,11 +183,11 @@ impl PartitionLog {
             let max_timestamp = validate_content(&batch, &self.record_rules(writer_now))?;
             headers.push(BatchHeader { max_timestamp, ..batch.header });
         }
-        match headers.len() {
-            0 => return Err(AppendError::InvalidRecord("no batch")),
-            1 => {}
-            _ if is_metadata => {}
-            _ => return Err(AppendError::InvalidRecord("more than one batch")),
+        if headers.is_empty() {
+            return Err(AppendError::InvalidRecord("no batch"));
+        }
+        if headers.len() > 1 && !is_metadata {
+            return Err(AppendError::InvalidRecord("more than one batch"));
         }
         Ok(headers)
     }

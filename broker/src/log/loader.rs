@@ -412,11 +412,11 @@ fn recover_log_start(
 fn find_predecessor(candidates: &[Candidate], name: &SegmentName) -> Option<usize> {
     candidates.iter().rposition(|Candidate { segment, .. }| {
         let ends_there = segment.extent.filter(|extent| extent.end == name.base_offset);
-        (Some(segment.name.generation) == name.previous
-            || ends_there.is_some_and(|extent| Some(extent.generation) == name.previous))
-            && segment.base_offset < name.base_offset
-            && name.base_offset <= segment.next_offset()
-            && segment.has_boundary_at(name.base_offset)
+        let has_generation = Some(segment.name.generation) == name.previous;
+        let is_cleaned_copy = ends_there.is_some_and(|extent| Some(extent.generation) == name.previous);
+        let reaches_base =
+            segment.base_offset < name.base_offset && name.base_offset <= segment.next_offset();
+        (has_generation || is_cleaned_copy) && reaches_base && segment.has_boundary_at(name.base_offset)
     })
 }
 

@@ -77,7 +77,7 @@ impl PartitionLog {
         let Some(segment) = self.live_segments().iter().find(reaches) else { return Ok(None) };
         for entry in segment.index.iter_from(segment.find(self.log_start)) {
             if entry.header.max_timestamp >= timestamp_ms
-                && let Some(found) = first_at_or_after(segment, &entry, (timestamp_ms, self.log_start), disk)?
+                && let Some(found) = first_at_or_after(segment, &entry, timestamp_ms, self.log_start, disk)?
             {
                 return Ok(Some(found));
             }
@@ -92,9 +92,7 @@ impl PartitionLog {
     /// Any disk error.
     pub fn max_timestamp(&self, disk: &dyn Disk) -> Result<Option<(i64, Offset)>, LogError> {
         match self.entries().min_by_key(|(_, entry)| std::cmp::Reverse(entry.header.max_timestamp)) {
-            Some((segment, entry)) => {
-                first_at_or_after(segment, &entry, (entry.header.max_timestamp, 0), disk)
-            }
+            Some((segment, entry)) => first_at_or_after(segment, &entry, entry.header.max_timestamp, 0, disk),
             None => Ok(None),
         }
     }
@@ -107,16 +105,18 @@ impl PartitionLog {
 fn first_at_or_after(
     segment: &Segment,
     entry: &IndexEntry,
-    bounds: (i64, Offset),
+    timestamp_ms: i64,
+    from: Offset,
     disk: &dyn Disk,
 ) -> Result<Option<(i64, Offset)>, LogError> {
-    Ok(first_record_at_or_after(&segment.batch(entry, disk)?, bounds))
+    Ok(first_record_at_or_after(&segment.batch(entry, disk)?, timestamp_ms, from))
 }
 
 /// Returns the timestamp and offset of a batch's first record that reaches both this timestamp and this offset.
 pub(crate) fn first_record_at_or_after(
     batch: &Batch,
-    (timestamp_ms, from): (i64, Offset),
+    timestamp_ms: i64,
+    from: Offset,
 ) -> Option<(i64, Offset)> {
     let unreadable = Some((batch.header.max_timestamp, batch.header.base_offset.max(from)));
     let Ok(unpacked) = DecompressedBatch::of(batch) else { return unreadable };

@@ -71,11 +71,9 @@ impl PartitionLog {
         };
         let is_overdue = settings.cleanup_policy.compacts && span > settings.compaction.max_lag_ms;
         let size = segment.size + settings.tiering.map_or(0, |_| segment.continued_bytes);
-        segment.size > 0
-            && (size + bytes as u64 > settings.segment_bytes.max(0) as u64
-                || span > settings.segment_ms
-                || is_overdue
-                || segment.index_size.is_full(settings.index_bytes))
+        let is_too_large = size + bytes as u64 > settings.segment_bytes.max(0) as u64;
+        let is_too_old = span > settings.segment_ms || is_overdue;
+        segment.size > 0 && (is_too_large || is_too_old || segment.index_size.is_full(settings.index_bytes))
     }
 
     /// Returns the index of the first of the segments that together correspond to Kafka's active segment.

@@ -30,12 +30,15 @@ impl Layout {
     pub fn count_successors(self, bytes: &[u8], limit: usize) -> usize {
         let Layout { len, offset_at, id_at } = self;
         let (first, rest) = bytes.split_at(self.len);
-        let is_successor = |(next, distance): &(&[u8], u8)| {
-            next[id_at] == first[id_at] + distance
-                && next[offset_at] == first[offset_at] + 2 * distance
-                && next[..offset_at] == first[..offset_at]
+        let has_same_other_bytes = |next: &[u8]| {
+            next[..offset_at] == first[..offset_at]
                 && next[offset_at + 1..id_at] == first[offset_at + 1..id_at]
                 && next[id_at + 1..] == first[id_at + 1..]
+        };
+        let is_successor = |(next, distance): &(&[u8], u8)| {
+            let follows =
+                next[id_at] == first[id_at] + distance && next[offset_at] == first[offset_at] + 2 * distance;
+            follows && has_same_other_bytes(next)
         };
         rest.chunks_exact(len)
             .take(limit.min(self.max_successors(first)))

@@ -89,7 +89,9 @@ impl AutoTopicCreator {
                 } else {
                     topic.replication_factor
                 })
-                .with_configs(topic.topic_configs.iter().map(|(name, setting)| value(name, setting)).collect())
+                .with_configs(
+                    topic.topic_configs.iter().map(|(name, setting)| value(name, setting)).collect(),
+                )
         });
         self.send_request(topics.collect(), controller, config, out);
     }

@@ -147,7 +147,11 @@ fn zookeeper_entries(config: &NodeConfig) -> Vec<DescribeConfigsResourceResult> 
 
 /// Builds the response entry for one config. An unknown config is treated as sensitive, because it could be a
 /// plugin's password.
-fn entry(name: &str, definition: Option<&ConfigDef>, effective: EffectiveConfig) -> DescribeConfigsResourceResult {
+fn entry(
+    name: &str,
+    definition: Option<&ConfigDef>,
+    effective: EffectiveConfig,
+) -> DescribeConfigsResourceResult {
     let is_sensitive = definition.is_none_or(ConfigDef::is_sensitive);
     let visible_value = |value: &str| (!is_sensitive).then(|| text(value));
     let synonyms = effective.synonyms.iter().map(|(source, name, value)| {
@@ -164,7 +168,9 @@ fn entry(name: &str, definition: Option<&ConfigDef>, effective: EffectiveConfig)
         .with_read_only(definition.is_none_or(ConfigDef::is_read_only))
         .with_config_source(effective.source() as i8)
         .with_config_type(definition.map_or(0, ConfigDef::type_code))
-        .with_documentation(definition.map(|definition| StrBytes::from_static_str(definition.documentation())))
+        .with_documentation(
+            definition.map(|definition| StrBytes::from_static_str(definition.documentation())),
+        )
 }
 
 /// Builds the ListConfigResources response: every topic and broker, and the groups and client metrics

@@ -137,7 +137,7 @@ mod tests {
     #[test]
     fn an_authenticated_user_has_its_own_quota() {
         let alice = entity(QuotaName::Named("alice".into()), QuotaName::Any);
-        let quotas: ClientQuotas = [(alice, limits(QuotaKey::ProducerByteRate, 4))].into_iter().collect();
+        let quotas: ClientQuotas = [(alice, limits(QuotaKey::ProducerByteRate, 4))].into();
         let of = |principal: Option<&str>| {
             manager()
                 .quota(&ClientIdentity { principal: principal.map(Arc::from), ..anonymous("p") }, &quotas)
@@ -152,7 +152,7 @@ mod tests {
     }
 
     fn limits(key: QuotaKey, limit: i64) -> VecMap<QuotaKey, Quota> {
-        [(key, Quota::of(limit as f64))].into_iter().collect()
+        [(key, Quota::of(limit as f64))].into()
     }
 
     #[test]
@@ -179,8 +179,7 @@ mod tests {
         use QuotaName::*;
         let throttled = |entity: QuotaEntity| {
             let mut manager = manager();
-            let quotas: ClientQuotas =
-                [(entity, limits(QuotaKey::ProducerByteRate, 1_000))].into_iter().collect();
+            let quotas: ClientQuotas = [(entity, limits(QuotaKey::ProducerByteRate, 1_000))].into();
             ["p", "q"]
                 .map(|client| manager.record(&anonymous(client), 8_000, &quotas, Instant::ZERO).as_millis())
         };

@@ -186,7 +186,7 @@ mod tests {
             leader_change(NodeId(1), [NodeId(1), NodeId(2)], [NodeId(1)]),
             ControlRecord::SnapshotHeader,
             ControlRecord::KRaftVersion(1),
-            ControlRecord::Voters([(NodeId(1), known), (NodeId(2), unknown)].into_iter().collect()),
+            ControlRecord::Voters([(NodeId(1), known), (NodeId(2), unknown)].into()),
             ControlRecord::SnapshotFooter,
         ]
     }

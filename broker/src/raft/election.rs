@@ -121,8 +121,6 @@ mod tests {
 
     #[test]
     fn a_lone_voter_wins_at_once() {
-        assert!(
-            Election::new(NodeId(1), &[NodeId(1)].into_iter().collect::<VecSet<_>>(), Instant(0)).is_won()
-        );
+        assert!(Election::new(NodeId(1), &VecSet::from([NodeId(1)]), Instant(0)).is_won());
     }
 }

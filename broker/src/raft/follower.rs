@@ -230,7 +230,8 @@ impl Follower {
     /// Fails on a disk error, or if the response contradicts committed records.
     pub fn on_response(
         &mut self,
-        (from, response): (NodeId, Option<RaftResponse>),
+        from: NodeId,
+        response: Option<RaftResponse>,
         state: &mut RaftState,
         now: Instant,
         disk: &mut dyn Disk,

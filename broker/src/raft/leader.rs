@@ -406,7 +406,8 @@ impl Leader {
     /// Appends a validated voter set change. The new voter set takes effect immediately.
     pub fn change_voters(
         &mut self,
-        (to, mut proposal): (ReplyTo, VoterChange),
+        to: ReplyTo,
+        mut proposal: VoterChange,
         state: &mut RaftState,
         now: Instant,
         disk: &mut dyn Disk,
@@ -557,7 +558,11 @@ mod tests {
             for (voter, offset) in &fetched {
                 leader.record_fetch(NodeId(*voter), *offset);
             }
-            assert_eq!(leader.next_high_watermark(leader_end), expected, "{voters} voters, {fetched:?}, own {leader_end}");
+            assert_eq!(
+                leader.next_high_watermark(leader_end),
+                expected,
+                "{voters} voters, {fetched:?}, own {leader_end}"
+            );
         }
     }
 

@@ -172,7 +172,10 @@ impl FetchPurgatory {
         let fetch = &parked.fetch;
         let follower_high_watermark =
             fetch.high_watermark.or_else(|| self.sent_high_watermarks.get(&fetch.replica).copied().flatten());
-        if parked.deadline <= now || fetch.offset < state.log.end() || follower_high_watermark < high_watermark {
+        if parked.deadline <= now
+            || fetch.offset < state.log.end()
+            || follower_high_watermark < high_watermark
+        {
             let records =
                 state.log.read(fetch.offset, usize::try_from(fetch.max_bytes).unwrap_or(0), disk)?;
             self.reply(parked.to, fetch, FetchOutcome::Records(records), high_watermark, state);

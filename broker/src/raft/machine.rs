@@ -73,11 +73,11 @@ impl Raft {
             return Err(RaftError::NoVoters);
         }
         let (file, recorded) = QuorumStateFile::open(disk)?;
-        let opened = MetadataLog::open(config, now, disk, out)?;
+        let (log, snapshot) = MetadataLog::open(config, now, disk, out)?;
         let directory = Directory::open(seed, disk)?;
         let mut raft = Raft {
             role: Role::Unattached { election_deadline: None, fetcher: Fetcher::default() },
-            state: RaftState::open(config, (seed, directory.id), opened, now, disk)?,
+            state: RaftState::open(config, seed, directory.id, log, snapshot, now, disk)?,
             directory,
             file,
             reported_leadership: Leadership { epoch: -1, leader: None },
@@ -494,7 +494,7 @@ impl Raft {
     ) -> Result<(), RaftError> {
         let accepting_leader = if proposal.set.is_ok() { self.role.leader_mut() } else { None };
         match accepting_leader {
-            Some(leader) => leader.change_voters((to, proposal), &mut self.state, now, disk)?,
+            Some(leader) => leader.change_voters(to, proposal, &mut self.state, now, disk)?,
             None => proposal.refuse(to, &mut self.state.held),
         }
         Ok(())
@@ -519,7 +519,7 @@ impl Raft {
             _ => {}
         }
         let parsed = result.ok().as_ref().and_then(RaftResponse::read);
-        self.role.on_response((from, parsed), &mut self.state, now, disk)
+        self.role.on_response(from, parsed, &mut self.state, now, disk)
     }
 
     /// Handles a snapshot becoming durable: installs it in place of the log if it was fetched from the

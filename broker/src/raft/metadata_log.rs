@@ -214,10 +214,10 @@ impl MetadataLog {
                 }
             };
         };
-        let is_below = start > 0
-            && (offset < start
-                || offset == start && self.epoch_before_start() != Some(last_epoch)
-                || self.snapshots.earliest().is_some_and(|earliest| last_epoch < earliest.epoch));
+        let diverges_at_start = offset == start && self.epoch_before_start() != Some(last_epoch);
+        let has_older_epoch =
+            || self.snapshots.earliest().is_some_and(|earliest| last_epoch < earliest.epoch);
+        let is_below = start > 0 && (offset < start || diverges_at_start || has_older_epoch());
         if offset == 0 || is_below {
             FetchValidation::Snapshot(latest)
         } else {

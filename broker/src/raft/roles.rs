@@ -154,7 +154,17 @@ impl Role {
         match self {
             Role::Leader(leader) if leader.has_lost_quorum(now) => self.resign_leadership(state, now),
             Role::Resigned(resigned) if resigned.election_deadline <= now => self.leave_led_epoch(state, now),
-            _ if state.shutdown_deadline.is_some() => {}
+            _ => {
+                if state.shutdown_deadline.is_none() {
+                    self.on_election_timer(state, now);
+                }
+            }
+        }
+    }
+
+    /// Handles the expired timeouts that lead to an election, or to a search for the leader.
+    fn on_election_timer(&mut self, state: &mut RaftState, now: Instant) {
+        match self {
             Role::Unattached { election_deadline: Some(at), .. } if *at <= now => {
                 self.start_election(0, state, now)
             }
@@ -183,7 +193,8 @@ impl Role {
     /// first, and may end the role.
     pub fn on_response(
         &mut self,
-        (from, response): (NodeId, Option<RaftResponse>),
+        from: NodeId,
+        response: Option<RaftResponse>,
         state: &mut RaftState,
         now: Instant,
         disk: &mut dyn Disk,
@@ -197,7 +208,7 @@ impl Role {
         let is_unsupported = error == Some(crate::wire::ErrorCode::UnsupportedVersion.code());
         match self {
             Role::Unattached { fetcher, .. } => _ = fetcher.finish(state, now),
-            Role::Follower(follower) => follower.on_response((from, response), state, now, disk)?,
+            Role::Follower(follower) => follower.on_response(from, response, state, now, disk)?,
             // A voter of a release without pre-vote cannot answer (`KafkaRaftClient.handleVoteResponse`).
             Role::Prospective(prospective) if is_unsupported => {
                 let retries = prospective.retries;

@@ -136,7 +136,7 @@ mod tests {
                 epoch: 4,
                 records: (0..records).map(|n| Bytes::from(format!("record {n}"))).collect(),
             },
-            voters: with_voters.then(|| [(NodeId(1), voter)].into_iter().collect()),
+            voters: with_voters.then(|| [(NodeId(1), voter)].into()),
         }
     }
 

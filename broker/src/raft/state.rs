@@ -71,8 +71,10 @@ impl RaftState {
     /// Returns any disk error.
     pub fn open(
         config: &NodeConfig,
-        (seed, directory_id): (u64, Uuid),
-        (log, snapshot): (MetadataLog, Option<SnapshotContent>),
+        seed: u64,
+        directory_id: Uuid,
+        log: MetadataLog,
+        snapshot: Option<SnapshotContent>,
         now: Instant,
         disk: &dyn Disk,
     ) -> Result<RaftState, RaftError> {

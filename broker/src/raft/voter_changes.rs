@@ -405,7 +405,7 @@ mod tests {
     #[test]
     fn a_cluster_with_kraft_version_0_keeps_its_voters() {
         let (mut harness, _) = leader(&[]);
-        let features: VecMap<_, _> = [(KRAFT_VERSION.to_string(), 0)].into_iter().collect();
+        let features = VecMap::from([(KRAFT_VERSION.to_string(), 0)]);
         harness.raft.state.membership =
             Membership::new(&NodeConfig { features, ..config(1) }, harness.raft.state.directory_id);
         assert_eq!(code(harness.send_and_sync(add(4))), refused(ErrorCode::UnsupportedVersion));

@@ -202,9 +202,9 @@ pub(super) fn read_dirty_partitions(
             if read.is_remote && (budget.max_bytes > 0 || budget.at_least_one) {
                 let max_bytes =
                     budget.max_bytes.min(usize::try_from(requested.partition_max_bytes).unwrap_or(0));
-                let at = (&key, requested.fetch_offset);
+                let offset = requested.fetch_offset;
                 let budget = ReadLimit { max_bytes, ..budget };
-                if !read_remote(partitions, at, budget, &job.remote, &mut read.data, scope)? {
+                if !read_remote(partitions, &key, offset, budget, &job.remote, &mut read.data, scope)? {
                     pass.remote.push(key);
                     pass.bytes += max_bytes;
                 }

@@ -503,7 +503,7 @@ impl ReplicaManager {
             Caller::AlterPartition => self.on_alter_partition_response(id, result, scope),
             Caller::DirAssignments => self.assignments.on_response(scope.now),
             Caller::RemoteMetadataProducer | Caller::RemoteMetadataConsumer => {
-                self.partitions.remote.metadata.on_response((caller, id, from), result, scope.now, scope.out);
+                self.partitions.remote.metadata.on_response(caller, id, from, result, scope.now, scope.out);
                 self.poll_remote(scope);
             }
             Caller::Raft

@@ -84,20 +84,18 @@ pub(super) fn list_offsets(
             .iter()
             .filter(|requested| handled.insert(requested.partition_index))
             .map(|requested| {
-                let partition = match requested.partition_index {
-                    index if duplicates.contains(&index) => Err(ErrorCode::InvalidRequest),
-                    _ if to.api_version < special::first_version(requested.timestamp) => {
-                        Err(ErrorCode::UnsupportedVersion)
-                    }
-                    index => {
-                        leader_partition(partitions, id, index, requested.current_leader_epoch, scope.image)
-                    }
+                let index = requested.partition_index;
+                let partition = if duplicates.contains(&index) {
+                    Err(ErrorCode::InvalidRequest)
+                } else if to.api_version < special::first_version(requested.timestamp) {
+                    Err(ErrorCode::UnsupportedVersion)
+                } else {
+                    leader_partition(partitions, id, index, requested.current_leader_epoch, scope.image)
                 };
                 let found = partition.and_then(|found| {
                     find_offset(found, requested, is_client, is_read_committed, partitions, reads, scope.disk)
                 });
-                let response =
-                    ListOffsetsPartitionResponse::default().with_partition_index(requested.partition_index);
+                let response = ListOffsetsPartitionResponse::default().with_partition_index(index);
                 match found {
                     Ok((timestamp, offset, epoch)) => {
                         let epoch = if to.api_version >= LEADER_EPOCH_VERSION { epoch } else { NO_EPOCH };

@@ -239,8 +239,10 @@ impl Partitions {
         if !self.log_dirs.is_jbod() {
             return LogLocation::default();
         }
-        let assigned =
-            scope.image.partition(&key.0, key.1).map_or(LOST_DIR, |registration| registration.directory(self.rules.me));
+        let assigned = scope
+            .image
+            .partition(&key.0, key.1)
+            .map_or(LOST_DIR, |registration| registration.directory(self.rules.me));
         let wanted = self.preferred.remove(key).map_or(assigned, |dir| self.log_dirs.get(dir).id);
         let log_dir = self.log_dirs.choose(wanted, &self.config, |dir| self.logs_in(dir).count());
         LogLocation { since: scope.now.as_micros(), log_dir }

@@ -105,8 +105,11 @@ impl AppendFailure {
                 entry.error_message = text(error.to_string());
             }
             Some(AppendError::OutOfOrderSequence { .. } | AppendError::InvalidProducerEpoch { .. }) => {}
-            _ if self.error == ErrorCode::NotEnoughReplicas => {}
-            _ => return,
+            _ => {
+                if self.error != ErrorCode::NotEnoughReplicas {
+                    return;
+                }
+            }
         }
         entry.log_start_offset = log_start;
     }

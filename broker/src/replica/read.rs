@@ -146,7 +146,8 @@ pub(super) fn read_partition(
 /// Adds the records at a remote offset to a partition's response. Returns `false` if the store has yet to respond.
 pub(super) fn read_remote(
     partitions: &Partitions,
-    (key, offset): (&PartitionKey, Offset),
+    key: &PartitionKey,
+    offset: Offset,
     budget: ReadLimit,
     reads: &RemoteReads,
     data: &mut PartitionData,

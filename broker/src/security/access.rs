@@ -93,9 +93,12 @@ impl Access {
             (ALLOW, DescribeConfigs) => &[AlterConfigs],
             _ => &[],
         };
+        let covers_principal = || acl.principal == *self.principal || acl.principal == ALL_USERS;
+        let covers_operation =
+            || [All, operation].iter().chain(implying).any(|granting| acl.operation == *granting as i8);
         acl.permission_type == permission
-            && (acl.principal == *self.principal || acl.principal == ALL_USERS)
-            && [All, operation].iter().chain(implying).any(|granting| acl.operation == *granting as i8)
+            && covers_principal()
+            && covers_operation()
             && covers_host(acl, self.host)
     }
 }

@@ -160,11 +160,10 @@ impl AclFilter<'_> {
             MATCH => self.resource_name.is_none_or(|name| covers(acl, name)),
             wanted => is_code(wanted, acl.pattern_type) && is_text(self.resource_name, &acl.resource_name),
         };
-        is_pattern
-            && is_code(self.resource_type, acl.resource_type)
-            && is_text(self.principal, &acl.principal)
-            && is_text(self.host, &acl.host)
-            && is_code(self.operation, acl.operation)
-            && is_code(self.permission_type, acl.permission_type)
+        let is_resource = is_pattern && is_code(self.resource_type, acl.resource_type);
+        let is_client = is_text(self.principal, &acl.principal) && is_text(self.host, &acl.host);
+        let is_permission =
+            is_code(self.operation, acl.operation) && is_code(self.permission_type, acl.permission_type);
+        is_resource && is_client && is_permission
     }
 }

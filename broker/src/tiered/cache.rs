@@ -94,7 +94,9 @@ impl RemoteSegments {
         let below = self.entries.partition_point(|entry| entry.segment.offsets.start <= offset);
         let finished = self.entries[..below].iter().filter(|entry| entry.state == SegmentState::CopyFinished);
         finished.map(|entry| &entry.segment).rfind(|segment| {
-            segment.epoch_ranges().any(|(segment_epoch, offsets)| segment_epoch == epoch && offsets.contains(&offset))
+            segment
+                .epoch_ranges()
+                .any(|(segment_epoch, offsets)| segment_epoch == epoch && offsets.contains(&offset))
         })
     }
 

@@ -43,7 +43,8 @@ impl<'a> RemoteLog<'a> {
     pub fn chain(self, from: Offset) -> impl Iterator<Item = (&'a Arc<RemoteSegment>, Range<Offset>)> {
         let at = move |offset| {
             let segment = self.segment_at(offset)?;
-            Some((segment, offset..segment.agrees_until(self.log, offset))).filter(|(_, valid)| !valid.is_empty())
+            Some((segment, offset..segment.agrees_until(self.log, offset)))
+                .filter(|(_, valid)| !valid.is_empty())
         };
         std::iter::successors(at(from), move |(_, offsets)| at(offsets.end))
     }
@@ -100,7 +101,9 @@ impl<'a> RemoteLog<'a> {
         disk: &dyn Disk,
     ) -> Result<Vec<AbortedTransaction>, ErrorCode> {
         let mut found = self.log.transactions().aborted(offsets.start, offsets.end);
-        for (segment, valid) in self.chain(offsets.start).take_while(|(_, valid)| self.log.is_remote(valid.start)) {
+        for (segment, valid) in
+            self.chain(offsets.start).take_while(|(_, valid)| self.log.is_remote(valid.start))
+        {
             let indexes = segment.indexes(disk)?;
             if indexes.before.transactions.first_unstable_offset().unwrap_or(segment.offsets.start)
                 >= offsets.end
@@ -138,6 +141,6 @@ impl<'a> RemoteLog<'a> {
         let all = batches(segment.records(disk)?).map_while(Result::ok);
         let mut reaching = all.filter(|batch| batch.header.max_timestamp >= timestamp_ms);
         Ok(reaching
-            .find_map(|batch| first_record_at_or_after(&batch, (timestamp_ms, self.log.log_start_offset()))))
+            .find_map(|batch| first_record_at_or_after(&batch, timestamp_ms, self.log.log_start_offset())))
     }
 }

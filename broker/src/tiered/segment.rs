@@ -112,7 +112,8 @@ impl RemoteSegment {
     pub(crate) fn agrees_until(&self, log: &PartitionLog, from: Offset) -> Offset {
         for (epoch, offsets) in self.epoch_ranges().filter(|(_, offsets)| offsets.end > from) {
             let first = offsets.start.max(from);
-            let epoch_end = if log.epoch_of(first) == Some(epoch) { log.end_offset_for_epoch(epoch) } else { None };
+            let epoch_end =
+                if log.epoch_of(first) == Some(epoch) { log.end_offset_for_epoch(epoch) } else { None };
             let end = epoch_end.map_or(first, |epoch_end| epoch_end.end_offset.max(first));
             if end < offsets.end {
                 return end;

@@ -168,7 +168,9 @@ impl MetadataTopic {
     /// Handles the response to a request of the producer or the consumer.
     pub fn on_response(
         &mut self,
-        (caller, id, from): (Caller, u64, NodeId),
+        caller: Caller,
+        id: u64,
+        from: NodeId,
         result: CallResult,
         now: Instant,
         out: &mut Outbox,

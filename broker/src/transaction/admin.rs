@@ -38,9 +38,12 @@ impl TransactionCoordinator {
         let is_wanted = |id: &str, value: &TransactionMetadata| {
             let ids = &request.producer_id_filters;
             let states = &request.state_filters;
-            (ids.is_empty() || ids.iter().any(|id| *id == value.producer.id))
-                && (states.is_empty() || states.iter().any(|name| **name == *value.state.name()))
-                && (request.duration_filter < 0 || value.start_ms < oldest_ms)
+            let has_producer = ids.is_empty() || ids.iter().any(|id| *id == value.producer.id);
+            let has_state = states.is_empty() || states.iter().any(|name| **name == *value.state.name());
+            let is_old_enough = request.duration_filter < 0 || value.start_ms < oldest_ms;
+            has_producer
+                && has_state
+                && is_old_enough
                 && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id))
         };
         let transactions = self.runtime.partitions().flat_map(|(_, shard)| &shard.committed.transactions);

@@ -78,15 +78,16 @@ impl TransactionCoordinator {
         context: &mut CoordinatorContext<'_>,
     ) {
         let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
-        let ended =
-            self.find(&request.transactional_id, context.image).and_then(|(coordinator_partition, metadata)| {
+        let ended = self.find(&request.transactional_id, context.image).and_then(
+            |(coordinator_partition, metadata)| {
                 let metadata = metadata.ok_or(ErrorCode::InvalidProducerIdMapping)?;
                 let new_id = || (context.new_producer_id)().ok_or(ErrorCode::CoordinatorLoadInProgress);
                 let now_ms = context.now.as_unix_ms();
                 let ended = metadata.prepare_end_with_bump(producer, request.committed, now_ms, new_id)?;
                 let continued = ended.as_ref().unwrap_or(&metadata).producer_after_end();
                 Ok((coordinator_partition, ended, continued))
-            });
+            },
+        );
         let done = |continued: ProducerIdAndEpoch| {
             EndTxnResponse::default()
                 .with_producer_id(continued.id.into())
@@ -130,7 +131,7 @@ mod tests {
     /// Returns the metadata of a producer in this epoch with an open transaction.
     fn open(epoch: i16) -> TransactionMetadata {
         let new = TransactionMetadata { producer: at(epoch), ..TransactionMetadata::new(ID, 60_000, 5) };
-        let partitions: VecSet<_> = [TopicPartition::new("orders", 0)].into_iter().collect();
+        let partitions = VecSet::from([TopicPartition::new("orders", 0)]);
         new.with_partitions(at(epoch), &partitions, 6)
             .expect("the producer is not fenced")
             .expect("the partition is new")
@@ -152,7 +153,7 @@ mod tests {
         let complete = committed.prepare_complete(8);
         assert_eq!(end(&complete, 3, true), Ok(None), "a retry after completion");
         assert_eq!(end(&complete, 3, false), Err(ErrorCode::InvalidTxnState));
-        let partitions: VecSet<_> = [TopicPartition::new("orders", 1)].into_iter().collect();
+        let partitions = VecSet::from([TopicPartition::new("orders", 1)]);
         let next = complete.with_partitions(at(4), &partitions, 9).unwrap().unwrap();
         assert_eq!(end(&next, 3, true), Err(ErrorCode::ProducerFenced));
         assert_eq!(end(&next, 4, true).unwrap().unwrap().producer_after_end(), at(5));

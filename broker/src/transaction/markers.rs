@@ -306,8 +306,11 @@ impl PreparedTransaction {
                 Some(code) if fenced.iter().any(|error| error.code() == *code) => {
                     outcome = MarkerResult::Fenced
                 }
-                _ if matches!(outcome, MarkerResult::Fenced) => {}
-                _ => outcome = MarkerResult::NotWritten,
+                _ => {
+                    if !matches!(outcome, MarkerResult::Fenced) {
+                        outcome = MarkerResult::NotWritten;
+                    }
+                }
             }
             true
         });

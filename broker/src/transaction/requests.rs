@@ -197,8 +197,7 @@ impl TransactionCoordinator {
             Some(topic) => partition_in(topic, &request.group_id, context.image),
             None => partition_of(&request.group_id, self.config.offsets_topic_partitions),
         };
-        let partitions: VecSet<_> =
-            [TopicPartition::new(OFFSETS_TOPIC, coordinator_partition)].into_iter().collect();
+        let partitions: VecSet<_> = [TopicPartition::new(OFFSETS_TOPIC, coordinator_partition)].into();
         let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
         self.change(&request.transactional_id, client, context, |value, now_ms| {
             value.with_partitions(producer, &partitions, now_ms)

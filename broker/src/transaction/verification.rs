@@ -127,7 +127,10 @@ fn unknown_partition_result(
     context: &CoordinatorContext<'_>,
 ) -> Option<AddPartitionsToTxnResult> {
     let exists = |topic: &str, partition| {
-        context.image.topic_by_name(topic).is_some_and(|registered| registered.partitions.contains_key(&partition))
+        context
+            .image
+            .topic_by_name(topic)
+            .is_some_and(|registered| registered.partitions.contains_key(&partition))
     };
     let error = |partition: &TopicPartition| {
         if exists(&partition.topic, partition.partition) {

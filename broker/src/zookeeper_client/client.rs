@@ -177,7 +177,9 @@ impl Client {
                 let request = ConnectRequest { last_zxid: self.last_zxid, timeout_ms, session: self.session };
                 self.send(request.encode(), now, out);
             }
-            Input::ConnectionClosed { connection } if current == Some(connection) => self.disconnect(now, out),
+            Input::ConnectionClosed { connection } if current == Some(connection) => {
+                self.disconnect(now, out)
+            }
             Input::FrameReceived { connection, frame } if current == Some(connection) => {
                 self.last_heard = now;
                 let handled = match self.state {

@@ -76,8 +76,7 @@ mod tests {
     #[test]
     fn the_seed_decides_which_session_of_a_tick_expires_first() {
         let session = |at| Session { timeout: Duration::ZERO, expires_at: Instant(at), owner: None };
-        let tracker =
-            SessionTracker([(1, session(6)), (2, session(5)), (3, session(5))].into_iter().collect());
+        let tracker = SessionTracker([(1, session(6)), (2, session(5)), (3, session(5))].into());
         assert_eq!(tracker.first_expired(Instant(4), ProcessTiming::REGULAR), None);
         assert_eq!(tracker.first_expired(Instant(6), ProcessTiming::REGULAR), Some(2));
         let first = |seed| tracker.first_expired(Instant(6), ProcessTiming::started(seed));

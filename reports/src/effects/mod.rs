@@ -103,10 +103,12 @@ fn share_rows(effects: Vec<RunEffect>) -> Vec<RunEffect> {
 fn are_alike(first: &RunEffect, second: &RunEffect) -> bool {
     let class = |effect: &RunEffect| (effect.subject.noun(), effect.kind, effect.unit, effect.is_permanent);
     let is_labelled = first.cause.is_some() || first.wait.is_some();
+    let has_same_label = first.cause == second.cause && first.wait == second.wait;
+    let has_same_explanation = has_same_label && (is_labelled || first.reason == second.reason);
     first.subject != EffectSubject::Deployment
         && class(first) == class(second)
-        && (first.cause, first.wait, &first.description) == (second.cause, second.wait, &second.description)
-        && (is_labelled || first.reason == second.reason)
+        && first.description == second.description
+        && has_same_explanation
 }
 
 /// Returns the row of alike effects, of which the first is the largest.
@@ -303,15 +305,10 @@ fn level(effect: &RunEffect, report: &Report, limits: Limits) -> EffectLevel {
         Delay(_) => notable_from(NOTABLE_US),
         Behind if limits.has_max_lag => notable_from(NOTABLE_US),
         _ => {
-            if effect.wait == Some(WaitReason::ShutDown) {
-                notable_from(NOTABLE_US)
-            } else if effect.is_permanent || effect.unit != EffectUnit::Microseconds {
-                EffectLevel::Warning
-            } else if effect.size > limits.max_unavailable_us.unwrap_or(WARNING_US) {
-                EffectLevel::Warning
-            } else {
-                notable_from(NOTABLE_US)
-            }
+            let is_shut_down = effect.wait == Some(WaitReason::ShutDown);
+            let is_temporary = !effect.is_permanent && effect.unit == EffectUnit::Microseconds;
+            let is_brief = is_temporary && effect.size <= limits.max_unavailable_us.unwrap_or(WARNING_US);
+            if !is_shut_down && !is_brief { EffectLevel::Warning } else { notable_from(NOTABLE_US) }
         }
     }
 }
@@ -329,18 +326,27 @@ pub fn rank(effect: &RunEffect) -> impl Ord + use<> {
         kind if kind.anomaly().is_some() => (2, kind.anomaly()),
         // It can fill the disks, and so explains the exits and outages that follow it.
         EffectKind::NoUploads if effect.level == EffectLevel::Warning => (3, None),
-        _ if effect.wait == Some(WaitReason::ShutDown) => (9, None),
-        EffectKind::Redelivered | EffectKind::FailedCommits => (8, None),
-        EffectKind::NoCommits | EffectKind::Delay(_) if !effect.is_permanent => (7, None),
-        EffectKind::Notice(kind) if !kind.is_harmful() => (6, None),
-        EffectKind::NotChecked => (6, None),
-        _ => {
-            if effect.unit == EffectUnit::Microseconds {
-                (5, None)
-            } else {
-                (4, None)
-            }
-        }
+        _ => (class_without_anomaly(effect), None),
     };
     (effect.level, class, anomaly, effect.unit, Reverse((effect.is_permanent, effect.size)))
+}
+
+/// Returns the class in [`rank`] of an effect that does no harm to records.
+fn class_without_anomaly(effect: &RunEffect) -> i32 {
+    if effect.wait == Some(WaitReason::ShutDown) {
+        return 9;
+    }
+    match effect.kind {
+        EffectKind::Redelivered | EffectKind::FailedCommits => 8,
+        EffectKind::NoCommits | EffectKind::Delay(_) if !effect.is_permanent => 7,
+        EffectKind::Notice(kind) if !kind.is_harmful() => 6,
+        EffectKind::NotChecked => 6,
+        _ => {
+            if effect.unit == EffectUnit::Microseconds {
+                5
+            } else {
+                4
+            }
+        }
+    }
 }

@@ -49,7 +49,10 @@ fn write_outages(effect: &RunEffect, report: &Report) -> Vec<Period> {
 fn read_outages(effect: &RunEffect, report: &Report) -> Vec<Period> {
     let mut periods = Vec::new();
     for (partition, availability) in &report.cluster.availability {
-        if is_about(effect, partition) && availability.unreadable_wait == effect.wait && availability.unreadable_us > 0 {
+        if is_about(effect, partition)
+            && availability.unreadable_wait == effect.wait
+            && availability.unreadable_us > 0
+        {
             let from_us = availability.unreadable_from_us;
             periods.push(Period { from_us, to_us: from_us + availability.unreadable_us });
         }

@@ -183,13 +183,13 @@ pub(super) fn of_anomaly(loss: &ReportedAnomaly, report: &Report) -> RunEffect {
     let whole = part(&Deployment, kind, 1, Times);
     let effect = if let Some(failure) = control_plane_failure(location) {
         whole.described(failure)
+    } else if location == METADATA && loss.anomaly == Anomaly::Failed {
+        whole.described("no controller was ever elected")
+    } else if location == METADATA {
+        let records = counted(report.clients.acked, "acknowledged record");
+        whole.described(format!("the cluster lost its metadata, and {records}"))
     } else {
         match loss.anomaly {
-            Anomaly::Failed if location == METADATA => whole.described("no controller was ever elected"),
-            _ if location == METADATA => whole.described(format!(
-                "the cluster lost its metadata, and {}",
-                counted(report.clients.acked, "acknowledged record")
-            )),
             Anomaly::Lost if loss.effect == Some(EffectKind::EmptyOutput) => {
                 part(&topic, EffectKind::EmptyOutput, 1, Times).described("no output")
             }
@@ -303,7 +303,10 @@ fn add_topics(report: &Report, parts: &mut Vec<RunEffect>) {
             });
         }
         // While nothing can be written, there is nothing new to read.
-        if availability.windows.iter().all(|window| availability.unreadable_us > window.to_us - window.from_us + NOTABLE_US / 2)
+        if availability
+            .windows
+            .iter()
+            .all(|window| availability.unreadable_us > window.to_us - window.from_us + NOTABLE_US / 2)
         {
             parts.push(of_read_outage(partition, availability));
         }

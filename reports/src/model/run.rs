@@ -222,11 +222,12 @@ impl Report {
 
     /// Returns whether the acknowledged records were verified, and the run had no anomaly and dropped no record.
     pub fn is_intact(&self) -> bool {
-        self.has_held("acked-writes-durable")
-            && self.anomalies.is_empty()
-            && self.clients.dropped_records.is_empty()
-            && self.clients.streams.values().all(|stream| stream.records_in_open_windows == 0)
-            && self.cluster.notices.iter().all(|notice| !notice.kind.is_harmful())
+        let is_durable = self.has_held("acked-writes-durable");
+        let has_harm = !self.anomalies.is_empty() || !self.clients.dropped_records.is_empty();
+        let has_open_windows =
+            self.clients.streams.values().any(|stream| stream.records_in_open_windows != 0);
+        let has_harmful_notice = self.cluster.notices.iter().any(|notice| notice.kind.is_harmful());
+        is_durable && !has_harm && !has_open_windows && !has_harmful_notice
     }
 
     /// Returns the violated checks, in report order.

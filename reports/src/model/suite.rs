@@ -214,7 +214,9 @@ impl SuiteItem {
             (EXIT_INTERNAL, _) => ItemKind::Internal,
             (EXIT_NONDETERMINISM, _) => ItemKind::Nondeterministic,
             (_, Outcome::AsExpected) => ItemKind::AsExpected,
-            _ if self.found_by_other_seed => ItemKind::AsExpected,
+            (_, Outcome::Unexpected | Outcome::Inconclusive) if self.found_by_other_seed => {
+                ItemKind::AsExpected
+            }
             (_, Outcome::Unexpected) => ItemKind::Unexpected,
             (_, Outcome::Inconclusive) => ItemKind::Inconclusive,
         }

@@ -88,7 +88,8 @@ impl Writer<'_> {
         for (index, machine) in (0..).zip(&self.recording.machines) {
             events.extend(self.machine(self.process(index), machine));
         }
-        let user_partitions = self.recording.partitions.iter().filter(|partition| !partition.name.starts_with("__"));
+        let user_partitions =
+            self.recording.partitions.iter().filter(|partition| !partition.name.starts_with("__"));
         for (thread, partition) in (2..).zip(user_partitions) {
             events.extend(self.roles(thread, partition));
             events.extend(self.log_ends(partition));

@@ -159,7 +159,9 @@ pub(super) fn of_suite(suite: &SuiteReport, style: &Style) -> String {
             incidents.iter().filter_map(|(_, results)| results.alert(&alert.name)).collect();
         if in_runs.iter().any(|in_run| matches!(in_run.state, AlertState::Fired | AlertState::Pending)) {
             active.push(alert.name.as_str());
-        } else if let Some(unevaluated) = in_runs.iter().find(|in_run| in_run.state == AlertState::NotEvaluated) {
+        } else if let Some(unevaluated) =
+            in_runs.iter().find(|in_run| in_run.state == AlertState::NotEvaluated)
+        {
             lacking.push(*unevaluated);
         } else {
             silent.push(alert.name.as_str());

@@ -84,8 +84,8 @@ fn of_anomaly(loss: &ReportedAnomaly, report: &Report) -> Vec<Entry> {
     }
     // A loss that is only found in the final logs has a last event at the end of the run.
     let events = || loss.responsible.iter().rev().filter(|step| step.t_us < report.run.time.end_us);
-    let election =
-        events().find(|step| report.cluster.failovers.iter().any(|failover| failover.event == Some(step.event)));
+    let election = events()
+        .find(|step| report.cluster.failovers.iter().any(|failover| failover.event == Some(step.event)));
     // The last event of a loss by retention is only the read that skipped the records.
     let last = if loss.cause != Some(CauseKind::Retention) { events().next() } else { None };
     entries.extend(election.into_iter().chain(last).map(responsible));

@@ -74,7 +74,9 @@ pub(crate) fn exit_reason(exit: &ProcessExit, report: &Report) -> String {
     let end = match (exit.is_final(), exit.crash_loop) {
         (true, true) => ", and still in a crash loop at the end",
         (true, false) => ", and down at the end",
-        _ if exit.restarted_by_settle => ": without a [[restart_policy]] it was down until the settle phase",
+        (false, _) if exit.restarted_by_settle => {
+            ": without a [[restart_policy]] it was down until the settle phase"
+        }
         (false, true) => " in a crash loop",
         (false, false) => "",
     };

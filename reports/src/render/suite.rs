@@ -71,16 +71,24 @@ fn first_line(report: &SuiteReport, as_expected: (&str, Tone), style: &Style) ->
     let is_harmed = |item: &&SuiteItem| item.has_unaccepted_harm && item.kind() == ItemKind::Unexpected;
     let harmed = report.items.iter().filter(is_harmed).count() as u64;
     let expected: Vec<&str> = report.items.iter().filter_map(expected_label).collect();
-    let (word, tone) = match counts {
-        SuiteCounts { internal_errors: 1.., .. } => ("INTERNAL ERROR", Tone::Bad),
-        SuiteCounts { .. } if !report.invalid.is_empty() => ("FAIL", Tone::Bad),
-        SuiteCounts { nondeterministic: 1.., .. } => ("NONDETERMINISTIC", Tone::Bad),
-        SuiteCounts { unexpected, .. } if *unexpected > harmed => ("FAIL", Tone::Bad),
-        SuiteCounts { unexpected: 1.., .. } => ("HARM", Tone::Warning),
-        SuiteCounts { inconclusive: 1.., .. } => ("INCONCLUSIVE", Tone::Warning),
-        _ if !report.complete => ("INTERRUPTED", Tone::Warning),
-        SuiteCounts { total: 0, .. } => ("NOTHING RAN", Tone::Warning),
-        _ => as_expected,
+    let (word, tone) = if counts.internal_errors > 0 {
+        ("INTERNAL ERROR", Tone::Bad)
+    } else if !report.invalid.is_empty() {
+        ("FAIL", Tone::Bad)
+    } else if counts.nondeterministic > 0 {
+        ("NONDETERMINISTIC", Tone::Bad)
+    } else if counts.unexpected > harmed {
+        ("FAIL", Tone::Bad)
+    } else if counts.unexpected > 0 {
+        ("HARM", Tone::Warning)
+    } else if counts.inconclusive > 0 {
+        ("INCONCLUSIVE", Tone::Warning)
+    } else if !report.complete {
+        ("INTERRUPTED", Tone::Warning)
+    } else if counts.total == 0 {
+        ("NOTHING RAN", Tone::Warning)
+    } else {
+        as_expected
     };
     let mut parts = vec![format!("{} as expected{}", counts.as_expected, expected_findings(&expected))];
     for (count, name) in [

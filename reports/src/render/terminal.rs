@@ -229,12 +229,17 @@ impl EffectColumns {
     const SEEDS: usize = "10/10".len();
 
     fn of(report: &Report, style: &Style) -> EffectColumns {
-        let with_subject = || report.effects.iter().filter(|effect| effect.subject != EffectSubject::Deployment);
-        let subjects =
-            column_width("subject", with_subject().map(|effect| effect.subject.to_string()), style.width * 3 / 10);
+        let with_subject =
+            || report.effects.iter().filter(|effect| effect.subject != EffectSubject::Deployment);
+        let subjects = column_width(
+            "subject",
+            with_subject().map(|effect| effect.subject.to_string()),
+            style.width * 3 / 10,
+        );
         let count = seeds::others(report).len() + 1;
         let has_seeds = with_subject().any(|effect| seeds::sizes(effect, report).len() < count);
-        let widths = with_subject().map(|effect| columns(&describe_range(effect, &seeds::sizes(effect, report))));
+        let widths =
+            with_subject().map(|effect| columns(&describe_range(effect, &seeds::sizes(effect, report))));
         let sizes = widths.fold(6, usize::max).min((style.width * 9 / 16).saturating_sub(subjects));
         EffectColumns { subjects, seeds: has_seeds.then_some(count), sizes }
     }

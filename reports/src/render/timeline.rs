@@ -146,7 +146,8 @@ fn merged(entries: Vec<Entry>) -> Vec<Entry> {
                 && (earlier.description == entry.description || entry.priority == Priority::Election)
         };
         let internal = usize::from(is_internal(&entry.node));
-        let mut recent = out.iter_mut().rev().take_while(|(earlier, _)| earlier.t_us + SAME_TIME >= entry.t_us);
+        let mut recent =
+            out.iter_mut().rev().take_while(|(earlier, _)| earlier.t_us + SAME_TIME >= entry.t_us);
         match recent.find(is_same) {
             Some((earlier, count)) => {
                 if earlier.description != entry.description {

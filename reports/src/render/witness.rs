@@ -32,8 +32,11 @@ pub(super) fn render_all<'a>(report: &'a Report, style: &Style) -> Vec<(&'a Chec
         // One cause often violates several checks. Only the first witness and those of `error` checks are
         // shown.
         let is_shown = check.level == CheckLevel::Error || shown_events.is_empty();
-        let text =
-            if is_shown { check.witness.as_ref().map(|witness| lines(witness, &shown_events, style)) } else { None };
+        let text = if is_shown {
+            check.witness.as_ref().map(|witness| lines(witness, &shown_events, style))
+        } else {
+            None
+        };
         shown_events.extend(check.witness.iter().flat_map(|witness| &witness.steps).map(|step| step.event));
         witnesses.push((check, text.unwrap_or_default()));
     }

@@ -88,15 +88,11 @@ table! {
 impl Chaos {
     /// Returns whether any kind of random fault is configured.
     pub fn is_some(&self) -> bool {
-        self.crash.is_some()
-            || self.pause.is_some()
-            || self.partition.is_some()
-            || self.link.is_some()
-            || self.hold.is_some()
-            || self.disk.is_some()
-            || self.clock.is_some()
-            || self.object_store.is_some()
-            || [&self.metadata_lag, &self.fence, &self.shutdown, &self.wipe].iter().any(|kind| kind.is_some())
+        let of_processes = self.crash.is_some() || self.pause.is_some() || self.shutdown.is_some();
+        let of_network = self.partition.is_some() || self.link.is_some() || self.hold.is_some();
+        let of_storage = self.disk.is_some() || self.wipe.is_some() || self.object_store.is_some();
+        let of_metadata = self.metadata_lag.is_some() || self.fence.is_some();
+        of_processes || of_network || of_storage || of_metadata || self.clock.is_some()
     }
 }
 

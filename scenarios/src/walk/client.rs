@@ -153,7 +153,11 @@ impl Walk<'_> {
             let message = format!("the Java client has no config `{name}`");
             // A table with both a producer and a consumer is checked twice.
             let span = self.config_span(Some(node), name).unwrap_or(node.span);
-            if !self.findings.iter().any(|finding| finding.message == message && finding.start() == span.start) {
+            if !self
+                .findings
+                .iter()
+                .any(|finding| finding.message == message && finding.start() == span.start)
+            {
                 self.report_conflict(node, name, &message, help);
             }
         }

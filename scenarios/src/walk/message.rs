@@ -44,7 +44,8 @@ impl Walk<'_> {
     /// Reads the name of an API whose requests can be answered with an error.
     pub(crate) fn rejectable_request(&mut self, node: &Node) -> Option<Message> {
         let api = self.text(node)?;
-        let rejectable = self.language.apis.iter().filter(|(_, key)| self.language.rejectable_apis.contains(key));
+        let rejectable =
+            self.language.apis.iter().filter(|(_, key)| self.language.rejectable_apis.contains(key));
         if let Some((_, key)) = rejectable.clone().find(|(name, _)| *name == api) {
             return Some(Message { api, key: *key, is_response: false });
         }

@@ -110,10 +110,9 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
             let message = format!("group `{id}` is already used by another kind of group");
             report("scn::duplicate_id", message, "give the share group an `id` of its own");
         }
-        if let Some(topic) = group
-            .dead_letter_topic()
-            .filter(|topic| needs_record_ids(scenario, topic) || group.topics.iter().any(|subscribed| subscribed == topic))
-        {
+        if let Some(topic) = group.dead_letter_topic().filter(|topic| {
+            needs_record_ids(scenario, topic) || group.topics.iter().any(|subscribed| subscribed == topic)
+        }) {
             let message = format!(
                 "only consumers and other groups can use `{topic}`, which has the dead letters of group `{id}`"
             );
@@ -121,7 +120,9 @@ pub(super) fn check(walk: &mut Walk<'_>, scenario: &Scenario) {
         }
         let earlier = scenario.share_groups[..index].iter().filter(|other| other.id == *id);
         for (name, value) in earlier.flat_map(|other| &other.config) {
-            if ShareGroup::is_group_config(name) && group.config.get(name).is_some_and(|existing| existing != value) {
+            if ShareGroup::is_group_config(name)
+                && group.config.get(name).is_some_and(|existing| existing != value)
+            {
                 let message = format!("`{name}` applies to all of group `{id}`, and is already `{value}`");
                 report("scn::config_conflict", message, "set it in one table only");
             }

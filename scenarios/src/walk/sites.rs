@@ -132,7 +132,11 @@ pub(super) fn split(walk: &mut Walk<'_>, mut root: Table) -> Vec<Table> {
         movable_clients: Vec::new(),
     };
     let cluster_names = &walk.sites.clusters;
-    clusters.iter().enumerate().map(|(index, cluster)| tree_of(&root, cluster, index == 0, cluster_names)).collect()
+    clusters
+        .iter()
+        .enumerate()
+        .map(|(index, cluster)| tree_of(&root, cluster, index == 0, cluster_names))
+        .collect()
 }
 
 fn tree_of(root: &Table, cluster: &Node, is_first: bool, cluster_names: &[String]) -> Table {
@@ -148,7 +152,8 @@ fn tree_of(root: &Table, cluster: &Node, is_first: bool, cluster_names: &[String
             (Some((key, id)), Some(items)) => {
                 let of_cluster = items.iter().enumerate().filter(|(_, node)| is_own(node));
                 Val::Array(
-                    of_cluster.map(|(index, node)| with_default(node, *id, element_name(node, key, index)))
+                    of_cluster
+                        .map(|(index, node)| with_default(node, *id, element_name(node, key, index)))
                         .collect(),
                 )
             }

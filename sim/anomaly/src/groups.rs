@@ -37,11 +37,12 @@ pub fn check(order: &VersionOrder<'_>, findings: &mut Findings<'_>) {
     let completions =
         history.events.iter().enumerate().filter(|(at, event)| history.ops[event.op].completed == Some(*at));
     for (number, op) in completions.map(|(_, event)| (event.op, &history.ops[event.op])) {
-        match op.function {
-            Function::Assign if op.reassigns() => _ = groups.remove(&op.process),
-            _ if op.group.is_some() => _ = groups.insert(op.process, op.group),
-            Function::Subscribe if op.reassigns() => _ = groups.entry(op.process).or_default(),
-            _ => {}
+        if op.function == Function::Assign && op.reassigns() {
+            groups.remove(&op.process);
+        } else if op.group.is_some() {
+            groups.insert(op.process, op.group);
+        } else if op.function == Function::Subscribe && op.reassigns() {
+            groups.entry(op.process).or_default();
         }
         let Some(&group) = groups.get(&op.process) else { continue };
         let key_of = |observation: &u32| history.observations[*observation as usize].key;

@@ -51,17 +51,17 @@ impl Plan {
 
     /// Returns whether the plan deletes this topic and has a client that would create it again.
     pub fn is_recreated_by_clients(&self, topic: &str) -> bool {
+        if !self.is_created_on_demand(topic) {
+            return false;
+        }
         let is_of_member = |member: &PlannedMember| {
-            member.transform.as_ref().is_some_and(|transform| transform.to == topic)
-                || member.topics.iter().any(|name| name == topic)
-                    && self.consumer_config_of(member).allow_auto_create_topics
+            let writes = member.transform.as_ref().is_some_and(|transform| transform.to == topic);
+            let reads = member.topics.iter().any(|name| name == topic);
+            writes || reads && self.consumer_config_of(member).allow_auto_create_topics
         };
-        self.is_created_on_demand(topic)
-            && (self.producers.iter().any(|producer| producer.topic == topic)
-                || self
-                    .consumers
-                    .iter()
-                    .any(|consumer| consumer.topic == topic && self.creates_topic(consumer))
-                || self.members.iter().any(is_of_member))
+        let by_producer = self.producers.iter().any(|producer| producer.topic == topic);
+        let by_consumer =
+            self.consumers.iter().any(|consumer| consumer.topic == topic && self.creates_topic(consumer));
+        by_producer || by_consumer || self.members.iter().any(is_of_member)
     }
 }

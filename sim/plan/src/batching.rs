@@ -51,17 +51,10 @@ impl Batching {
     ///
     /// `may_fire` tells whether the fault with an index in [`Plan::faults`] can still be injected.
     pub fn of(plan: &Plan, may_fire: impl Fn(usize) -> bool) -> Option<Batching> {
-        let per_minute = plan.producers.iter().map(|producer| producer.records_in(Duration::from_secs(60)));
-        let is_allowed = per_minute.fold(0, u64::saturating_add) >= MIN_RECORDS_PER_MINUTE
-            && plan.producers.iter().all(is_plain_producer)
-            && plan.members.iter().all(is_plain_member)
-            && plan.share_groups.is_empty()
-            && plan.expect.max_lag.is_none()
-            && plan.topics.iter().all(|topic| keeps_one_segment(plan, topic))
-            && !plan.has_tiered_storage()
-            && keeps_idle_producers(plan)
-            && plan.faults.iter().all(|fault| ignores_sizes(&fault.action));
-        let interval = INTERVALS.into_iter().find(|interval| is_allowed && fits(plan, *interval))?;
+        if !allows_batching(plan) {
+            return None;
+        }
+        let interval = INTERVALS.into_iter().find(|interval| fits(plan, *interval))?;
         let commits = plan.members.iter().map(|member| member.config.typed().consumer.auto_commit_interval);
         let checkpoint = plan.first_broker_config().high_watermark_checkpoint_interval;
         let linger = plan.producers.iter().map(|producer| producer.config.typed().linger).max()?;
@@ -93,15 +86,37 @@ impl PlannedProducer {
     }
 }
 
+/// Returns whether a plan has enough records for batching to save time, and nothing in it depends on single records.
+fn allows_batching(plan: &Plan) -> bool {
+    let per_minute = plan.producers.iter().map(|producer| producer.records_in(Duration::from_secs(60)));
+    let is_busy = per_minute.fold(0, u64::saturating_add) >= MIN_RECORDS_PER_MINUTE;
+    is_busy
+        && has_plain_clients(plan)
+        && plan.expect.max_lag.is_none()
+        && has_plain_logs(plan)
+        && plan.faults.iter().all(|fault| ignores_sizes(&fault.action))
+}
+
+fn has_plain_clients(plan: &Plan) -> bool {
+    plan.producers.iter().all(is_plain_producer)
+        && plan.members.iter().all(is_plain_member)
+        && plan.share_groups.is_empty()
+}
+
+/// Returns whether no segment is rolled or uploaded, and no idle producer is forgotten.
+fn has_plain_logs(plan: &Plan) -> bool {
+    plan.topics.iter().all(|topic| keeps_one_segment(plan, topic))
+        && !plan.has_tiered_storage()
+        && keeps_idle_producers(plan)
+}
+
 /// Returns whether a producer sends at a fixed rate, outside of transactions, and waits long enough for its responses.
 fn is_plain_producer(producer: &PlannedProducer) -> bool {
     let config = producer.config.typed();
-    producer.interval_us > 0
-        && producer.transactions.is_none()
-        && producer.timestamps.is_none()
-        && config.acks != Acks::None
-        && config.linger <= MAX_LINGER
-        && config.request_timeout.min(config.delivery_timeout) >= config.linger + TRANSFER_TIME * 4
+    let has_plain_records = producer.transactions.is_none() && producer.timestamps.is_none();
+    let timeout = config.request_timeout.min(config.delivery_timeout);
+    let awaits_responses = config.acks != Acks::None && timeout >= config.linger + TRANSFER_TIME * 4;
+    producer.interval_us > 0 && has_plain_records && config.linger <= MAX_LINGER && awaits_responses
 }
 
 /// Returns whether a member only reads, and processes each poll before the next without failures.
@@ -185,7 +200,8 @@ fn round_trip_us(plan: &Plan) -> u64 {
         Distribution::LogNormal { p99, .. } => p99.0,
         _ => usual_range(latency).1,
     };
-    of_links.chain([&plan.infrastructure.network.latency])
+    of_links
+        .chain([&plan.infrastructure.network.latency])
         .map(highest)
         .fold(0, u64::max)
         .saturating_mul(MESSAGES_PER_ROUND)
@@ -207,12 +223,17 @@ fn fits(plan: &Plan, interval: Duration) -> bool {
         let batch_bytes = u64::from(config.batch_size);
         let bytes = producer.bytes_in(interval);
         let in_flight = u64::from(config.max_in_flight_requests_per_connection.min(5));
-        config.batch_size <= plan.topic_config(topic).max_message_bytes.unsigned_abs()
-            && producer.partition_bytes_in(interval, topic) <= rounds * in_flight * batch_bytes
-            && bytes <= rounds * u64::from(fetch_bytes)
-            && 2 * bytes + batch_bytes * u64::from(topic.partitions) <= config.buffer_memory
-            && (config.queue_max_messages == 0
-                || 2 * producer.records_in(interval) <= config.queue_max_messages.into())
+        let is_batch_accepted =
+            config.batch_size <= plan.topic_config(topic).max_message_bytes.unsigned_abs();
+        let is_sent_in_time =
+            || producer.partition_bytes_in(interval, topic) <= rounds * in_flight * batch_bytes;
+        let is_fetched_in_time = bytes <= rounds * u64::from(fetch_bytes);
+        let fits_buffer = || 2 * bytes + batch_bytes * u64::from(topic.partitions) <= config.buffer_memory;
+        let fits_queue = || {
+            config.queue_max_messages == 0
+                || 2 * producer.records_in(interval) <= config.queue_max_messages.into()
+        };
+        is_batch_accepted && is_sent_in_time() && is_fetched_in_time && fits_buffer() && fits_queue()
     };
     let is_processed = |member: &PlannedMember| {
         let producers = plan.producers.iter().filter(|producer| member.topics.contains(&producer.topic));

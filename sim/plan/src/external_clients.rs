@@ -120,7 +120,8 @@ impl Plan {
         for (group, id) in named {
             let earlier_host = self.client(&id).filter(|host| !self.is_spare(*host));
             let Some(served) = &mut self.served else { break };
-            let host = earlier_host.or(served.spare.first().copied()).ok_or_else(|| NoSpareHost(id.clone()))?;
+            let host =
+                earlier_host.or(served.spare.first().copied()).ok_or_else(|| NoSpareHost(id.clone()))?;
             served.spare.retain(|spare| *spare != host);
             let member = group.map(|group| (group, host)).filter(|member| !served.members.contains(member));
             served.members.extend(member);

@@ -587,30 +587,26 @@ impl Plan {
     /// Returns whether a host is a client that the scenario does not declare: the setup client, the operator, a
     /// verifier or a foreign host.
     pub fn is_internal(&self, host: HostId) -> bool {
-        host == self.setup
-            || Some(host) == self.operator
-            || self.is_foreign(host)
-            || self.is_spare(host)
-            || self.consumers.iter().any(|consumer| consumer.host == host && consumer.is_verifier)
+        let is_verifier = |consumer: &PlannedConsumer| consumer.host == host && consumer.is_verifier;
+        self.is_auxiliary(host) || self.consumers.iter().any(is_verifier)
+    }
+
+    /// Returns whether a host is the setup client, the operator, a foreign host or a spare one.
+    fn is_auxiliary(&self, host: HostId) -> bool {
+        host == self.setup || Some(host) == self.operator || self.is_foreign(host) || self.is_spare(host)
     }
 
     /// Returns the scenario's clients, without threads and the setup and operator clients.
     pub fn clients(&self) -> Vec<HostId> {
         let is_client = |host: &PlannedHost| matches!(host.kind, HostKind::Client { .. });
-        let is_own = |id: HostId| {
-            id == self.setup
-                || Some(id) == self.operator
-                || self.is_foreign(id)
-                || self.is_spare(id)
-                || self.threads.contains_key(&id)
-        };
-        self.hosts().filter(|(id, host)| is_client(host) && !is_own(*id)).map(|(id, _)| id).collect()
+        let is_declared = |id: HostId| !self.is_auxiliary(id) && !self.threads.contains_key(&id);
+        self.hosts().filter(|(id, host)| is_client(host) && is_declared(*id)).map(|(id, _)| id).collect()
     }
 
     /// Returns the client with this name.
     pub fn client(&self, name: &str) -> Option<HostId> {
-        let is_it = |host: &PlannedHost| matches!(&host.kind, HostKind::Client { name: n } if n == name);
-        self.hosts().find(|(id, host)| is_it(host) && !self.is_foreign(*id)).map(|(id, _)| id)
+        let has_name = |host: &PlannedHost| matches!(&host.kind, HostKind::Client { name: n } if n == name);
+        self.hosts().find(|(id, host)| has_name(host) && !self.is_foreign(*id)).map(|(id, _)| id)
     }
 
     /// Returns the hosts of a fault target that is known before the run, such as a broker id or a rack.

@@ -159,8 +159,10 @@ impl Plan {
     /// Adds the scenario's further clusters, flows and moved clients to the plan of its first cluster.
     pub(super) fn add_sites(&mut self, scenario: &Scenario) -> Result<(), PlanError> {
         let scenarios = std::iter::once(scenario).chain(&scenario.sites.others);
-        let all = scenarios
-            .map(|of_cluster| Site { name: of_cluster.cluster.name.clone().unwrap_or_default(), ..Site::default() });
+        let all = scenarios.map(|of_cluster| Site {
+            name: of_cluster.cluster.name.clone().unwrap_or_default(),
+            ..Site::default()
+        });
         let mut sites = Sites { all: all.collect(), others: Vec::new(), mirrors: Vec::new() };
         for mirror in &scenario.sites.mirrors {
             self.add_mirror(mirror, &mut sites)?;
@@ -306,8 +308,9 @@ impl Sites {
         let all = plans[plans.len() - 1].hosts.clone();
         for (plan, site) in plans.iter_mut().zip(&mut self.all) {
             let cluster_hosts = (plan.multi_cluster.hosts_before..plan.hosts.len() as u32).map(HostId);
-            site.hosts
-                .extend(cluster_hosts.filter(|host| self.mirrors.iter().all(|mirror| !mirror.nodes.contains(host))));
+            site.hosts.extend(
+                cluster_hosts.filter(|host| self.mirrors.iter().all(|mirror| !mirror.nodes.contains(host))),
+            );
             for host in &all[plan.hosts.len()..] {
                 push_client(&mut plan.hosts, host.name.clone());
                 plan.multi_cluster.hosts_after += 1;

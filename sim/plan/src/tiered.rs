@@ -87,25 +87,31 @@ impl Plan {
         let fault = scenario.faults.iter().find(|fault| matches!(fault.action, FaultAction::ObjectStore(_)));
         let factor = broker.remote_topic_replication_factor;
         let brokers = self.initial_broker_count();
-        match self.has_tiered_storage() {
-            false if fault.is_some() || scenario.chaos.object_store.is_some() => refuse(
+        let has_store_faults = fault.is_some() || scenario.chaos.object_store.is_some();
+        let is_tiered = self.has_tiered_storage();
+        if !is_tiered && has_store_faults {
+            return refuse(
                 fault.map(|fault| fault.span),
                 format!("an object_store fault needs {SYSTEM_ENABLE} = true in [broker.config]"),
-            ),
-            true if factor as usize > brokers => refuse(
+            );
+        }
+        if is_tiered && factor as usize > brokers {
+            return refuse(
                 None,
                 format!(
                     "the brokers would stop, because {REMOTE_METADATA_TOPIC} cannot be created: lower {}={factor} to the \
-                 number of brokers, {brokers}",
+                     number of brokers, {brokers}",
                     ReplicationKeys::of(REMOTE_METADATA_TOPIC).factor
                 ),
-            ),
-            true if self.infrastructure.tiered_storage.errors.0 > Ppm::ONE.0 / 2 => refuse(
+            );
+        }
+        if is_tiered && self.infrastructure.tiered_storage.errors.0 > Ppm::ONE.0 / 2 {
+            return refuse(
                 None,
                 "`errors` in [tiered_storage] is above 0.5: use an object_store fault for an outage"
                     .to_owned(),
-            ),
-            _ => Ok(()),
+            );
         }
+        Ok(())
     }
 }

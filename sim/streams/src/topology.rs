@@ -378,22 +378,18 @@ impl Builder {
     /// Returns the joined flow and the store of each join's result. Only the last result has a cache, for the reason
     /// that a source has none.
     fn join_tables(&mut self, from: TopicId, joins: &[Join]) -> (Flow, Vec<TopicId>) {
-        let mut left = self.table(from, "left");
+        let (mut left, mut store) = self.table(from, "left");
         let mut stores = Vec::new();
         for (n, join) in joins.iter().enumerate() {
-            left = self.of_join(n, |builder| builder.join_table(left, join, n + 1 == joins.len()));
-            stores.push(left.1);
+            (left, store) =
+                self.of_join(n, |builder| builder.join_table(left, store, join, n + 1 == joins.len()));
+            stores.push(store);
         }
-        (left.0, stores)
+        (left, stores)
     }
 
     /// Joins a table, given as its flow and store, with a further one. Returns the result in the same form.
-    fn join_table(
-        &mut self,
-        (left, lefts): (Flow, TopicId),
-        join: &Join,
-        is_cached: bool,
-    ) -> (Flow, TopicId) {
+    fn join_table(&mut self, left: Flow, lefts: TopicId, join: &Join, is_cached: bool) -> (Flow, TopicId) {
         let (right, rights) = self.table(join.with, "right");
         let joined = match join.on[0].clone() {
             None => {

@@ -61,7 +61,7 @@ fn place_partition(
     replicas: usize,
 ) -> Vec<NodeId> {
     let mut placed = vec![brokers[leader].id];
-    let mut used_racks: VecSet<_> = [&brokers[leader].rack].into_iter().collect();
+    let mut used_racks = VecSet::from([&brokers[leader].rack]);
     let mut distance = shift * rack_count;
     while placed.len() < replicas {
         let broker = brokers[(leader + 1 + distance % (brokers.len() - 1)) % brokers.len()];

@@ -105,9 +105,8 @@ mod tests {
     #[test]
     fn the_seed_decides_which_member_gets_a_partition() {
         let topic = TopicId::from_u128(1);
-        let subscriptions =
-            ["x", "y"].into_iter().map(|id| (id.into(), [topic].into_iter().collect())).collect();
-        let partitions = [(topic, 0), (topic, 1)].into_iter().collect();
+        let subscriptions = ["x", "y"].into_iter().map(|id| (id.into(), [topic].into())).collect();
+        let partitions = [(topic, 0), (topic, 1)].into();
         let x_has_first = |timing| {
             let targets = assign(&subscriptions, &partitions, &Targets::new(), timing);
             targets.get("x").is_some_and(|target| target.contains(&(topic, 0)))
@@ -121,11 +120,10 @@ mod tests {
     fn a_member_gets_only_the_topics_to_which_it_subscribes() {
         let a = TopicId::from_u128(1);
         let b = TopicId::from_u128(2);
-        let subscriptions =
-            [("x".into(), [a].into_iter().collect()), ("y".into(), [a, b].into_iter().collect())];
+        let subscriptions = [("x".into(), [a].into()), ("y".into(), [a, b].into())];
         let targets = assign(
             &subscriptions.into_iter().collect(),
-            &[(a, 0), (b, 0)].into_iter().collect(),
+            &[(a, 0), (b, 0)].into(),
             &Targets::new(),
             ProcessTiming::REGULAR,
         );

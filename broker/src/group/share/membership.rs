@@ -38,7 +38,8 @@ impl Groups {
     /// does, and the group is then unchanged.
     pub(super) fn update_share(
         &mut self,
-        (coordinator_partition, id): (i32, &Arc<str>),
+        coordinator_partition: i32,
+        id: &Arc<str>,
         context: &mut CoordinatorContext<'_>,
         decide: impl FnOnce(&ShareGroup) -> Vec<ShareRecord>,
     ) -> Result<(), ErrorCode> {
@@ -82,7 +83,7 @@ pub(in crate::group) fn heartbeat(
         let partition = groups.coordinator_partition(id, context.image)?;
         let existing = admit(groups, partition, request)?;
         if request.member_epoch == LEAVE_EPOCH {
-            remove_member(groups, members, (partition, id), member, context)?;
+            remove_member(groups, members, partition, id, member, context)?;
             let member_id = Some(member.clone());
             return Ok((
                 partition,
@@ -148,7 +149,6 @@ fn update_member(
     let member = &request.member_id;
     let image = context.image;
     let now = context.now;
-    let at = (partition, id);
     let before = existing.unwrap_or_default();
     let subscription = ShareSubscription {
         rack_id: request.rack_id.clone().or(before.subscription.rack_id.clone()),
@@ -164,17 +164,18 @@ fn update_member(
     } else {
         None
     };
-    groups.update_share(at, context, |_| changed.into_iter().collect::<Vec<_>>())?;
-    groups.update_share(at, context, |group| {
+    groups.update_share(partition, id, context, |_| changed.into_iter().collect::<Vec<_>>())?;
+    groups.update_share(partition, id, context, |group| {
         if has_other_topics || group.is_outdated(image) { vec![group.next_epoch(image)] } else { Vec::new() }
     })?;
     let duration = |name, default| group_duration_config(id, name, image).unwrap_or(default);
     let interval = duration("share.assignment.interval.ms", groups.config.group_share_assignment_interval);
     let timing = groups.timing;
-    groups.update_share(at, context, |group| group.assign(interval, image, timing, now))?;
-    groups
-        .update_share(at, context, |group| group.reconcile(member, image).into_iter().collect::<Vec<_>>())?;
-    initialize_new_partitions(groups, at, context)?;
+    groups.update_share(partition, id, context, |group| group.assign(interval, image, timing, now))?;
+    groups.update_share(partition, id, context, |group| {
+        group.reconcile(member, image).into_iter().collect::<Vec<_>>()
+    })?;
+    initialize_new_partitions(groups, partition, id, context)?;
     let group = groups.share_group(partition, id).ok_or(ErrorCode::GroupIdNotFound)?;
     let current = &group.members.get(member).ok_or(ErrorCode::UnknownMemberId)?.current;
     let sends_assignment =
@@ -193,7 +194,8 @@ fn update_member(
 /// state begins at offset 0, whatever `share.auto.offset.reset` says (KAFKA-20742).
 fn initialize_new_partitions(
     groups: &mut Groups,
-    (partition, id): (i32, &Arc<str>),
+    partition: i32,
+    id: &Arc<str>,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
     let (Some(group), image) = (groups.share_group(partition, id), context.image) else { return Ok(()) };
@@ -223,12 +225,13 @@ fn initialize_new_partitions(
 pub(in crate::group) fn remove_member(
     groups: &mut Groups,
     members: &mut Members,
-    at: (i32, &Arc<str>),
+    partition: i32,
+    id: &Arc<str>,
     member: &Arc<str>,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {
     let image = context.image;
-    groups.update_share(at, context, |group| {
+    groups.update_share(partition, id, context, |group| {
         let mut records = ShareGroup::remove(member);
         let mut after = group.clone();
         for record in &records {
@@ -242,7 +245,7 @@ pub(in crate::group) fn remove_member(
         }
         records
     })?;
-    members.cancel_timeouts(at.1, member);
+    members.cancel_timeouts(id, member);
     Ok(())
 }
 

@@ -161,7 +161,7 @@ pub(in crate::group) fn alter(
         // As in Kafka, a topic counts as initialized even if it has none of the partitions, which creates the group.
         named.retain(|topic| calls.iter().all(|(key, _)| key.partition.0 != *topic));
         if !named.is_empty() {
-            groups.update_share((partition, id), context, |group| {
+            groups.update_share(partition, id, context, |group| {
                 let mut known = group.known.clone();
                 known.without_partitions.extend(named);
                 vec![known.to_record(image)]
@@ -209,8 +209,9 @@ pub(in crate::group) fn delete(
             .topics
             .iter()
             .map(|NamedTopic { topic_name }| {
-                let topic = topic_id(topic_name, to.api_key, context)
-                    .and_then(|topic| topic_ids.get(&topic).copied().ok_or(ErrorCode::UnknownTopicOrPartition));
+                let topic = topic_id(topic_name, to.api_key, context).and_then(|topic| {
+                    topic_ids.get(&topic).copied().ok_or(ErrorCode::UnknownTopicOrPartition)
+                });
                 DeletedTopic {
                     topic_name: topic_name.clone(),
                     topic_id: topic.unwrap_or_default(),
@@ -232,7 +233,8 @@ pub(in crate::group) fn delete(
 /// Deletes the state of an empty share group, and then the group. Fails with NON_EMPTY_GROUP, or if an append fails.
 pub(in crate::group) fn delete_group(
     groups: &mut Groups,
-    (partition, id): (i32, &Arc<str>),
+    partition: i32,
+    id: &Arc<str>,
     operation: PendingOperation,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<(), ErrorCode> {

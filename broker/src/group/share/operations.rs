@@ -105,7 +105,7 @@ impl Groups {
         context: &mut CoordinatorContext<'_>,
     ) -> Result<(), ErrorCode> {
         let image = context.image;
-        self.update_share((partition, id), context, |group| {
+        self.update_share(partition, id, context, |group| {
             let mut known = group.known.clone();
             for (ShareKey { partition, .. }, operation) in &calls {
                 if *operation == StateOperation::Delete {
@@ -233,7 +233,7 @@ impl Groups {
             if !group.members.is_empty() {
                 return Err(ErrorCode::NonEmptyGroup);
             }
-            return self.update_share((*partition, id), context, |_| ShareGroup::tombstones());
+            return self.update_share(*partition, id, context, |_| ShareGroup::tombstones());
         }
         let mut known = group.known.clone();
         let mut topics = VecSet::new();
@@ -249,7 +249,7 @@ impl Groups {
                 known.deleting.remove(&key.0);
             }
         }
-        self.update_share((*partition, id), context, |_| vec![known.to_record(image)])?;
+        self.update_share(*partition, id, context, |_| vec![known.to_record(image)])?;
         let event = |topic_id| Observation::ShareTopicInitialized { group: id.clone(), topic_id };
         self.emit_on_commit(*partition, topics.into_iter().map(event).collect(), context);
         Ok(())

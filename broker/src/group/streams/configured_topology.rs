@@ -163,7 +163,8 @@ impl<'a> PartitionCounts<'a> {
             indexes.iter().map(|index| all.get(*index as usize).ok_or(TopologyError::Invalid)).collect()
         }
         let sources = at(&subtopology.source_topics, &group.source_topics)?;
-        let repartition_topics = at(&subtopology.repartition_source_topics, &group.repartition_source_topics)?;
+        let repartition_topics =
+            at(&subtopology.repartition_source_topics, &group.repartition_source_topics)?;
         let fixed = repartition_topics.iter().filter(|topic| topic.partitions != 0).map(|topic| &topic.name);
         let given: Vec<_> = sources.into_iter().chain(fixed).collect();
         let counts: VecSet<i32> = given.iter().filter_map(|name| self.count(name)).collect();

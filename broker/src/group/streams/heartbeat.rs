@@ -111,7 +111,10 @@ impl MemberHeartbeat<'_> {
                 -1 => previous.rebalance_timeout_ms,
                 given => given,
             },
-            topology_epoch: request.topology.as_ref().map_or(previous.topology_epoch, |topology| topology.epoch),
+            topology_epoch: request
+                .topology
+                .as_ref()
+                .map_or(previous.topology_epoch, |topology| topology.epoch),
             process_id: request.process_id.clone().unwrap_or(previous.process_id),
             user_endpoint: match &request.user_endpoint {
                 Some(endpoint) => Some(endpoint.clone()),
@@ -213,7 +216,8 @@ impl StreamsGroup {
         if existing.current.epoch != LEAVE_STATIC_EPOCH {
             return Err(ErrorCode::UnreleasedInstanceId);
         }
-        let current = CurrentTasks { epoch: JOIN_EPOCH, previous_epoch: JOIN_EPOCH, ..existing.current.clone() };
+        let current =
+            CurrentTasks { epoch: JOIN_EPOCH, previous_epoch: JOIN_EPOCH, ..existing.current.clone() };
         records.extend(member_tombstones(before));
         records.extend([
             StreamsRecord::Member { member: id.clone(), value: Some(existing.metadata.clone()) },

@@ -146,7 +146,8 @@ impl Field for CurrentTasks {
                     current.assignment_epochs.insert(task, epochs.next().unwrap_or(epoch.max(0)));
                 }
             }
-            (assignment.standby, _) = (from.get()?, from.get::<Tasks>()?);
+            assignment.standby = from.get()?;
+            let _warmup: Tasks = from.get()?;
         }
         Ok(current)
     }

@@ -54,7 +54,8 @@ impl Extents {
     pub fn of(&self, segment: &Segment) -> Option<Extent> {
         let lines =
             self.0.iter().rev().filter(|(name, _)| *name == (segment.name.generation, segment.base_offset));
-        lines.map(|(_, extent)| *extent)
+        lines
+            .map(|(_, extent)| *extent)
             .find(|extent| extent.digest == segment.digest() && extent.end >= segment.next_offset())
     }
 
@@ -70,7 +71,9 @@ impl Extents {
 }
 
 fn parse_line(line: &str) -> Option<((u64, Offset), Extent)> {
-    let [segment_generation, base, end, generation, digest] = line.split(' ').collect::<Vec<_>>()[..] else { return None };
+    let [segment_generation, base, end, generation, digest] = line.split(' ').collect::<Vec<_>>()[..] else {
+        return None;
+    };
     let extent =
         Extent { end: end.parse().ok()?, generation: generation.parse().ok()?, digest: digest.parse().ok()? };
     Some(((segment_generation.parse().ok()?, base.parse().ok()?), extent))

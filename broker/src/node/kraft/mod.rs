@@ -271,7 +271,9 @@ impl ControlPlane for KRaftPlane {
     /// unknown.
     fn has_started(&self, broker: &BrokerRole) -> bool {
         let registration = self.link.as_ref().and_then(|link| broker.image.broker(link.node_id));
-        registration.is_some_and(|registration| !registration.fenced && registration.broker_epoch == broker.broker_epoch)
+        registration.is_some_and(|registration| {
+            !registration.fenced && registration.broker_epoch == broker.broker_epoch
+        })
     }
 
     /// Voters are looked up in the metadata log or the config, and brokers in ZooKeeper mode by the driver.

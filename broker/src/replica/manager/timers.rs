@@ -70,7 +70,8 @@ impl ReplicaManager {
     pub fn next_deadline(&self) -> Option<Instant> {
         let writes = earliest(self.produces.next_deadline(), self.deletes.next_deadline());
         let deadline = earliest(self.timers.next_deadline(), self.cleaner.next_deadline());
-        let deadline = earliest(deadline, earliest(self.moves.next_deadline(), self.assignments.next_deadline()));
+        let deadline =
+            earliest(deadline, earliest(self.moves.next_deadline(), self.assignments.next_deadline()));
         earliest(earliest(deadline, self.remote_deadline()), earliest(writes, self.reads.next_deadline()))
     }
 

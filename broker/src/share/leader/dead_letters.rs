@@ -65,8 +65,10 @@ impl Destination {
         let mut first = span.first;
         let mut bytes = HEADER_BYTES;
         for offset in span.first..=span.last {
-            let (record_key, value) =
-                contents.next_if(|(content_offset, _)| *content_offset == offset).map(|(_, content)| content).unwrap_or_default();
+            let (record_key, value) = contents
+                .next_if(|(content_offset, _)| *content_offset == offset)
+                .map(|(_, content)| content)
+                .unwrap_or_default();
             let headers = headers(key, offset, discarded, context);
             let texts = headers.iter().map(|(name, value)| name.len() + value.len());
             let size =
@@ -119,7 +121,7 @@ fn read_source(key: &ShareKey, span: Span, context: &LeaderContext<'_>) -> Vec<B
         next = found.offsets.end;
         read.extend(batches(found.records).map_while(Result::ok));
     }
-    let range = (next.max(leader.log.local_log_start_offset()), leader.log.high_watermark());
+    let range = next.max(leader.log.local_log_start_offset())..leader.log.high_watermark();
     let local = read_while(&leader.log, range, context.disk, |_, next| next.header.base_offset <= span.last);
     read.extend(local.unwrap_or_default());
     read

@@ -1,5 +1,7 @@
 //! Reads the log for a ShareFetch request and acquires its records (`DelayedShareFetch`).
 
+use std::ops::Range;
+
 use bytes::Bytes;
 
 use super::acquire::{Acquisition, count};
@@ -30,17 +32,18 @@ fn span(header: &BatchHeader) -> Span {
     Span::new(header.base_offset, header.last_offset())
 }
 
-/// Reads the batches from `from` that end below `until`, while `wants` accepts the next one after those read so far.
+/// Reads the batches of `range` that end within it, while `wants` accepts the next one after those read so far.
 pub(super) fn read_while(
     log: &PartitionLog,
-    (mut from, until): (Offset, Offset),
+    range: Range<Offset>,
     disk: &dyn Disk,
     mut wants: impl FnMut(&[Batch], &Batch) -> bool,
 ) -> Result<Vec<Batch>, LogError> {
+    let mut from = range.start;
     let mut read = Vec::new();
     loop {
         let before = read.len();
-        for batch in batches(log.read(from, until, READ_BYTES, true, disk)?).map_while(Result::ok) {
+        for batch in batches(log.read(from, range.end, READ_BYTES, true, disk)?).map_while(Result::ok) {
             if !wants(&read, &batch) {
                 return Ok(read);
             }
@@ -57,7 +60,7 @@ pub(super) fn read_while(
 /// `at_least_one`, the first batch may exceed `max_bytes` (KIP-74).
 fn read(
     log: &PartitionLog,
-    range: (Offset, Offset),
+    range: Range<Offset>,
     window_end: Offset,
     limits: FetchLimits,
     at_least_one: bool,
@@ -110,7 +113,7 @@ fn read_all(
                 remote::read(request, key, offset, limits.max_bytes, at_least_one, partitions, context)?;
             (Ok(batches(records.clone()).map_while(Result::ok).collect()), records.len())
         } else {
-            read(log, (offset, until), window_end, limits, at_least_one, context.disk)
+            read(log, offset..until, window_end, limits, at_least_one, context.disk)
         };
         at_least_one &= available == 0;
         Some(Read { key, offset, batches, available })
@@ -190,7 +193,8 @@ fn acquire(
     let mut acquired = window.acquire(offset, &spans, acquisition);
     if acquisition.config.is_read_committed && !spans.is_empty() {
         let is_aborted = |header: &&BatchHeader| {
-            let mut of_producer = transactions.iter().filter(|aborted| aborted.producer_id == header.producer_id);
+            let mut of_producer =
+                transactions.iter().filter(|aborted| aborted.producer_id == header.producer_id);
             !header.is_control()
                 && of_producer
                     .any(|aborted| (aborted.first_offset..=aborted.last_offset).contains(&header.base_offset))

@@ -369,7 +369,11 @@ impl SharePartitions {
         let archiving = match purpose {
             Purpose::Load => self.finish_load(&key, result, &config, context),
             Purpose::DeadLetters(span) => return self.archive(&key, span, context),
-            _ if outcome == Err(ErrorCode::NotLeaderOrFollower) => return self.unload(|other| *other == key),
+            Purpose::Change { .. } | Purpose::Notice { .. }
+                if outcome == Err(ErrorCode::NotLeaderOrFollower) =>
+            {
+                return self.unload(|other| *other == key);
+            }
             Purpose::Change { write, .. } => {
                 let complete = |window: &mut Window| window.complete(write, outcome.is_ok(), &config, now);
                 let (undone, archiving) = self.with_window(&key, context, complete).unwrap_or_default();

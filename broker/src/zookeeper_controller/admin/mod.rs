@@ -181,7 +181,8 @@ fn fail_topic(response: &mut Response, topic: &str, error: ErrorCode) {
             .map(|result| &mut result.error_code),
         Response::DeleteTopics(all) => {
             let mut results = all.responses.iter_mut();
-            let of_topic = results.find(|result| result.name.as_ref().is_some_and(|name| name.as_str() == topic));
+            let of_topic =
+                results.find(|result| result.name.as_ref().is_some_and(|name| name.as_str() == topic));
             of_topic.map(|result| &mut result.error_code)
         }
         _ => None,

@@ -116,7 +116,8 @@ fn leader_and_isr(
     states: States<LeaderAndIsrPartition>,
     brokers: &VecMap<NodeId, Broker>,
 ) -> LeaderAndIsrRequest {
-    let leaders: VecSet<NodeId> = states.values().flat_map(VecMap::values).map(|state| state.leader).collect();
+    let leaders: VecSet<NodeId> =
+        states.values().flat_map(VecMap::values).map(|state| state.leader).collect();
     let live_leaders = leaders.into_iter().filter_map(|broker_id| {
         let address = brokers.get(&broker_id)?.address(Listener::Replication)?;
         Some(LiveLeader { broker_id, host_name: address.host, port: address.port.into() })

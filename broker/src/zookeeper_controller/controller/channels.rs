@@ -86,7 +86,8 @@ impl BrokerChannels {
         result: CallResult,
         now: Instant,
     ) -> Option<Delivered> {
-        let channel = self.channels.get_mut(&from).filter(|channel| channel.head == Head::InFlight { call })?;
+        let channel =
+            self.channels.get_mut(&from).filter(|channel| channel.head == Head::InFlight { call })?;
         let Ok(response) = result else {
             channel.head = Head::Failed { retry_at: now + RETRY_BACKOFF };
             return None;

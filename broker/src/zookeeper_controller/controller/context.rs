@@ -121,7 +121,11 @@ impl Context {
 
     /// Returns the partitions that satisfy a condition.
     pub(super) fn select(&self, keep: impl Fn(&TopicPartition, &Partition) -> bool) -> Vec<TopicPartition> {
-        self.partitions.iter().filter(|(id, partition)| keep(id, partition)).map(|(id, _)| id.clone()).collect()
+        self.partitions
+            .iter()
+            .filter(|(id, partition)| keep(id, partition))
+            .map(|(id, _)| id.clone())
+            .collect()
     }
 
     /// Returns the assigned replicas that satisfy a condition.

@@ -79,7 +79,8 @@ impl Term {
         let mut deleted = Vec::new();
         let mut failed = Vec::new();
         for topic in &request.topic_states {
-            let has_started = self.context.deletions.get(&topic.topic_name).is_some_and(|deletion| deletion.has_started);
+            let has_started =
+                self.context.deletions.get(&topic.topic_name).is_some_and(|deletion| deletion.has_started);
             for state in topic.partition_states.iter().filter(|state| has_started && state.delete_partition) {
                 let id = TopicPartition::new(topic.topic_name.clone(), state.partition_index);
                 let is_deleted = response.error_code == NO_ERROR && succeeded.contains(&id);

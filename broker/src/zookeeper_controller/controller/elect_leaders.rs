@@ -33,7 +33,8 @@ impl Term {
             let needed = self.context.select(|id, _| self.check_election(id, strategy).is_ok());
             checked.extend(needed.into_iter().map(|id| (id, Ok(()))));
         }
-        let needed: Vec<_> = checked.iter().filter(|(_, result)| result.is_ok()).map(|(id, _)| id.clone()).collect();
+        let needed: Vec<_> =
+            checked.iter().filter(|(_, result)| result.is_ok()).map(|(id, _)| id.clone()).collect();
         let elected: VecSet<_> = self.elect(&needed, strategy).await?.into_iter().collect();
         let mut topics: VecMap<_, Vec<PartitionResult>> = VecMap::new();
         for (id, checked) in checked {

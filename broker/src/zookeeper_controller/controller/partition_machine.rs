@@ -70,8 +70,9 @@ impl Term {
         strategy: Strategy,
     ) -> Handled<Vec<TopicPartition>> {
         let in_phase = |phases: &[PartitionPhase]| -> Vec<TopicPartition> {
-            let matches =
-                |id: &&_| self.context.partitions.get(*id).is_some_and(|partition| phases.contains(&partition.phase));
+            let matches = |id: &&_| {
+                self.context.partitions.get(*id).is_some_and(|partition| phases.contains(&partition.phase))
+            };
             ids.iter().filter(matches).cloned().collect()
         };
         let new = in_phase(&[PartitionPhase::New]);

@@ -100,9 +100,9 @@ impl Term {
         let mut topics: VecMap<&str, Vec<_>> = VecMap::new();
         for (id, partition) in self.context.partitions.iter() {
             let is_requested = request.topics.as_ref().is_none_or(|requested| {
-                requested
-                    .iter()
-                    .any(|topic| *topic.name.as_str() == *id.topic && topic.partition_indexes.contains(&id.partition))
+                requested.iter().any(|topic| {
+                    *topic.name.as_str() == *id.topic && topic.partition_indexes.contains(&id.partition)
+                })
             });
             if is_requested && partition.assignment.is_reassigning() {
                 topics.entry(&id.topic).or_default().push(ongoing(id.partition, &partition.assignment));
@@ -117,7 +117,10 @@ impl Term {
 
     /// Returns whether any partition of a topic is being reassigned.
     pub(super) fn is_reassigning(&self, topic: &str) -> bool {
-        self.context.partitions.iter().any(|(id, partition)| *id.topic == *topic && partition.assignment.is_reassigning())
+        self.context
+            .partitions
+            .iter()
+            .any(|(id, partition)| *id.topic == *topic && partition.assignment.is_reassigning())
     }
 
     /// Continues the reassignments that have a target replica on one of `brokers`, or all.
@@ -143,7 +146,9 @@ impl Term {
     }
 
     fn reassignment_of(&self, id: &TopicPartition) -> Option<Assignment> {
-        Some(&self.context.partitions.get(id)?.assignment).filter(|assignment| assignment.is_reassigning()).cloned()
+        Some(&self.context.partitions.get(id)?.assignment)
+            .filter(|assignment| assignment.is_reassigning())
+            .cloned()
     }
 
     async fn is_in_sync(&self, id: &TopicPartition, assignment: &Assignment) -> Handled<bool> {
@@ -174,7 +179,9 @@ impl Term {
         let target = Assignment::stable(without(&assignment.replicas, &assignment.removing));
         self.context.update(id, |partition| partition.assignment = target.clone());
         let leader = self.context.leadership(id).map(|leadership| leadership.state.leader);
-        if leader.is_some_and(|leader| target.replicas.contains(&leader) && self.context.is_online(id, leader)) {
+        if leader
+            .is_some_and(|leader| target.replicas.contains(&leader) && self.context.is_online(id, leader))
+        {
             self.raise_leader_epoch(id, &target).await?;
         } else {
             self.elect(std::slice::from_ref(id), Strategy::Reassign).await?;
@@ -182,7 +189,7 @@ impl Term {
         self.remove_replicas(id, &assignment.removing).await?;
         self.write_assignment(&id.topic).await?;
         self.send_metadata(&self.context.broker_ids(), std::slice::from_ref(id));
-        self.unblock_deletions([id.topic.clone()].into_iter().collect()).await
+        self.unblock_deletions([id.topic.clone()].into()).await
     }
 
     /// Raises the leader epoch, without which the replicas would ignore the new assignment, and sends it.

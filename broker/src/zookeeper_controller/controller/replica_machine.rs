@@ -66,7 +66,8 @@ impl Term {
     pub(super) fn move_replicas(&mut self, replicas: &[Replica], target: ReplicaState) {
         for (id, broker) in replicas {
             let previous = self.context.replica_state(id, *broker);
-            let leads = self.context.leadership(id).is_some_and(|leadership| leadership.state.leader == *broker);
+            let leads =
+                self.context.leadership(id).is_some_and(|leadership| leadership.state.leader == *broker);
             if !target.may_follow(previous) || target == ReplicaState::New && leads {
                 continue;
             }

@@ -128,8 +128,9 @@ impl Term {
         for ((id, Leadership { state, .. }), result) in states.into_iter().zip(results) {
             match result {
                 Ok(OpResult::DataSet(Stat { version: partition_epoch, .. })) => {
-                    self.context
-                        .update(&id, |partition| partition.leadership = Some(Leadership { state, partition_epoch }));
+                    self.context.update(&id, |partition| {
+                        partition.leadership = Some(Leadership { state, partition_epoch })
+                    });
                     written.done.push(id);
                 }
                 Err(KeeperError::BadVersion) => written.conflicts.push(id),
@@ -155,8 +156,9 @@ impl Term {
         self.write_all(topics).await?;
         let parents = states.iter().map(|(id, _)| create(znodes::partition(id), Bytes::new())).collect();
         self.write_all(parents).await?;
-        let ops =
-            states.iter().map(|(id, leadership)| create(znodes::partition_state(id), znodes::encode(&leadership.state)));
+        let ops = states
+            .iter()
+            .map(|(id, leadership)| create(znodes::partition_state(id), znodes::encode(&leadership.state)));
         let ops = ops.collect();
         let results = self.write_all(ops).await?;
         let mut created = Vec::new();

@@ -27,7 +27,8 @@ impl Term {
     /// Compares the topics in ZooKeeper with the cache, and starts the partitions of the new ones.
     pub(super) async fn on_topic_change(&mut self) -> Handled {
         let mut topics = self.watch_children(znodes::TOPICS).await?;
-        let gone: Vec<_> = self.context.topics.keys().filter(|topic| !topics.contains(topic)).cloned().collect();
+        let gone: Vec<_> =
+            self.context.topics.keys().filter(|topic| !topics.contains(topic)).cloned().collect();
         for topic in gone {
             self.context.remove_topic(&topic);
         }

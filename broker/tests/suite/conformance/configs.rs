@@ -106,8 +106,11 @@ fn a_value_is_described_with_its_source_in_every_version() {
     assert_eq!(value(find(&result, "retention.ms")), (Some("7"), 3), "that of all brokers");
     let all = described(&mut fixture, NodeId(1), BROKER_RESOURCE, "", 4);
     assert_eq!(all.configs.len(), 2, "with min.insync.replicas");
-    let own = described(&mut fixture, NodeId(1), BROKER_RESOURCE, "1", 4);
-    assert!(find(&own, "replica.lag.time.max.ms").read_only && !find(&own, "log.retention.ms").read_only);
+    let broker_configs = described(&mut fixture, NodeId(1), BROKER_RESOURCE, "1", 4);
+    assert!(
+        find(&broker_configs, "replica.lag.time.max.ms").read_only
+            && !find(&broker_configs, "log.retention.ms").read_only
+    );
     assert_eq!(set(&mut fixture, BROKER_RESOURCE, "2", "log.retention.ms", None), 0);
     let result = described(&mut fixture, NodeId(2), TOPIC_RESOURCE, TOPIC, 4);
     assert_eq!(value(find(&result, "retention.ms")), (Some("7"), 3), "taken away");

@@ -301,9 +301,10 @@ fn an_unknown_version_closes_the_connection_except_for_api_versions() {
                 let decoded = wire::decode_response(ApiKey::ApiVersions, 0, reply).expect("the v0 layout");
                 let (7, Response::ApiVersions(response)) = decoded else { panic!("the same correlation id") };
                 assert_eq!(response.error_code, wire::ErrorCode::UnsupportedVersion.code());
-                let own = response.api_keys.iter().find(|api| api.api_key == ApiKey::ApiVersions as i16);
-                let own = own.map(|api| (api.min_version, api.max_version));
-                assert_eq!(own, Some((min, max)), "the range to try again with");
+                let supported =
+                    response.api_keys.iter().find(|api| api.api_key == ApiKey::ApiVersions as i16);
+                let supported = supported.map(|api| (api.min_version, api.max_version));
+                assert_eq!(supported, Some((min, max)), "the range to try again with");
             }
         }
     }

@@ -40,7 +40,7 @@ pub fn secured(session_lifetime: Option<Duration>) -> Fixture {
     let credential = |mechanism: Mechanism| {
         mechanism.credential("carol", &salted(mechanism, PASSWORD), "salt".into(), ITERATIONS)
     };
-    let super_users = ["User:admin".to_owned()].into_iter().collect();
+    let super_users = ["User:admin".to_owned()].into();
     let security = SecurityConfig {
         sasl: Some(sasl),
         authorizer: Some(AuthorizerConfig { super_users, allows_without_acl: false }),

@@ -105,9 +105,11 @@ fn alter(c: &Args<'_>, world: &World) -> AlterPartitionRequest {
     let now = world.current().partition(&topic_id, number);
     let epochs = now.map_or((0, 0), |p| (p.leader_epoch, p.partition_epoch));
     let isr = ids(c.value("isr").unwrap_or(""), BrokerId);
-    let known = ids(c.value("epochs").unwrap_or(""), i64::from);
+    let broker_epochs = ids(c.value("epochs").unwrap_or(""), i64::from);
     let members = isr.iter().enumerate().map(|(i, b)| {
-        BrokerState::default().with_broker_id(*b).with_broker_epoch(known.get(i).copied().unwrap_or(-1))
+        BrokerState::default()
+            .with_broker_id(*b)
+            .with_broker_epoch(broker_epochs.get(i).copied().unwrap_or(-1))
     });
     let partition = PartitionData::default()
         .with_partition_index(number)
@@ -334,15 +336,15 @@ fn random_alter(rng: &mut ChaCha8Rng, world: &World) -> Option<AlterPartitionReq
     let member = |n: &NodeId| *n == leader || rng.gen_bool(0.6);
     let isr: Vec<BrokerId> = p.replicas.iter().copied().filter(member).map(|n| BrokerId(n.0)).collect();
     let slip = |rng: &mut ChaCha8Rng| if rng.gen_bool(0.1) { rng.gen_range(-1..2) } else { 0 };
-    let known = isr.iter().map(|b| {
+    let members = isr.iter().map(|b| {
         let epoch = image.broker(NodeId(b.0)).map_or(-1, |b| b.broker_epoch);
         let epoch = if rng.gen_bool(0.9) { epoch } else { epoch - 1 };
         BrokerState::default().with_broker_id(*b).with_broker_epoch(epoch)
     });
-    let known = known.collect();
+    let members = members.collect();
     let partition = PartitionData::default()
         .with_partition_index(*number)
-        .with_new_isr_with_epochs(known)
+        .with_new_isr_with_epochs(members)
         .with_leader_epoch(p.leader_epoch + slip(rng))
         .with_partition_epoch(p.partition_epoch + slip(rng))
         .with_new_isr(isr);

@@ -193,8 +193,8 @@ impl World {
     }
 
     pub fn topic_id(&self, name: &str) -> TopicId {
-        let known = self.log.topics.iter().find(|(_, n)| n.as_str() == name);
-        known.map_or(Uuid::from_u128(0xdead), |(id, _)| *id)
+        let topic = self.log.topics.iter().find(|(_, n)| n.as_str() == name);
+        topic.map_or(Uuid::from_u128(0xdead), |(id, _)| *id)
     }
 
     /// Returns the lines for all effects since the last call.

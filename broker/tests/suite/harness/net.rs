@@ -109,7 +109,7 @@ impl TestCluster {
             is_broker: true,
             broker: self.settings.clone(),
             security: self.security.clone(),
-            features: [(SHARE_VERSION.to_owned(), 2)].into_iter().collect(),
+            features: [(SHARE_VERSION.to_owned(), 2)].into(),
             ..quorum_config(id, &self.voters)
         };
         self.machines.entry(id).or_insert(Machine::new(config)).disk.object_store = Some(self.store.clone());

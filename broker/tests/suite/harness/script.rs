@@ -80,7 +80,7 @@ impl<'a> Args<'a> {
     }
 
     pub fn value(&self, name: &str) -> Option<&'a str> {
-        self.values().find(|(known, _)| *known == name).map(|(_, value)| value)
+        self.values().find(|(key, _)| *key == name).map(|(_, value)| value)
     }
 
     pub fn number<T: FromStr>(&self, name: &str) -> Option<T> {

@@ -111,8 +111,8 @@ impl Checks {
     }
 
     fn elected(&mut self, epoch: LeaderEpoch, leader: NodeId) {
-        let known = *self.leaders.entry(epoch).or_insert(leader);
-        assert_eq!(known, leader, "Q-1: two leaders in epoch {epoch}");
+        let first_leader = *self.leaders.entry(epoch).or_insert(leader);
+        assert_eq!(first_leader, leader, "Q-1: two leaders in epoch {epoch}");
     }
 
     pub fn observation(&mut self, node: NodeId, observation: &Observation) {
@@ -207,8 +207,8 @@ impl Checks {
                     self.elected(*epoch, *leader);
                 }
                 if let Some(candidate) = voted_for {
-                    let known = *self.votes.entry((node, *epoch)).or_insert(*candidate);
-                    assert_eq!(known, *candidate, "Q-2: node {node} votes twice in epoch {epoch}");
+                    let first_vote = *self.votes.entry((node, *epoch)).or_insert(*candidate);
+                    assert_eq!(first_vote, *candidate, "Q-2: node {node} votes twice in epoch {epoch}");
                 }
             }
             Observation::VoteGranted { epoch, candidate } => {
@@ -241,11 +241,11 @@ impl Checks {
                     let earlier = self.committed_in.partition_point(|committed| committed <= epoch);
                     let end = earlier.checked_sub(1).map_or(0, |at| self.committed[at].last_offset + 1);
                     let seen = &self.nodes[&node];
-                    let known = self.committed_from(seen.log_start);
-                    let known = &known[..known.partition_point(|link| link.last_offset < end)];
+                    let committed = self.committed_from(seen.log_start);
+                    let committed = &committed[..committed.partition_point(|link| link.last_offset < end)];
                     assert_eq!(
                         seen.prefix(end),
-                        known,
+                        committed,
                         "Q-6: leader {node} of epoch {epoch} lacks committed records"
                     );
                 }
@@ -259,13 +259,14 @@ impl Checks {
     fn check_pre_vote(&mut self, node: NodeId, epoch: LeaderEpoch, role: QuorumRole) {
         let voters = self.sets.get(&node).unwrap_or(&self.configured);
         let majority = voters.len() / 2 + 1;
-        let own = usize::from(voters.contains(&node));
+        let self_vote = usize::from(voters.contains(&node));
         let seen = self.nodes.entry(node).or_default();
         let before = seen.role.replace((role, epoch));
         match (role, before) {
             (QuorumRole::Prospective, _) => seen.pre_votes.clear(),
             (QuorumRole::Candidate, Some((_, pre_vote_epoch))) => {
-                let yes = seen.pre_votes.iter().filter(|(_, epoch)| *epoch == pre_vote_epoch).count() + own;
+                let yes =
+                    seen.pre_votes.iter().filter(|(_, epoch)| *epoch == pre_vote_epoch).count() + self_vote;
                 assert!(yes >= majority, "Q-18: {node} raises the epoch to {epoch} with {yes} pre-votes");
             }
             _ => {}
@@ -275,9 +276,9 @@ impl Checks {
     /// Checks Q-5: the same (offset, epoch) always identifies the same log prefix, on every node.
     fn log_matching(&mut self, node: NodeId) {
         for link in &self.nodes[&node].log {
-            let known = *self.chains.entry((link.last_offset, link.epoch)).or_insert(link.chain);
+            let first_chain = *self.chains.entry((link.last_offset, link.epoch)).or_insert(link.chain);
             assert_eq!(
-                known, link.chain,
+                first_chain, link.chain,
                 "Q-5: node {node} differs below ({}, {})",
                 link.last_offset, link.epoch
             );
@@ -309,22 +310,22 @@ impl Checks {
         assert!(to >= seen.high_watermark, "node {node}: the high watermark fell to {to}");
         assert!(to <= seen.log_end());
         seen.high_watermark = to;
-        let own = seen.prefix(to).to_vec();
+        let prefix = seen.prefix(to).to_vec();
         let start = seen.log_start;
         // committed prefixes are prefixes of each other.
-        let known = self.committed_from(start);
-        let common = own.len().min(known.len());
-        assert_eq!(own[..common], known[..common], "Q-4: node {node} committed something else");
+        let committed = self.committed_from(start);
+        let common = prefix.len().min(committed.len());
+        assert_eq!(prefix[..common], committed[..common], "Q-4: node {node} committed something else");
         let Some(view) = leads else {
-            assert!(own.len() <= known.len(), "a follower knows more than any leader committed");
+            assert!(prefix.len() <= committed.len(), "a follower knows more than any leader committed");
             return;
         };
-        let last = own.last().expect("a leader commits at least its own first record");
+        let last = prefix.last().expect("a leader commits at least its own first record");
         assert_eq!(last.epoch, view.leader_epoch, "Q-10: committed by counting, but of an older epoch");
         let flushed = view.isr.iter().filter(|v| self.nodes.get(v).is_some_and(|s| s.flushed >= to));
         assert!(flushed.count() > view.isr.len() / 2, "Q-7: {to} is committed without a flushed majority");
-        let added = own.len().saturating_sub(self.committed_from(start).len());
-        self.committed.extend_from_slice(&own[own.len() - added..]);
+        let added = prefix.len().saturating_sub(self.committed_from(start).len());
+        self.committed.extend_from_slice(&prefix[prefix.len() - added..]);
         self.committed_in.resize(self.committed.len(), view.leader_epoch);
     }
 
@@ -364,8 +365,8 @@ impl Checks {
             (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3).rotate_left(9)
         });
         seen.state = (state, batch.epoch);
-        let known = *self.states.entry(seen.delivered_to).or_insert(state);
-        assert_eq!(known, state, "Q-17: node {node} has another state at {}", seen.delivered_to);
+        let first_state = *self.states.entry(seen.delivered_to).or_insert(state);
+        assert_eq!(first_state, state, "Q-17: node {node} has another state at {}", seen.delivered_to);
         if let Some(value) = self.appended.get(&(batch.epoch, batch.last_offset)) {
             let (offset, last) = batch.records.last().expect("a data batch");
             assert_eq!((*offset, &last[..]), (batch.last_offset, &value[..]));

@@ -138,13 +138,13 @@ pub fn groups() -> Vec<GroupRecord> {
 fn consumers() -> Vec<ConsumerRecord> {
     let member: Arc<str> = "m".into();
     let assigned: Assignment =
-        [(Uuid::from_u128(1), 0), (Uuid::from_u128(1), 300), (Uuid::from_u128(2), 7)].into_iter().collect();
+        [(Uuid::from_u128(1), 0), (Uuid::from_u128(1), 300), (Uuid::from_u128(2), 7)].into();
     let current = CurrentAssignment {
         epoch: 4,
         previous_epoch: 3,
         state: MemberState::Unrevoked,
         assigned: assigned.clone(),
-        revoking: [(Uuid::from_u128(3), 1)].into_iter().collect(),
+        revoking: [(Uuid::from_u128(3), 1)].into(),
         ..Default::default()
     }
     .with_assignment_epochs(&Default::default(), 2);
@@ -152,7 +152,7 @@ fn consumers() -> Vec<ConsumerRecord> {
         instance_id: Some("i".into()),
         rack_id: None,
         client_id: "c".into(),
-        topics: ["a".into(), "b".into()].into_iter().collect(),
+        topics: ["a".into(), "b".into()].into(),
         regex: "x.*".into(),
         rebalance_timeout_ms: 300_000,
         assignor: Some("range".into()),
@@ -161,7 +161,7 @@ fn consumers() -> Vec<ConsumerRecord> {
     let protocols =
         vec![("range".into(), Bytes::from_static(b"what it says")), ("sticky".into(), Bytes::new())];
     let classic = Some(ClassicMetadata { session_timeout_ms: 10_000, protocols });
-    let resolved = ResolvedRegex { topics: ["xy".into()].into_iter().collect(), version: 9, timestamp_ms: 8 };
+    let resolved = ResolvedRegex { topics: ["xy".into()].into(), version: 9, timestamp_ms: 8 };
     vec![
         ConsumerRecord::Group { value: Some(GroupEpoch { epoch: 5, metadata_hash: 0 }) },
         ConsumerRecord::Group { value: Some(GroupEpoch { epoch: 5, metadata_hash: -3 }) },

@@ -288,10 +288,10 @@ impl MirrorConfig {
     /// that it came from the target.
     pub fn mirrors_topic(&self, topic: &str, target_alias: &str) -> bool {
         let separator = self.separator.as_str();
-        let is_internal = topic.starts_with("__")
-            || topic.starts_with('.')
-            || topic.starts_with("mm2") && topic.ends_with(&format!("{separator}internal"))
-            || topic.ends_with(&self.checkpoints_topic("").name);
+        let is_hidden = topic.starts_with("__") || topic.starts_with('.');
+        let is_of_mirror_maker = topic.starts_with("mm2") && topic.ends_with(&format!("{separator}internal"));
+        let is_internal =
+            is_hidden || is_of_mirror_maker || topic.ends_with(&self.checkpoints_topic("").name);
         let is_cycle =
             self.is_renamed(topic) && topic.rsplit(separator).skip(1).any(|alias| alias == target_alias);
         let is_selected =

@@ -235,7 +235,12 @@ impl NewCluster<'_> {
                 let topics = self.with_copies(&original.topics);
                 let standby_group = self.plan.share_groups.entry(id.clone()).or_default();
                 standby_group.config.clone_from(&group.config);
-                standby_group.members.push(PlannedShareMember { host, topics, config, work: original.work.clone() });
+                standby_group.members.push(PlannedShareMember {
+                    host,
+                    topics,
+                    config,
+                    work: original.work.clone(),
+                });
             }
         }
         Ok(())

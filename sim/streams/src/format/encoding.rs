@@ -134,9 +134,12 @@ fn split(text: &str, delimiter: char) -> Option<Vec<String>> {
     loop {
         let mut field = String::new();
         if rest.next_if_eq(&'"').is_some() {
-            while let Some(next) =
-                Some(rest.next()?).filter(|next| *next != '"').or_else(|| rest.next_if_eq(&'"'))
-            {
+            while let Some(next) = rest.next() {
+                // Two quotes stand for one.
+                let is_closing_quote = next == '"' && rest.next_if_eq(&'"').is_none();
+                if is_closing_quote {
+                    break;
+                }
                 field.push(next);
             }
         } else {

@@ -94,7 +94,7 @@ pub(crate) fn read(text: &str, kind: &Type) -> Option<Value> {
         }
         (_, Type::String) => Some(unquoted(text).into()),
         (b't' | b'f', Type::Boolean) => read_field(text, kind),
-        _ if kind.is_nested() || *kind == Type::Boolean => None,
+        (_, Type::Boolean | Type::Array(_) | Type::Map(..) | Type::Struct(_)) => None,
         (b'"', _) => read_field(&string(text)?, kind),
         (_, Type::Bytes) => None,
         (_, Type::Double | Type::Decimal { .. }) => read_field(text, kind),

@@ -190,8 +190,13 @@ impl Schema {
                 json::write_object(std::slice::from_ref(only), std::slice::from_ref(&key.value))
             }
             [only] => json::write(&key.value, &only.kind),
-            _ if key.value.is_null() => "null".to_owned(),
-            several => json::write_object(several, key.value.fields()),
+            several => {
+                if key.value.is_null() {
+                    "null".to_owned()
+                } else {
+                    json::write_object(several, key.value.fields())
+                }
+            }
         }
     }
 
@@ -221,7 +226,8 @@ impl Schema {
         if self.is_windowed {
             let (key, bounds) = str::from_utf8(bytes).ok()?.rsplit_once('@')?;
             let (start, end) = bounds.split_once('/')?;
-            (bytes, window) = (key.as_bytes(), Some((start.parse().ok()?, end.parse().ok()?)));
+            bytes = key.as_bytes();
+            window = Some((start.parse().ok()?, end.parse().ok()?));
         }
         let value = match self.keys.len() {
             0 => Value::Null,

@@ -17,7 +17,7 @@ functions! {
     "ARRAY_INTERSECT" "(ARRAY<T>, ARRAY<T>) ARRAY<T>" "The distinct elements that both arrays have."
         |a| a.items(0).zip(a.items(1)).map(|(all, others)| distinct(all, |element| others.contains(element)));
     "ARRAY_JOIN" "(ARRAY<P>, STRING?) STRING" "Concatenates the elements with a delimiter, by default a comma."
-        |a| Vec::from_iter(a.items(0)?.iter().map(|element| to_text(element, &Type::Null))).join(a.text_or(1, ",").unwrap_or(""));
+        |a| a.items(0)?.iter().map(|element| to_text(element, &Type::Null)).collect::<Vec<_>>().join(a.text_or(1, ",").unwrap_or(""));
     "ARRAY_LENGTH" "(ARRAY<T>) INT" "The number of elements." |a| a.items(0)?.len();
     "ARRAY_MAX" "(ARRAY<P>) P" "The highest element that is not null." |a| a.items(0)?.iter().max().cloned();
     "ARRAY_MIN" "(ARRAY<P>) P" "The lowest element that is not null." |a| a.items(0)?.iter().filter(|element| !element.is_null()).min().cloned();

@@ -130,7 +130,10 @@ impl Scope<'_, '_> {
         };
         let keys = new_key.iter().map(|KeyPart { column: key_column, forms }| match forms[0] {
             Expr::Column(n) => column(&n),
-            _ => (key_column.name.clone(), Typed { expr: forms[0].clone(), kind: key_column.kind.clone(), span }),
+            _ => (
+                key_column.name.clone(),
+                Typed { expr: forms[0].clone(), kind: key_column.kind.clone(), span },
+            ),
         });
         // The old key becomes the last value columns of its relation.
         let mut others = Vec::new();

@@ -190,8 +190,10 @@ impl<'a> Properties<'a> {
                 .ok_or_else(|| "write a number from 1 to 10000".to_owned())
         };
         relation.topic = self.get("KAFKA_TOPIC").map_or(&relation.name, |(topic, _)| topic).clone();
-        (relation.partitions, relation.replicas) =
-            (self.parse("PARTITIONS", count)?, self.parse("REPLICAS", count)?);
+        let partitions = self.parse("PARTITIONS", count)?;
+        let replicas = self.parse("REPLICAS", count)?;
+        relation.partitions = partitions;
+        relation.replicas = replicas;
         Ok(())
     }
 }
@@ -285,14 +287,16 @@ impl Compiler<'_> {
 
     /// Handles a `SET` statement.
     pub(super) fn set(&mut self, (name, span): &Spanned<String>, (value, value_span): &Spanned<String>) {
+        // This is the default.
+        if name == "auto.offset.reset" && value == "earliest" {
+            return;
+        }
         let part = name
             .strip_prefix("ksql.persistence.default.format.")
             .and_then(|part| ["key", "value"].iter().position(|side| *side == part));
         match (part, encoding_named(value)) {
             (Some(part), Ok(encoding)) => self.default_encodings[part] = Some(encoding),
             (Some(_), Err(help)) => self.error(*value_span, format!("{name} cannot be `{value}`"), help),
-            // This is the default.
-            _ if (name.as_str(), value.as_str()) == ("auto.offset.reset", "earliest") => {}
             _ => self.error(
                 *span,
                 format!("setting {name} is not supported"),

@@ -154,7 +154,8 @@ impl<'a, 'b> Scope<'a, 'b> {
         Name { text: name, written, .. }: &Name,
         span: Span,
     ) -> Option<Typed> {
-        if let Some((_, typed)) = self.definitions.iter().find(|(defined, _)| of.is_none() && defined == name) {
+        if let Some((_, typed)) = self.definitions.iter().find(|(defined, _)| of.is_none() && defined == name)
+        {
             return Some(Typed { span, ..typed.clone() });
         }
         if let Some(n) = self.variables.iter().position(|variable| of.is_none() && variable.name == *name) {

@@ -310,7 +310,7 @@ impl Scope<'_, '_> {
         }
         let is_final = select.emit.is_some_and(|(is_final, _)| is_final);
         let (grace, retention) =
-            select.windows.map_or((0, 0), |clause| self.grace_and_retention(clause, is_final));
+            select.windows.map_or((0, 0), |(clause, span)| self.grace_and_retention(clause, span, is_final));
         Grouping {
             aggregates: aggregates.into_iter().map(|(aggregate, _)| aggregate).collect(),
             windows,
@@ -322,11 +322,7 @@ impl Scope<'_, '_> {
     }
 
     /// Returns the grace period and the retention of a window, with their defaults.
-    fn grace_and_retention(
-        &mut self,
-        (clause, span): (WindowClause, Span),
-        is_final: bool,
-    ) -> (Millis, Millis) {
+    fn grace_and_retention(&mut self, clause: WindowClause, span: Span, is_final: bool) -> (Millis, Millis) {
         let (Windows::Hopping { size, .. } | Windows::Sliding { size } | Windows::Session { gap: size }) =
             clause.windows;
         let grace = clause.grace.unwrap_or(if is_final { 0 } else { default_grace(size) });

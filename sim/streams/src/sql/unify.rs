@@ -15,9 +15,13 @@ pub(super) fn unify(target: &Type, kind: &Type, written: Option<&Expr>) -> Optio
     };
     let literal = if let Some(Expr::Literal(value)) = written { Some(value) } else { None };
     let is_scalar = |kind: &Type| kind.is_number() || *kind == Type::Boolean;
+    if *target == Type::Null {
+        return Some(kind.clone());
+    }
+    if *kind == Type::Null || literal.is_some_and(|value| value.is_null()) {
+        return Some(target.clone());
+    }
     match (target, kind, literal.and_then(|value| value.text())) {
-        (Type::Null, other, _) | (other, Type::Null, _) => Some(other.clone()),
-        _ if literal.is_some_and(|value| value.is_null()) => Some(target.clone()),
         (Type::Array(target), Type::Array(kind), _) => {
             Some(Type::Array(unify_all(target, kind, parts.iter())?.into()))
         }

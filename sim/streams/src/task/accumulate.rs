@@ -64,12 +64,21 @@ fn add(aggregate: Aggregate, so_far: Value, next: Value) -> Value {
         }
         Aggregate::Earliest { keeps_nulls: true } => so_far,
         Aggregate::Latest { keeps_nulls: true } => next,
-        _ if so_far.is_null() => next,
-        _ if next.is_null() => so_far,
-        Aggregate::Min => so_far.min(next),
-        Aggregate::Max => so_far.max(next),
-        Aggregate::Earliest { .. } => so_far,
-        Aggregate::Latest { .. } => next,
+        Aggregate::Min => ignoring_nulls(so_far, next, Value::min),
+        Aggregate::Max => ignoring_nulls(so_far, next, Value::max),
+        Aggregate::Earliest { .. } => ignoring_nulls(so_far, next, |so_far, _| so_far),
+        Aggregate::Latest { .. } => ignoring_nulls(so_far, next, |_, next| next),
+    }
+}
+
+/// Chooses one of two values. If one is null, returns the other.
+fn ignoring_nulls(so_far: Value, next: Value, choose: fn(Value, Value) -> Value) -> Value {
+    if so_far.is_null() {
+        next
+    } else if next.is_null() {
+        so_far
+    } else {
+        choose(so_far, next)
     }
 }
 

@@ -172,7 +172,11 @@ impl Cluster {
 
     /// Returns the brokers that believe that they are the controller.
     pub fn active(&self) -> Vec<i32> {
-        self.sessions.iter().filter(|(_, session)| session.controller.is_active()).map(|(id, _)| *id).collect()
+        self.sessions
+            .iter()
+            .filter(|(_, session)| session.controller.is_active())
+            .map(|(id, _)| *id)
+            .collect()
     }
 
     /// Runs the cluster, and returns the states that `orders/0` has had since the last call.

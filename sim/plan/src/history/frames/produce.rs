@@ -101,7 +101,8 @@ impl Producer {
     /// Returns the key of the failed record that a record repeats, or may repeat.
     fn find_failed(
         &self,
-        (content, timestamp): (ContentDigest, i64),
+        content: ContentDigest,
+        timestamp: i64,
         producer_id: ProducerId,
     ) -> Option<((ContentDigest, i64, i64), RetryMatch)> {
         let mut same_time = self.failed.range((content, timestamp, 0)..=(content, timestamp, i64::MAX));
@@ -115,7 +116,8 @@ impl Producer {
     /// Gives each record of a batch the number of the failed record that it repeats, or else a new one.
     fn number_records(&mut self, batch: &Batch, records: &[(ContentDigest, i64)], sent: &mut SentBatch) {
         for (index, record) in records.iter().enumerate() {
-            let found = self.find_failed(*record, sent.producer_id);
+            let (content, timestamp) = *record;
+            let found = self.find_failed(content, timestamp, sent.producer_id);
             if let Some((key @ (_, _, number), RetryMatch::Retry)) = found
                 && let Some(failed) = self.failed.remove(&key)
             {

@@ -141,7 +141,8 @@ fn a_sequence_number_is_reused_only_by_another_record() {
 }
 
 /// Returns whether a request and its response show an eviction.
-fn is_evicted(decoder: &mut FrameDecoder, connection: u64, (request, response): (Request, Response)) -> bool {
+fn is_evicted(decoder: &mut FrameDecoder, connection: u64, exchange: (Request, Response)) -> bool {
+    let (request, response) = exchange;
     let id = ConnectionId::outgoing(connection);
     decoder.on_request(HOST, id, &encode_request(&request, 2, 7, &StrBytes::from_static_str("app")).unwrap());
     let events = decoder.on_response(HOST, id, &encode_response(&response, 2, 7).unwrap());

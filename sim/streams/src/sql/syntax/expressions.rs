@@ -24,7 +24,9 @@ const COMPARISONS: [(&str, [Ordering; 2]); 7] = [
 impl Parser<'_> {
     pub(in crate::sql) fn expression(&mut self) -> Parsed<Node> {
         self.nested(|parser| {
-            parser.chain(&[("OR", Operator::Or)], |parser| parser.chain(&[("AND", Operator::And)], Self::negation))
+            parser.chain(&[("OR", Operator::Or)], |parser| {
+                parser.chain(&[("AND", Operator::And)], Self::negation)
+            })
         })
     }
 
@@ -113,7 +115,10 @@ impl Parser<'_> {
     fn sum(&mut self) -> Parsed<Node> {
         use Operator::Arithmetic;
         self.chain(&[("+", Arithmetic('+')), ("-", Arithmetic('-'))], |parser| {
-            parser.chain(&[("*", Arithmetic('*')), ("/", Arithmetic('/')), ("%", Arithmetic('%'))], Self::signed)
+            parser.chain(
+                &[("*", Arithmetic('*')), ("/", Arithmetic('/')), ("%", Arithmetic('%'))],
+                Self::signed,
+            )
         })
     }
 
@@ -226,7 +231,8 @@ impl Parser<'_> {
     fn argument(&mut self) -> Parsed<Node> {
         let start = self.span();
         let parameters = self.attempt(|parser| {
-            let names = if parser.peek_is("(") { parser.bracketed(Self::name)? } else { vec![parser.name()?] };
+            let names =
+                if parser.peek_is("(") { parser.bracketed(Self::name)? } else { vec![parser.name()?] };
             parser.expect("=>").map(|()| names)
         });
         let body = self.expression()?;

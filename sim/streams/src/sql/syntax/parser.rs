@@ -154,7 +154,9 @@ impl<'a> Parser<'a> {
                 let value = Box::new(parser.type_name()?);
                 parser.expect(">").map(|()| TypeName::Map(key, value))
             } else if parser.eat("STRUCT <") {
-                parser.list_until(">", |parser| Ok((parser.name()?, parser.type_name()?))).map(TypeName::Struct)
+                parser
+                    .list_until(">", |parser| Ok((parser.name()?, parser.type_name()?)))
+                    .map(TypeName::Struct)
             } else {
                 let name = parser.name()?;
                 let has_parameters = !parser.eat("( STRING )") && parser.peek_is("(");
