@@ -135,7 +135,7 @@ fn check_resource(image: &MetadataImage, requested: &AlterConfigsResource) -> Re
     let is_broker = || name.is_empty() || name.parse().is_ok_and(|id| image.broker(NodeId(id)).is_some());
     let reason = match ResourceType::from_code(requested.resource_type) {
         Some(ResourceType::Broker) if !is_broker() => format!("No node with id {name} found."),
-        Some(known) => return Ok(known),
+        Some(resource_type) => return Ok(resource_type),
         None => format!("Unexpected resource type {}.", requested.resource_type),
     };
     Err(ApiError::new(ErrorCode::InvalidRequest, reason))
@@ -184,10 +184,10 @@ fn new_value(
     let mut list: Vec<_> =
         split_list(old.map_or(spec.default, String::as_str)).filter(|item| *item != "null").collect();
     for item in split_list(value) {
-        match operation {
-            Operation::Subtract => list.retain(|existing| *existing != item),
-            _ if list.contains(&item) => {}
-            _ => list.push(item),
+        if matches!(operation, Operation::Subtract) {
+            list.retain(|existing| *existing != item);
+        } else if !list.contains(&item) {
+            list.push(item);
         }
     }
     Ok(Some(list.join(",")))

@@ -91,18 +91,10 @@ pub(super) fn join_consumer_group(
 ) {
     let member = match &*request.member_id {
         "" => members.generate_classic_id(request.group_instance_id.as_deref().unwrap_or(client)),
-        own => Arc::from(own),
+        given => Arc::from(given),
     };
-    let joined = process_classic_join(
-        groups,
-        members,
-        coordinator_partition,
-        &member,
-        to.api_version,
-        request,
-        client,
-        context,
-    );
+    let requester = JoinRequester { member: &member, client, version: to.api_version };
+    let joined = process_classic_join(groups, members, coordinator_partition, requester, request, context);
     let error = joined.as_ref().err().copied();
     let (generation, protocol) = joined.unwrap_or_default();
     let response = JoinGroupResponse::default()
@@ -113,6 +105,15 @@ pub(super) fn join_consumer_group(
     respond(groups, coordinator_partition, to, response.into(), error, join_failed, context);
 }
 
+/// The sender of a JoinGroup request.
+struct JoinRequester<'a> {
+    /// The member id of the request, or a new one.
+    member: &'a Arc<str>,
+    client: &'a str,
+    /// The API version of the request.
+    version: i16,
+}
+
 /// Adds or updates a classic member and returns the generation and assignor name for its JoinGroup response.
 /// Fails with GROUP_MAX_SIZE_REACHED, INCONSISTENT_GROUP_PROTOCOL (no assignor in common with the other
 /// members), MEMBER_ID_REQUIRED, or an error from [`ClassicJoin::new`] or the group.
@@ -120,12 +121,11 @@ fn process_classic_join(
     groups: &mut Groups,
     members: &mut Members,
     coordinator_partition: i32,
-    member: &Arc<str>,
-    version: i16,
+    requester: JoinRequester<'_>,
     request: &JoinGroupRequest,
-    client: &str,
     context: &mut CoordinatorContext<'_>,
 ) -> Result<(i32, Arc<str>), ErrorCode> {
+    let JoinRequester { member, client, version } = requester;
     let id: Arc<str> = Arc::from(request.group_id.as_str());
     let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     if !group.members.contains_key(member) && groups.is_full(group) {
@@ -189,7 +189,7 @@ fn process_classic_sync(
     let member: Arc<str> = request.member_id.as_str().into();
     let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     let instance = request.group_instance_id.as_deref();
-    let (known, classic) = group.classic_member(&member, instance, request.generation_id)?;
+    let (state, classic) = group.classic_member(&member, instance, request.generation_id)?;
     let (protocol, metadata) = classic.protocols.first().ok_or(ErrorCode::InconsistentGroupProtocol)?;
     let is_same = |reported: &Option<StrBytes>, expected: &str| {
         reported.as_deref().is_none_or(|reported| reported == expected)
@@ -197,11 +197,11 @@ fn process_classic_sync(
     if !is_same(&request.protocol_type, CONSUMER) || !is_same(&request.protocol_name, protocol) {
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
-    if group.is_behind(known) {
+    if group.is_behind(state) {
         members.schedule_join_timeout(groups, coordinator_partition, &id, &member, context);
         return Err(ErrorCode::RebalanceInProgress);
     }
-    let assignment = encode_assignment(known.current.assigned.iter(), metadata, context.image);
+    let assignment = encode_assignment(state.current.assigned.iter(), metadata, context.image);
     members.cancel_sync_timeout(&id, &member);
     members.schedule_consumer_timeouts(groups, coordinator_partition, &id, &member, false, context);
     Ok(SyncGroupResponse::default()
@@ -244,8 +244,8 @@ fn process_classic_heartbeat(
     let member: Arc<str> = request.member_id.as_str().into();
     let group = groups.consumer_group(coordinator_partition, &id).ok_or(ErrorCode::UnknownMemberId)?;
     let instance = request.group_instance_id.as_deref();
-    let (known, _) = group.classic_member(&member, instance, request.generation_id)?;
-    let must_rejoin = group.must_rejoin(&member, known);
+    let (state, _) = group.classic_member(&member, instance, request.generation_id)?;
+    let must_rejoin = group.must_rejoin(&member, state);
     members.schedule_consumer_timeouts(groups, coordinator_partition, &id, &member, false, context);
     if must_rejoin {
         members.schedule_join_timeout(groups, coordinator_partition, &id, &member, context);

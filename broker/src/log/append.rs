@@ -112,8 +112,8 @@ impl PartitionLog {
                 record_count,
             });
         }
-        let known = self.latest_epoch().unwrap_or(NO_EPOCH);
-        crate::invariant!(epoch >= known, "{}: leader epoch {epoch} is below the log's {known}", self.id);
+        let latest = self.latest_epoch().unwrap_or(NO_EPOCH);
+        crate::invariant!(epoch >= latest, "{}: leader epoch {epoch} is below the log's {latest}", self.id);
         let base_offset = self.log_end_offset();
         let stamped = self.stamp_all(records, &mut headers, epoch, log_append_time)?;
         if headers[0].crc != received_crc && origin == AppendOrigin::Client {
@@ -183,11 +183,11 @@ impl PartitionLog {
             let max_timestamp = validate_content(&batch, &self.record_rules(writer_now))?;
             headers.push(BatchHeader { max_timestamp, ..batch.header });
         }
-        match headers.len() {
-            0 => return Err(AppendError::InvalidRecord("no batch")),
-            1 => {}
-            _ if is_metadata => {}
-            _ => return Err(AppendError::InvalidRecord("more than one batch")),
+        if headers.is_empty() {
+            return Err(AppendError::InvalidRecord("no batch"));
+        }
+        if headers.len() > 1 && !is_metadata {
+            return Err(AppendError::InvalidRecord("more than one batch"));
         }
         Ok(headers)
     }

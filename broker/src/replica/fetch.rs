@@ -158,10 +158,10 @@ pub(super) fn resolve_topic_ids(
     if version >= TOPIC_ID_VERSION {
         return Vec::new();
     }
-    let (known, unknown_topics) = std::mem::take(&mut request.topics)
+    let (known_topics, unknown_topics) = std::mem::take(&mut request.topics)
         .into_iter()
         .partition(|topic| image.topic_id(topic.topic.0.as_str()).is_some());
-    request.topics = known;
+    request.topics = known_topics;
     for topic in &mut request.topics {
         topic.topic_id = image.topic_id(topic.topic.0.as_str()).unwrap_or_default();
     }
@@ -202,9 +202,9 @@ pub(super) fn read_dirty_partitions(
             if read.is_remote && (budget.max_bytes > 0 || budget.at_least_one) {
                 let max_bytes =
                     budget.max_bytes.min(usize::try_from(requested.partition_max_bytes).unwrap_or(0));
-                let at = (&key, requested.fetch_offset);
+                let offset = requested.fetch_offset;
                 let budget = ReadLimit { max_bytes, ..budget };
-                if !read_remote(partitions, at, budget, &job.remote, &mut read.data, scope)? {
+                if !read_remote(partitions, &key, offset, budget, &job.remote, &mut read.data, scope)? {
                     pass.remote.push(key);
                     pass.bytes += max_bytes;
                 }

@@ -168,7 +168,9 @@ impl MetadataTopic {
     /// Handles the response to a request of the producer or the consumer.
     pub fn on_response(
         &mut self,
-        (caller, id, from): (Caller, u64, NodeId),
+        caller: Caller,
+        id: u64,
+        from: NodeId,
         result: CallResult,
         now: Instant,
         out: &mut Outbox,
@@ -227,7 +229,7 @@ fn apply(all: &mut VecMap<PartitionKey, RemoteSegments>, record: SegmentRecord, 
     let (segment, state) = match record {
         SegmentRecord::Added(segment) => (Arc::new(segment), SegmentState::CopyStarted),
         SegmentRecord::Updated { partition, id, state } => {
-            let Some(segment) = all.get(&partition).and_then(|known| known.get(id)) else { return };
+            let Some(segment) = all.get(&partition).and_then(|segments| segments.get(id)) else { return };
             (segment.clone(), state)
         }
     };

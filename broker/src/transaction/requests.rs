@@ -112,12 +112,12 @@ impl TransactionCoordinator {
         if !(1..=self.config.transaction_max_timeout_ms).contains(&timeout_ms) && !id.is_empty() {
             return Err(ErrorCode::InvalidTransactionTimeout);
         }
-        let (coordinator_partition, known) = self.find(&id, context.image)?;
+        let (coordinator_partition, metadata) = self.find(&id, context.image)?;
         let now_ms = context.now.as_unix_ms();
         let version = context.transaction_version();
         let mut new_id = || (context.new_producer_id)().ok_or(ErrorCode::CoordinatorLoadInProgress);
-        let value = match known {
-            Some(known) => known.prepare_init(expected, timeout_ms, version, now_ms, new_id)?,
+        let value = match metadata {
+            Some(metadata) => metadata.prepare_init(expected, timeout_ms, version, now_ms, new_id)?,
             None => TransactionMetadata::new(new_id()?, timeout_ms, now_ms),
         };
         Ok((coordinator_partition, id, value))
@@ -197,8 +197,7 @@ impl TransactionCoordinator {
             Some(topic) => partition_in(topic, &request.group_id, context.image),
             None => partition_of(&request.group_id, self.config.offsets_topic_partitions),
         };
-        let partitions: VecSet<_> =
-            [TopicPartition::new(OFFSETS_TOPIC, coordinator_partition)].into_iter().collect();
+        let partitions: VecSet<_> = [TopicPartition::new(OFFSETS_TOPIC, coordinator_partition)].into();
         let producer = ProducerIdAndEpoch { id: request.producer_id.0, epoch: request.producer_epoch };
         self.change(&request.transactional_id, client, context, |value, now_ms| {
             value.with_partitions(producer, &partitions, now_ms)
@@ -228,9 +227,9 @@ impl TransactionCoordinator {
         context: &mut CoordinatorContext<'_>,
         change: impl FnOnce(&TransactionMetadata, i64) -> Result<Option<TransactionMetadata>, ErrorCode>,
     ) {
-        let changed = self.find(id, context.image).and_then(|(coordinator_partition, known)| {
-            let known = known.ok_or(ErrorCode::InvalidProducerIdMapping)?;
-            Ok((coordinator_partition, change(&known, context.now.as_unix_ms())?))
+        let changed = self.find(id, context.image).and_then(|(coordinator_partition, metadata)| {
+            let metadata = metadata.ok_or(ErrorCode::InvalidProducerIdMapping)?;
+            Ok((coordinator_partition, change(&metadata, context.now.as_unix_ms())?))
         });
         match changed {
             Err(error) => self.reject(client, error, context),

@@ -182,7 +182,7 @@ impl SharePartitions {
         context: &mut LeaderContext<'_>,
     ) -> Result<Option<&Window>, ErrorCode> {
         let leader_epoch = context.leader(&key.partition)?.leader_epoch();
-        if self.loaded.get(key).is_none_or(|known| known.is_abandoned) {
+        if self.loaded.get(key).is_none_or(|loaded| loaded.is_abandoned) {
             let load = self.next_id();
             self.loaded.insert(
                 key.clone(),
@@ -369,7 +369,11 @@ impl SharePartitions {
         let archiving = match purpose {
             Purpose::Load => self.finish_load(&key, result, &config, context),
             Purpose::DeadLetters(span) => return self.archive(&key, span, context),
-            _ if outcome == Err(ErrorCode::NotLeaderOrFollower) => return self.unload(|other| *other == key),
+            Purpose::Change { .. } | Purpose::Notice { .. }
+                if outcome == Err(ErrorCode::NotLeaderOrFollower) =>
+            {
+                return self.unload(|other| *other == key);
+            }
             Purpose::Change { write, .. } => {
                 let complete = |window: &mut Window| window.complete(write, outcome.is_ok(), &config, now);
                 let (undone, archiving) = self.with_window(&key, context, complete).unwrap_or_default();

@@ -203,8 +203,8 @@ fn client_side_limit(
     }
     if error == ClientError::QueueFull {
         let records = model.client(host).in_flight;
-        let queued = (records, records.saturating_mul(own.max_record_bytes));
-        let (name, value) = full_queue(queued, (own.queue_max_messages, own.buffer_memory))?;
+        let bytes = records.saturating_mul(own.max_record_bytes);
+        let (name, value) = full_queue(records, bytes, own.queue_max_messages, own.buffer_memory)?;
         return Some(Limit::Queue { name, value, delay });
     }
     // At worst, every record in flight has a batch of its own.

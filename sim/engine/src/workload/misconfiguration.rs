@@ -2,7 +2,7 @@
 
 use broker::config::BrokerConfig;
 use broker::time::Duration;
-use plan::{Fix, Misconfiguration, Plan, PlannedMember, SlowPoll, usual_range};
+use plan::{Misconfiguration, Plan, PlannedMember, SlowPoll, Suggestion, usual_range};
 use scenarios::model::Heartbeats;
 
 use super::timeouts::consumer_misconfiguration;
@@ -40,7 +40,7 @@ fn missing_coordinator(
     let (name, replicas) = used.into_iter().flatten().find(|(_, replicas)| *replicas as usize > brokers)?;
     let plural = if brokers == 1 { "" } else { "s" };
     let reason = format!("{name}={replicas} with {brokers} broker{plural}");
-    Some(Misconfiguration { reason, fix: Fix::Broker(name, brokers.to_string()) })
+    Some(Misconfiguration { reason, suggestion: Suggestion::Broker(name, brokers.to_string()) })
 }
 
 /// Detects `auto.offset.reset=none`, with which a group cannot start until an operator has set its offsets.
@@ -89,7 +89,7 @@ fn unusable_timeout(member: &PlannedMember, broker: &BrokerConfig) -> Option<Mis
         "max.poll.interval.ms={limit} is less than the processing time per poll ({}s)",
         format_seconds(least)
     );
-    Some(Misconfiguration { reason, fix: longer_poll_interval(member) })
+    Some(Misconfiguration { reason, suggestion: longer_poll_interval(member) })
 }
 
 /// Detects a record whose processing can outlast the session of a member that sends no heartbeat meanwhile.
@@ -128,9 +128,9 @@ pub fn slow_poll(member: &PlannedMember) -> Option<SlowPoll> {
         .filter(|count| *count > 0 && work.slow_record.is_none());
     let setting = Misconfiguration {
         reason: format!("processing one poll took longer than max.poll.interval.ms={}", limit.as_millis()),
-        fix: records.map_or_else(
+        suggestion: records.map_or_else(
             || longer_poll_interval(member),
-            |count| Fix::Client("max.poll.records", count.to_string()),
+            |count| Suggestion::Client("max.poll.records", count.to_string()),
         ),
     };
     let repeats = always_exceeds(member, limit);
@@ -145,7 +145,7 @@ pub fn slow_transaction(member: &PlannedMember, broker: &BrokerConfig) -> Option
     let limit = member.transactional_id().map(|_| member.config.typed().producer.transaction_timeout)?;
     let setting = Misconfiguration {
         reason: format!("processing one poll took longer than transaction.timeout.ms={}", limit.as_millis()),
-        fix: longer_timeout("transaction.timeout.ms", broker.transaction_max_timeout_ms, member),
+        suggestion: longer_timeout("transaction.timeout.ms", broker.transaction_max_timeout_ms, member),
     };
     if !(always_exceeds(member, limit) || every_transaction_exceeds(member, limit)) {
         return None;
@@ -171,15 +171,15 @@ fn always_exceeds(member: &PlannedMember, limit: Duration) -> bool {
         && Duration::from_micros(member.repeatedly_uninterrupted_us().saturating_sub(once)) >= limit
 }
 
-fn longer_poll_interval(member: &PlannedMember) -> Fix {
+fn longer_poll_interval(member: &PlannedMember) -> Suggestion {
     longer_timeout("max.poll.interval.ms", i32::MAX, member)
 }
 
 /// Returns a timeout of twice the member's processing time per poll, unless that exceeds `max_ms`.
-fn longer_timeout(name: &'static str, max_ms: i32, member: &PlannedMember) -> Fix {
+fn longer_timeout(name: &'static str, max_ms: i32, member: &PlannedMember) -> Suggestion {
     match 2 * member.max_uninterrupted_us().div_ceil(1_000) {
-        ms if ms <= max_ms as u64 => Fix::Client(name, ms.to_string()),
-        _ => Fix::Unknown,
+        ms if ms <= max_ms as u64 => Suggestion::Client(name, ms.to_string()),
+        _ => Suggestion::Unknown,
     }
 }
 
@@ -229,8 +229,8 @@ fn transaction_timeout_too_short(member: &PlannedMember, broker: &BrokerConfig) 
     let work = format_seconds(least);
     let reason =
         format!("transaction.timeout.ms={limit} is less than the processing time per poll ({work}s)");
-    let fix = longer_timeout("transaction.timeout.ms", broker.transaction_max_timeout_ms, member);
-    Some(Misconfiguration { reason, fix })
+    let suggestion = longer_timeout("transaction.timeout.ms", broker.transaction_max_timeout_ms, member);
+    Some(Misconfiguration { reason, suggestion })
 }
 
 /// Formats microseconds as seconds, without trailing zeros.

@@ -372,10 +372,7 @@ pub enum HistoryEvent {
 }
 
 /// Returns the name and the value of the config of librdkafka whose limit a queue has reached.
-pub fn full_queue(
-    (records, bytes): (u64, u64),
-    (max_records, max_bytes): (u32, u64),
-) -> Option<(&'static str, u64)> {
+pub fn full_queue(records: u64, bytes: u64, max_records: u32, max_bytes: u64) -> Option<(&'static str, u64)> {
     if max_records > 0 && records >= u64::from(max_records) {
         return Some(("queue.buffering.max.messages", u64::from(max_records)));
     }

@@ -25,7 +25,7 @@ use super::{
     Table, UNLIMITED, any, missing, together,
 };
 use crate::checks::Cause;
-use crate::plan::Fix;
+use crate::plan::Suggestion;
 use crate::remedies::editor::ChangePart::*;
 use crate::remedies::editor::Value::{AtLeast, AtMost, Is};
 
@@ -229,12 +229,12 @@ impl<'a> Table<'a> {
 
     fn of_stall(&self, reason: &'a StallCause) -> Changes<'a> {
         match reason {
-            StallCause::Setting(setting) => match &setting.fix {
-                Fix::Client(name, value) => {
+            StallCause::Setting(setting) => match &setting.suggestion {
+                Suggestion::Client(name, value) => {
                     any([Clients(scenarios::catalogue::librdkafka::java_name(name), Is(value))])
                 }
-                Fix::Broker(name, value) => any([Brokers(name, Is(value))]),
-                Fix::Unknown => Vec::new(),
+                Suggestion::Broker(name, value) => any([Brokers(name, Is(value))]),
+                Suggestion::Unknown => Vec::new(),
             },
             StallCause::Fenced(fencing) if matches!(fencing.by, FencedBy::Producer(_)) => {
                 any([OwnTransactionalIds])

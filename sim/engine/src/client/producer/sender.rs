@@ -381,8 +381,12 @@ impl Producer {
             return Ok(());
         }
         let (records, bytes) = self.accumulator.queued();
-        let limits = (self.config.queue_max_messages, self.config.buffer_memory);
-        let full = plan::history::full_queue((records as u64, bytes as u64), limits);
+        let full = plan::history::full_queue(
+            records as u64,
+            bytes as u64,
+            self.config.queue_max_messages,
+            self.config.buffer_memory,
+        );
         full.map_or(Ok(()), |(name, value)| Err(SendError::QueueFull { name, value }))
     }
 
