@@ -82,7 +82,8 @@ macro_rules! metadata_records {
                 if frame != FRAME_VERSION {
                     return Err(RecordError::UnknownFrame(frame));
                 }
-                let (api_key, version) = (from.varint()?, from.varint()?);
+                let api_key = from.varint()?;
+                let version = from.varint()?;
                 let record = match (api_key, version) {
                     $(($key, $version) => MetadataRecord::$name(from.get()?),)+
                     $(($key, _) => return Err(RecordError::UnknownVersion { api_key, version }),)+

@@ -190,13 +190,15 @@ type Refusal = fn(i16) -> Response;
 fn describe(request: &Request) -> Option<(Header, Refusal)> {
     macro_rules! parts {
         ($api:literal, $request:ident, $response:ident) => {{
-            let (controller, controller_epoch) = ($request.controller_id, $request.controller_epoch);
+            let controller = $request.controller_id;
+            let controller_epoch = $request.controller_epoch;
             let refuse: Refusal = |error_code| {
                 let mut response = $response::default();
                 response.error_code = error_code;
                 response.into()
             };
-            let (is_kraft, broker_epoch) = ($request.is_kraft_controller, $request.broker_epoch);
+            let is_kraft = $request.is_kraft_controller;
+            let broker_epoch = $request.broker_epoch;
             Some((Header { api: $api, controller, is_kraft, controller_epoch, broker_epoch }, refuse))
         }};
     }
