@@ -44,8 +44,9 @@ impl BootstrapWaits {
         &self,
         limit: Duration,
         client: HostId,
-        (from, to): (Instant, Instant),
+        period: (Instant, Instant),
     ) -> Option<BrokerList> {
+        let (from, to) = period;
         let overlap = |wait: &Wait| to.min(wait.end.unwrap_or(to)).saturating_since(from.max(wait.start));
         let waits = self.0.get(&client).filter(|all| all.iter().map(overlap).sum::<Duration>() > limit)?;
         waits.iter().max_by_key(|wait| overlap(wait)).map(|wait| wait.list)

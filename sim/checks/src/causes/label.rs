@@ -136,14 +136,17 @@ impl Label {
 
     /// Returns whether `next` only extends this label's range.
     fn is_extended_by(&self, next: &Label) -> bool {
-        let own = &self.scope;
-        let other = &next.scope;
-        own.range.start <= other.range.start
-            && other.range.start <= own.range.end
-            && (other.range.start < own.range.end || !self.is_per_producer())
-            && self.closed.is_none()
-            && self.is_stall == next.is_stall
-            && (own.epoch, self.consequence, &self.cause) == (other.epoch, next.consequence, &next.cause)
+        let range = &self.scope.range;
+        let next_start = next.scope.range.start;
+        let overlaps = range.contains(&next_start);
+        let adjoins = range.start <= next_start && next_start == range.end;
+        let has_same_cause = || {
+            self.is_stall == next.is_stall
+                && self.scope.epoch == next.scope.epoch
+                && self.consequence == next.consequence
+                && self.cause == next.cause
+        };
+        (overlaps || (adjoins && !self.is_per_producer())) && self.closed.is_none() && has_same_cause()
     }
 
     /// Creates a label that opens at this event, which is responsible for it and is described by `what`.
@@ -276,13 +279,13 @@ impl Labels {
 /// scope with another unit or range than the first counts only if it is covered entirely.
 fn covered(label: &Label, event: u64, scope: &Scope, first: &Scope) -> Option<Range<i64>> {
     let is_newer = scope.epoch.zip(label.scope.epoch).is_some_and(|(epoch, newest)| epoch > newest);
-    let own = label.range_at(event);
-    let common = scope.range.start.max(own.start)..scope.range.end.min(own.end);
+    let covered = label.range_at(event);
+    let common = scope.range.start.max(covered.start)..scope.range.end.min(covered.end);
     if is_newer || common.is_empty() {
         return None;
     }
     let has_same_unit =
-        scope.subject.unit().zip(first.subject.unit()).is_none_or(|(own, first)| own == first);
+        scope.subject.unit().zip(first.subject.unit()).is_none_or(|(unit, first)| unit == first);
     if has_same_unit && scope.range == first.range {
         return Some(common);
     }

@@ -45,7 +45,7 @@ macro_rules! causes {
             /// kind of outage. Hosts, partitions, counts and the values of limits may differ.
             pub fn is_similar_to(&self, other: &Cause) -> bool {
                 self.outage() == other.outage() && match (self, other) {
-                    $((Cause::$variant(own), Cause::$variant(other)) => same_variant(own, other),)+
+                    $((Cause::$variant(this), Cause::$variant(other)) => same_variant(this, other),)+
                     _ => false,
                 }
             }

@@ -53,8 +53,8 @@ pub fn quorum_label(Observed { event, model, .. }: Observed<'_>) -> Option<Label
     }
     // A migration has both kinds of quorum.
     let members = |quorum: MetadataQuorum| quorum.hosts(model.config().kinds());
-    let mut own = [MetadataQuorum::KRaft, MetadataQuorum::ZooKeeper].into_iter();
-    let quorum = own.find(|quorum| members(*quorum).any(|host| Some(host) == event.host));
+    let mut quorums = [MetadataQuorum::KRaft, MetadataQuorum::ZooKeeper].into_iter();
+    let quorum = quorums.find(|quorum| members(*quorum).any(|host| Some(host) == event.host));
     let quorum = quorum.unwrap_or(model.cluster().quorum());
     let wiped: Vec<HostId> = members(quorum).filter(|host| model.has_lost_metadata(*host)).collect();
     let is_wipe = matches!(

@@ -81,7 +81,6 @@ impl Outages {
                     }
                     return;
                 }
-                _ if step.started_serving.is_some() => self.update_all(model),
                 (
                     EventData::Node(
                         Observation::ControllerActive { .. }
@@ -94,6 +93,7 @@ impl Outages {
                     EventData::Client(HistoryEvent::Bootstrap { .. } | HistoryEvent::BrokersKnown { .. }),
                     _,
                 ) => {}
+                (EventData::Node(_), _) if step.started_serving.is_some() => self.update_all(model),
                 _ => return,
             }
         }
@@ -106,20 +106,22 @@ impl Outages {
     pub fn main_reason(
         &self,
         logs: impl IntoIterator<Item = usize>,
-        (from, to): (Instant, Instant),
+        period: (Instant, Instant),
         needs_isr: bool,
     ) -> Option<WriteWait> {
-        main_cause(&self.durations(logs, (from, to), needs_isr), to - from)
+        let (from, to) = period;
+        main_cause(&self.durations(logs, period, needs_isr), to - from)
     }
 
     /// Returns how long each cause kept these logs from accepting writes during a period.
     pub fn durations(
         &self,
         logs: impl IntoIterator<Item = usize>,
-        (from, to): (Instant, Instant),
+        period: (Instant, Instant),
         needs_isr: bool,
     ) -> VecMap<WriteWait, Duration> {
         use WaitReason::{BelowMinIsr, FollowerUnreachable, SlowReplication};
+        let (from, to) = period;
         let applies = |cause: &WriteWait| {
             needs_isr || !matches!(cause.reason(), BelowMinIsr | FollowerUnreachable | SlowReplication)
         };
@@ -153,8 +155,8 @@ impl Outages {
     /// the only fault that can fail the node's writes.
     fn on_error(&mut self, host: HostId, model: &Model) {
         let has = |mode: DiskMode| {
-            let mut own = model.active_faults().iter().filter(|fault| fault.targets.contains(&host));
-            own.any(|fault| matches!(fault.action(), Some(FaultAction::Disk(disk)) if disk.mode == mode))
+            let mut faults = model.active_faults().iter().filter(|fault| fault.targets.contains(&host));
+            faults.any(|fault| matches!(fault.action(), Some(FaultAction::Disk(disk)) if disk.mode == mode))
         };
         if has(DiskMode::Full) && !has(DiskMode::Error) {
             self.full_disks.insert(host);

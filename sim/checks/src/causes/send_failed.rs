@@ -88,22 +88,22 @@ fn leader_configs(
 }
 
 /// Returns the limit of the topic that this producer's records can exceed.
-fn topic_limit(rejection: ErrorCode, own: &SendLimits, configs: &[TopicConfig]) -> Option<Limit> {
+fn topic_limit(rejection: ErrorCode, limits: &SendLimits, configs: &[TopicConfig]) -> Option<Limit> {
     let exceeds = |bytes: u64, limit: i32| bytes > u64::try_from(limit).unwrap_or(0);
     let is_beyond = |time: Duration, limit: i64| time.as_millis() >= u128::try_from(limit).unwrap_or(0);
     configs.iter().find_map(|topic| match rejection {
-        ErrorCode::MessageTooLarge if exceeds(own.max_record_bytes, topic.max_message_bytes) => {
-            Some(Limit::MessageSize { is_per_batch: !own.splits_batches })
+        ErrorCode::MessageTooLarge if exceeds(limits.max_record_bytes, topic.max_message_bytes) => {
+            Some(Limit::MessageSize { is_per_batch: !limits.splits_batches })
         }
         ErrorCode::MessageTooLarge => {
-            if !own.splits_batches && exceeds(own.batch_size, topic.max_message_bytes) {
+            if !limits.splits_batches && exceeds(limits.batch_size, topic.max_message_bytes) {
                 Some(Limit::MessageSize { is_per_batch: true })
             } else {
                 None
             }
         }
         ErrorCode::RecordListTooLarge => {
-            if exceeds(own.max_record_bytes.max(own.batch_size), topic.segment_bytes) {
+            if exceeds(limits.max_record_bytes.max(limits.batch_size), topic.segment_bytes) {
                 Some(Limit::SegmentSize)
             } else {
                 None
@@ -111,14 +111,14 @@ fn topic_limit(rejection: ErrorCode, own: &SendLimits, configs: &[TopicConfig]) 
         }
         ErrorCode::InvalidTimestamp => {
             let is_old = is_beyond(
-                own.timestamps_behind.saturating_add(own.delivery_timeout),
+                limits.timestamps_behind.saturating_add(limits.delivery_timeout),
                 topic.timestamp_before_max_ms,
             );
-            let is_off = is_old || is_beyond(own.timestamps_ahead, topic.timestamp_after_max_ms);
+            let is_off = is_old || is_beyond(limits.timestamps_ahead, topic.timestamp_after_max_ms);
             (is_off && !topic.log_append_time).then_some(Limit::Timestamp)
         }
         ErrorCode::InvalidRecord => {
-            if topic.cleanup_policy.compacts && !own.has_keys {
+            if topic.cleanup_policy.compacts && !limits.has_keys {
                 Some(Limit::MissingKey)
             } else {
                 None
@@ -132,17 +132,17 @@ fn topic_limit(rejection: ErrorCode, own: &SendLimits, configs: &[TopicConfig]) 
 fn exhausted_limit(
     host: HostId,
     error: ClientError,
-    own: &SendLimits,
+    limits: &SendLimits,
     delay: Option<Delay>,
     Observed { step, model, .. }: Observed<'_>,
 ) -> Option<Limit> {
     let oldest = model.elapsed_on(host, step.batch_created_at?);
-    if oldest >= own.delivery_timeout {
-        return Some(Limit::DeliveryTimeout { ms: own.delivery_timeout.as_millis(), delay });
+    if oldest >= limits.delivery_timeout {
+        return Some(Limit::DeliveryTimeout { ms: limits.delivery_timeout.as_millis(), delay });
     }
-    let spent_by = own.is_failed_connection(error).then_some(own.library);
-    if step.retries >= own.retries && (error.is_retriable() || is_sequence_error(error)) {
-        Some(Limit::Retries { retries: own.retries, delay, spent_by })
+    let spent_by = limits.is_failed_connection(error).then_some(limits.library);
+    if step.retries >= limits.retries && (error.is_retriable() || is_sequence_error(error)) {
+        Some(Limit::Retries { retries: limits.retries, delay, spent_by })
     } else {
         None
     }
@@ -197,44 +197,44 @@ fn client_side_limit(
     delay: Option<Delay>,
     model: &Model,
 ) -> Option<Limit> {
-    let own = &model.config().producer_of(value)?.limits;
+    let limits = &model.config().producer_of(value)?.limits;
     if error == ClientError::RecordTooLarge {
-        return exceeded_size_limit(own, bytes.unwrap_or(own.max_record_bytes));
+        return exceeded_size_limit(limits, bytes.unwrap_or(limits.max_record_bytes));
     }
     if error == ClientError::QueueFull {
         let records = model.client(host).in_flight;
-        let queued = (records, records.saturating_mul(own.max_record_bytes));
-        let (name, value) = full_queue(queued, (own.queue_max_messages, own.buffer_memory))?;
+        let queued = (records, records.saturating_mul(limits.max_record_bytes));
+        let (name, value) = full_queue(queued, (limits.queue_max_messages, limits.buffer_memory))?;
         return Some(Limit::Queue { name, value, delay });
     }
     // At worst, every record in flight has a batch of its own.
     let most_used =
-        (model.client(host).in_flight + 1).saturating_mul(own.batch_size.max(own.max_record_bytes));
-    if error == ClientError::BufferExhausted && most_used <= own.buffer_memory {
+        (model.client(host).in_flight + 1).saturating_mul(limits.batch_size.max(limits.max_record_bytes));
+    if error == ClientError::BufferExhausted && most_used <= limits.buffer_memory {
         return None;
     }
     let waited = model.elapsed_on(host, model.client(host).last_sent_at);
-    if waited < own.max_block {
+    if waited < limits.max_block {
         return None;
     }
-    Some(Limit::MaxBlock { ms: own.max_block.as_millis(), delay })
+    Some(Limit::MaxBlock { ms: limits.max_block.as_millis(), delay })
 }
 
 /// Returns the cause of an application's exit with `RecordTooLargeException`.
 pub fn oversized_record(host: HostId, model: &Model) -> Option<Cause> {
-    let own = &model.config().producers.iter().find(|producer| producer.host == host)?.limits;
-    let limit = exceeded_size_limit(own, own.max_record_bytes)?;
+    let limits = &model.config().producers.iter().find(|producer| producer.host == host)?.limits;
+    let limit = exceeded_size_limit(limits, limits.max_record_bytes)?;
     Some(SendFailure { error: ClientError::RecordTooLarge, limit, names: model.config().names }.into())
 }
 
 /// Returns the limit of the producer that a record of this size exceeds.
-fn exceeded_size_limit(own: &SendLimits, bytes: u64) -> Option<Limit> {
-    if bytes <= own.buffer_memory.min(own.max_request_size) {
+fn exceeded_size_limit(limits: &SendLimits, bytes: u64) -> Option<Limit> {
+    if bytes <= limits.buffer_memory.min(limits.max_request_size) {
         None
-    } else if own.buffer_memory < own.max_request_size {
-        Some(Limit::BufferMemory(own.buffer_memory))
+    } else if limits.buffer_memory < limits.max_request_size {
+        Some(Limit::BufferMemory(limits.buffer_memory))
     } else {
-        Some(Limit::RequestSize(own.max_request_size))
+        Some(Limit::RequestSize(limits.max_request_size))
     }
 }
 

@@ -220,7 +220,9 @@ impl Sequences {
             on_producer_expired(log, owners, batch, observed, labels);
             let partition = &model.log(log).id.partition;
             let is_late = recent.back().is_some_and(|last| last.identity >= identity);
-            for (_, first, last) in self.held.iter().filter(|(own, ..)| is_late && own == partition) {
+            for (_, first, last) in
+                self.held.iter().filter(|(held_partition, ..)| is_late && held_partition == partition)
+            {
                 let scope = Subject::Records(Some(partition.clone())).over(first.0 as i64..last.0 as i64 + 1);
                 labels.add(Label::new(producer_expired(model), scope, observed.event.event));
             }

@@ -239,7 +239,7 @@ impl Stalls {
         {
             return failure.clone().into();
         }
-        let known = match error.and_then(|error| error.code()) {
+        let specific = match error.and_then(|error| error.code()) {
             Some(ProducerFenced | InvalidProducerEpoch | InvalidTxnState) => {
                 context.fencings.of_process(host).map(|(fencing, _)| StallCause::Fenced(fencing).into())
             }
@@ -250,7 +250,7 @@ impl Stalls {
             None if error == Some(ClientError::RecordTooLarge) => oversized_record(host, model),
             _ => None,
         };
-        known.unwrap_or_else(|| StallCause::Exited(reason.clone()).into())
+        specific.unwrap_or_else(|| StallCause::Exited(reason.clone()).into())
     }
 
     /// Returns the label of each host that has exited, or stays out of service.

@@ -43,7 +43,7 @@ struct TieredLog {
 pub struct Tiered(VecMap<usize, TieredLog>);
 
 fn is_simulated(defect: Correction, model: &Model) -> bool {
-    model.config().tiered_storage.as_ref().is_some_and(|own| !own.corrected.contains(&defect))
+    model.config().tiered_storage.as_ref().is_some_and(|storage| !storage.corrected.contains(&defect))
 }
 
 /// Returns the partition of `__remote_log_metadata` that describes a log.
@@ -82,7 +82,7 @@ impl Detector for Tiered {
             Observation::LogOpened { .. } | Observation::LogCreated { .. } => {
                 state.highest.remove(&host);
                 state.unaware.remove(&host);
-                state.stale.retain(|(own, ..)| *own != host);
+                state.stale.retain(|(holder, ..)| *holder != host);
             }
             Observation::Truncated { log, to, .. } if is_simulated(Correction::StaleUploadOffset, model) => {
                 let Some(highest) = state.highest.get(&host).filter(|highest| *highest >= to) else { return };
@@ -194,7 +194,7 @@ impl TieredLog {
         labels: &mut Labels,
     ) {
         let log = model.log(index);
-        let began = log.remote.segments.get(&segment.id).and_then(|known| known.began);
+        let began = log.remote.segments.get(&segment.id).and_then(|uploaded| uploaded.began);
         if began.is_none() && segment.offsets.end > log.start {
             // An earlier run of a served cluster may have turned tiered storage off.
             let since = ContributingEvent::event(event, format!("remote segments of {} are deleted", log.id));
@@ -230,7 +230,7 @@ impl TieredLog {
             ),
             _ => {}
         }
-        for (_, stale, since) in self.stale.iter().filter(|(own, ..)| *own == host) {
+        for (_, stale, since) in self.stale.iter().filter(|(holder, ..)| *holder == host) {
             for gap in
                 log.not_uploaded(&replica.chain, offsets.start.max(stale.start)..offsets.end.min(stale.end))
             {

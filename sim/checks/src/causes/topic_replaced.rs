@@ -83,7 +83,7 @@ impl Detector for ReplacedTopics {
             return;
         }
         let most = model.logs_of(topic).count();
-        let fewest = model.config().plan.topic(topic).map_or(most, |own| own.partitions as usize);
+        let fewest = model.config().plan.topic(topic).map_or(most, |planned| planned.partitions as usize);
         if fewest != most || model.config().nodes().any(|node| node.num_partitions as usize != most) {
             let cause = ReplacedTopic(topic.as_str().into(), Carryover::PartitionCount).into();
             let created = ContributingEvent::event(event, format!("a client re-creates {topic}"));

@@ -75,10 +75,13 @@ impl Measurements {
             for (from, to) in outages.bootstrap_waits.periods(producer.host, model.now()) {
                 let covers = |window: &Window| {
                     let overlap = window.to_us.min(to.0).saturating_sub(window.from_us.max(from.0));
-                    window.producer.as_ref().is_none_or(|own| *own == name) && overlap * 2 >= to.0 - from.0
+                    window.producer.as_ref().is_none_or(|affected| *affected == name)
+                        && overlap * 2 >= to.0 - from.0
                 };
-                let mut known = partitions().filter_map(|partition| self.availability.get(&partition));
-                if to - from < MIN_WAIT || known.any(|availability| availability.windows.iter().any(covers)) {
+                let mut measured = partitions().filter_map(|partition| self.availability.get(&partition));
+                if to - from < MIN_WAIT
+                    || measured.any(|availability| availability.windows.iter().any(covers))
+                {
                     continue;
                 }
                 let window = Window {

@@ -72,7 +72,7 @@ fn unsent(host: HostId, values: &[Value], model: &Model) -> Option<Found> {
 fn remote_ages(log: usize, to: Offset, host: HostId, model: &Model) -> Vec<(Offset, i64)> {
     let log = model.log(log);
     let mut ages = Vec::new();
-    for segment in log.remote.segments.values().map(|known| &known.segment) {
+    for segment in log.remote.segments.values().map(|uploaded| &uploaded.segment) {
         if (log.start + 1..=to).contains(&segment.offsets.end) {
             ages.push((segment.offsets.end, model.wall_clock_ms(host) - segment.max_timestamp));
         }

@@ -24,7 +24,7 @@ pub fn durable(
 fn waits(sites: &SiteModel, flow: &Flow, copied: &CopiedPartition) -> Vec<(Instant, Instant)> {
     let losses = [flow.planned.from, flow.planned.to].map(|cluster| sites.lost.get(&cluster));
     let end = losses.into_iter().flatten().map(|loss| loss.at).min().or(sites.completed_at);
-    let firsts = flow.partitions.values().filter_map(|own| Some(own.copies.first()?.at));
+    let firsts = flow.partitions.values().filter_map(|history| Some(history.copies.first()?.at));
     let first_fault = flow.interruptions.first_fault_at.unwrap_or(Instant::NEVER);
     let period = firsts.min().unwrap_or(Instant::ZERO).min(first_fault)..=end.unwrap_or(Instant::NEVER);
     // A record that never arrives has waited until the flow went past it.
@@ -53,9 +53,9 @@ fn longest_stall_us(sites: &SiteModel, flow: usize) -> u64 {
 
 /// Returns the most records that were waiting for their copy at once, and the longest wait.
 fn max_lag(sites: &SiteModel, flow: usize) -> MirrorLag {
-    let own = sites.copied.iter().filter(|copied| copied.flow == Some(flow));
+    let partitions = sites.copied.iter().filter(|copied| copied.flow == Some(flow));
     let (mut acks, mut copies): (Vec<_>, Vec<_>) =
-        own.flat_map(|copied| waits(sites, &sites.flows[flow], copied)).unzip();
+        partitions.flat_map(|copied| waits(sites, &sites.flows[flow], copied)).unzip();
     let age_us =
         acks.iter().zip(&copies).map(|(acked, copied)| copied.0.saturating_sub(acked.0)).max().unwrap_or(0);
     acks.sort_unstable();

@@ -112,6 +112,14 @@ pub struct Meter {
     failing: VecMap<HostId, VecSet<TopicPartition>>,
 }
 
+/// The records of one acknowledgement to a producer.
+struct AckedRecords<'a> {
+    partition: &'a TopicPartition,
+    acks: Acks,
+    base_offset: Option<Offset>,
+    values: &'a [Value],
+}
+
 impl Meter {
     /// The frequent kinds of events that no measurement or coverage counter depends on.
     pub(crate) const IGNORED: Interest = Interest::APPENDED
@@ -297,7 +305,8 @@ impl Meter {
                 }
             }
             HistoryEvent::Acked { partition, acks, base_offset, values, .. } => {
-                self.on_acked(host, partition, *acks, *base_offset, values, model, observer)
+                let acked = AckedRecords { partition, acks: *acks, base_offset: *base_offset, values };
+                self.on_acked(host, acked, model, observer)
             }
             HistoryEvent::Polled { partition, records, .. } => {
                 let Some(tracker) = self.partitions.get_mut(partition) else { return };
@@ -316,13 +325,11 @@ impl Meter {
     fn on_acked(
         &mut self,
         host: HostId,
-        partition: &TopicPartition,
-        acks: Acks,
-        base_offset: Option<Offset>,
-        values: &[Value],
+        acked: AckedRecords<'_>,
         model: &Model,
         observer: &mut dyn MeterObserver,
     ) {
+        let AckedRecords { partition, acks, base_offset, values } = acked;
         let now = model.now();
         let Some(tracker) = self.partitions.get_mut(partition) else { return };
         let waited_since = tracker.oldest_pending_send();

@@ -38,11 +38,16 @@ impl Fencings {
                     self.on_initialized(request, *is_abort, observed);
                 }
             }
-            (EventData::World(WorldEvent::Started { .. }), Some(own)) => own.has_epoch = false,
-            (EventData::Client(HistoryEvent::TransactionBegun), Some(own)) => own.began = event.event,
+            (EventData::World(WorldEvent::Started { .. }), Some(producer)) => producer.has_epoch = false,
+            (EventData::Client(HistoryEvent::TransactionBegun), Some(producer)) => {
+                producer.began = event.event
+            }
             // The coordinator has failed to commit the other epoch.
-            (EventData::Client(HistoryEvent::TransactionEnded { is_committed: Some(true) }), Some(own)) => {
-                own.fencing.take_if(|(_, change)| own.has_epoch && change.event < own.began);
+            (
+                EventData::Client(HistoryEvent::TransactionEnded { is_committed: Some(true) }),
+                Some(producer),
+            ) => {
+                producer.fencing.take_if(|(_, change)| producer.has_epoch && change.event < producer.began);
             }
             _ => {}
         }
@@ -58,15 +63,15 @@ impl Fencings {
         let sender = model.name(request.sender);
         let is_awaited = model.is_awaited(request);
         for host in model.config().producers_with_id(id).map(|producer| producer.host) {
-            let own = self.0.entry(host).or_default();
+            let producer = self.0.entry(host).or_default();
             let by = if host != request.sender {
                 FencedBy::Producer(sender.clone())
             } else if request.is_bump && (is_awaited || !is_abort) {
                 // Every attempt of a bump gets the same epoch (KIP-360).
                 continue;
             } else if is_awaited {
-                own.has_epoch = true;
-                own.fencing = None;
+                producer.has_epoch = true;
+                producer.fencing = None;
                 continue;
             } else if request.sent_at < model.client(host).started_at {
                 FencedBy::EarlierProcess
@@ -77,7 +82,7 @@ impl Fencings {
             let change =
                 ContributingEvent::event(event, format!("{late}{sender} initialises transactional.id={id}"));
             let fencing = Fencing { transactional_id: id.to_string(), fenced: model.name(host), by };
-            own.fencing.get_or_insert((fencing, change));
+            producer.fencing.get_or_insert((fencing, change));
         }
     }
 

@@ -58,7 +58,7 @@ fn on_consumer_moved(
         PositionReason::Reset => ResetOccasion::OutOfRange,
         _ => return,
     };
-    let config = model.config().plan.consumer_configs().find(|(own, _)| *own == host);
+    let config = model.config().plan.consumer_configs().find(|(consumer, _)| *consumer == host);
     let Some(policy) = config.and_then(|(_, config)| config.skipping_reset_policy()) else { return };
     let from = model.client(host).reads.get(&log).map_or(0, |read| read.highest);
     let scope = Subject::Reads(log, ReaderClass::Consumer(host)).over(from..offset);
@@ -116,11 +116,11 @@ fn on_offset_reset(
         )),
         None => Cause::ClientSetting(ClientSetting::OffsetReset { setting, occasion }),
     };
-    let own = ContributingEvent {
+    let reset = ContributingEvent {
         partition: matches!(reason, PositionReason::Reset).then(|| partition.clone()),
         ..ContributingEvent::event(event, description)
     };
-    let responsible = deletion.map(|request| request.responsible.clone()).into_iter().chain([own]);
+    let responsible = deletion.map(|request| request.responsible.clone()).into_iter().chain([reset]);
     labels.add(
         Label::new(cause, group_reads(group, log).over(from..offset), event.event)
             .with_responsible(responsible),

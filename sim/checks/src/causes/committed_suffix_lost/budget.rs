@@ -148,7 +148,7 @@ impl Crashes {
 }
 
 fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) -> Option<LossAllowance> {
-    let own = log.replica(host)?.lost.as_ref().filter(|lost| lost.contains(from))?;
+    let loss = log.replica(host)?.lost.as_ref().filter(|lost| lost.contains(from))?;
     let node = model.node_of(host)?;
     let has_elr = model.cluster().has_elr();
     let Crashes { mut lossy, unclean, has_unregistered } = Crashes::of(log, from, model);
@@ -173,7 +173,7 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
             }
         }
     };
-    let reason = if !has_elr && own.is_last_in_sync.unwrap_or_else(|| log.is_last_candidate(node)) {
+    let reason = if !has_elr && loss.is_last_in_sync.unwrap_or_else(|| log.is_last_candidate(node)) {
         LossReason::LastInSync { has_lost_disk: has_new_disk(log, host, model), crashes }
     } else if lossy.len() >= log.copies.guaranteed || log.copies.stale_elr.contains(&node) {
         let medium = if damaged > 0 {
@@ -189,7 +189,7 @@ fn crash_allowance(log: &LogModel, host: HostId, from: Offset, model: &Model) ->
         let unopened = log.replicas.iter().filter(|(host, replica)| {
             replica.is_disk_replaced == (disks > 0)
                 && replica.power_loss.is_some()
-                && lossy.iter().all(|(known, _)| known != *host)
+                && lossy.iter().all(|(counted, _)| counted != *host)
         });
         let replicas = lossy.len() + unopened.count();
         LossReason::AllCopies { copies: copies(log, model), replicas, failure: medium, crashes }

@@ -81,18 +81,15 @@ impl Forks {
             for (log, _) in model.logs() {
                 self.allow_replicas(log, event.event, model, labels);
             }
-        } else {
-            if let EventData::Node(
-                Observation::MetadataCommitted { .. }
-                | Observation::IsrCommitted { .. }
-                | Observation::Truncated { .. }
-                | Observation::LogOpened { .. },
-            ) = &event.data
-            {
-                if let Some(log) = step.log {
-                    self.allow_replicas(log, event.event, model, labels);
-                }
-            }
+        } else if let EventData::Node(
+            Observation::MetadataCommitted { .. }
+            | Observation::IsrCommitted { .. }
+            | Observation::Truncated { .. }
+            | Observation::LogOpened { .. },
+        ) = &event.data
+            && let Some(log) = step.log
+        {
+            self.allow_replicas(log, event.event, model, labels);
         }
         if !self.branches.is_empty() {
             self.update_branches(observed, labels);
@@ -176,18 +173,23 @@ impl Forks {
         Some(id)
     }
 
+    /// Returns whether anything has happened to a log after which a replica may lack committed records.
+    fn may_replicas_lack_records(&self, index: usize, log: &LogModel) -> bool {
+        let has_pending_leader_change =
+            self.leader_changes.get(&index).is_some_and(|all| all.iter().any(|change| change.is_pending));
+        let has_incomplete_branch =
+            || self.branches.get(&index).into_iter().flatten().any(|branch| !branch.lacking.is_empty());
+        let has_weak_commit =
+            log.copies.committed_under_old_min_isr.is_some() || !log.committed_without.is_empty();
+        let has_lost_tail = || log.replicas.values().any(|replica| replica.lost.is_some());
+        has_pending_leader_change || has_incomplete_branch() || has_weak_commit || has_lost_tail()
+    }
+
     /// Records, for this event, the committed records that each replica may lack before any leader has
     /// started without them.
     fn allow_replicas(&self, index: usize, event: u64, model: &Model, labels: &mut Labels) {
         let log = model.log(index);
-        let is_pending =
-            self.leader_changes.get(&index).is_some_and(|all| all.iter().any(|change| change.is_pending));
-        if !is_pending
-            && self.branches.get(&index).into_iter().flatten().all(|branch| branch.lacking.is_empty())
-            && log.copies.committed_under_old_min_isr.is_none()
-            && log.committed_without.is_empty()
-            && log.replicas.values().all(|replica| replica.lost.is_none())
-        {
+        if !self.may_replicas_lack_records(index, log) {
             return;
         }
         let nodes = log.partition.iter().flat_map(|state| &state.replicas);
@@ -195,8 +197,8 @@ impl Forks {
             let common =
                 log.replica(host).map_or(0, |replica| replica.chain.divergence_offset(&log.committed));
             let from = common.max(log.start);
-            let own = self.allowance(index, host, from, model);
-            if let Some(allowance) = own.or_else(|| stale_leader_allowance(log, host, from, model)) {
+            let direct = self.allowance(index, host, from, model);
+            if let Some(allowance) = direct.or_else(|| stale_leader_allowance(log, host, from, model)) {
                 labels.add_for_current_event(label(
                     allowance,
                     Subject::Replica(index, host).over(common..log.max_high_watermark),

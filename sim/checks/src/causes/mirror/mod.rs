@@ -133,9 +133,11 @@ impl FlowCauses<'_> {
             return;
         }
         self.add(MirrorCause::CopiedByReplacedTask, reset.map(|pass| &pass.began), |_, record| {
-            let (own, later) = history.passes[history.reads[record.first_read?].pass..].split_first()?;
-            let is_replaced =
-                later.iter().any(|pass| pass.host != own.host && Some(pass.began.at) < record.copied_at);
+            let (first_pass, later) =
+                history.passes[history.reads[record.first_read?].pass..].split_first()?;
+            let is_replaced = later
+                .iter()
+                .any(|pass| pass.host != first_pass.host && Some(pass.began.at) < record.copied_at);
             if is_replaced && record.read_again_by.is_none() {
                 sites.log(record.log).removed_at(record.offset)
             } else {

@@ -43,8 +43,10 @@ impl Loads {
     /// Processes an event of a share-partition.
     pub fn observe(
         &mut self,
-        (key, partition): (&ShareKey, &SharePartition),
-        (broker, change): (HostId, &ShareChange),
+        key: &ShareKey,
+        partition: &SharePartition,
+        broker: HostId,
+        change: &ShareChange,
         observed: Observed<'_>,
         labels: &mut Labels,
     ) {
@@ -62,10 +64,10 @@ impl Loads {
             ShareChange::Written { .. } => stored.has_start |= observed.model.shares().step.stored.is_some(),
             ShareChange::Acquired { records, .. } => {
                 let epoch = partition.loads.get(&broker).map(|load| load.leader_epoch);
-                let known = records.iter().flat_map(|batch| {
+                let acknowledgements = records.iter().flat_map(|batch| {
                     partition.acknowledgements_of(batch.first_offset..batch.last_offset + 1)
                 });
-                for (later, _) in known.filter(|(other, _)| Some(other.leader_epoch) > epoch) {
+                for (later, _) in acknowledgements.filter(|(other, _)| Some(other.leader_epoch) > epoch) {
                     let scope = subject(key).at(later.event as i64);
                     labels.add_for_current_event(Label::caused_by(
                         ShareCause::StaleLeader,

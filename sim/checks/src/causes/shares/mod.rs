@@ -35,7 +35,7 @@ impl Detector for Shares {
         match (&event.data, event.host) {
             (EventData::Node(Observation::Share(share)), Some(broker)) => {
                 let Some((key, partition)) = model.share_partition(share) else { return };
-                self.loads.observe((&key, partition), (broker, &share.change), observed, labels);
+                self.loads.observe(&key, partition, broker, &share.change, observed, labels);
                 self.discards.observe(&key, &share.change, observed);
             }
             (EventData::Client(HistoryEvent::Share(data)), Some(member)) => {

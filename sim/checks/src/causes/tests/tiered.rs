@@ -35,10 +35,10 @@ fn uploaded(corrected: Option<Correction>, is_tiered: bool) -> TraceBuilder {
     let mut config = config().with_unclean_elections();
     config.tiered_storage =
         Some(TieredStorage { corrected: corrected.into_iter().collect(), ..TieredStorage::default() });
-    let own = &mut config.plan.topics[0].config;
-    own.insert("remote.log.delete.on.disable".into(), "true".into());
+    let overrides = &mut config.plan.topics[0].config;
+    overrides.insert("remote.log.delete.on.disable".into(), "true".into());
     if is_tiered {
-        own.extend([
+        overrides.extend([
             ("remote.storage.enable".into(), "true".into()),
             ("local.retention.ms".into(), "0".into()),
         ]);

@@ -135,8 +135,8 @@ impl Readers {
 
     /// Returns the reader of a group. One that is not known yet has been started by an external client.
     fn of_group(&mut self, id: &str, is_share_group: bool, model: &Model) -> &mut MeasuredReader {
-        let known = self.all.iter().position(|reader| reader.planned.group.as_deref() == Some(id));
-        let index = known.unwrap_or_else(|| {
+        let existing = self.all.iter().position(|reader| reader.planned.group.as_deref() == Some(id));
+        let index = existing.unwrap_or_else(|| {
             self.start(PlannedReader::of_any_group(id, is_share_group, model.config()), model)
         });
         &mut self.all[index]

@@ -108,7 +108,7 @@ impl PlannedReader {
 
     /// Returns whether the reader reads a partition.
     pub fn reads(&self, TopicPartition { topic, partition }: &TopicPartition) -> bool {
-        self.topics.iter().any(|own| **own == **topic)
+        self.topics.iter().any(|subscribed| **subscribed == **topic)
             && self.numbers.as_ref().is_none_or(|numbers| numbers.contains(&(*partition as u32)))
     }
 }
